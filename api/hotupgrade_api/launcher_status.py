@@ -82,6 +82,10 @@ class SocketStatus(Wire, frozen=True, kw_only=True):
         """Whether a TCP connection can reach it."""
         return not self.address.startswith(("unix:", "udp:"))
 
+    @property
+    def is_udp(self) -> bool:
+        return self.address.startswith("udp:")
+
     def has_port(self, port: int) -> bool:
         """Whether a TCP connection to that port can reach it."""
         return self.is_tcp and self.address.endswith(f":{port}")
@@ -114,6 +118,7 @@ class ProcessGeneration(Wire, frozen=True, kw_only=True):
     reloading: bool = False  # since RELOADING=1, until READY=1
     stored: int = 0  # file descriptors that the launcher keeps for it (FDSTORE=1)
     drain_ms: float = 0.0  # from its last new connection to its end
+    hidden: int = 0  # its processes that the launcher may not inspect
     connections: int = 0  # established ones, at the last `measure`
     cpu_seconds: float = 0.0  # at the last `measure`, including its workers
     # Accepted connections, at the last `measure`; with several weights an estimate. None: unknown.

@@ -92,6 +92,21 @@ def test_probe_fails_when_a_server_that_the_new_version_calls_is_broken(
         assert answers(port) == served
 
 
+@pytest.mark.parametrize(
+    ("behaviour", "hidden"), [("hides_a_worker", 1), ("calls_a_path", 0), ("calls_a_port", 0)]
+)
+def test_status_counts_the_processes_that_cannot_be_inspected(
+    behaviour: str, hidden: int, behind: Path, tmp_path: Path
+) -> None:
+    port = free_pair()
+    with LauncherProcess(tmp_path, odd_server(behaviour, port, behind), under=UNTRACED) as launcher:
+        until("it serves", lambda: answers(port))
+        until(
+            f"{hidden} are hidden",
+            lambda: launcher.status()["generations"][0].get("hidden", 0) == hidden,
+        )
+
+
 def test_new_version_that_calls_an_abstract_socket_of_both_is_rolled_back(tmp_path: Path) -> None:
     port = free_pair()
     with LauncherProcess(tmp_path, odd_server("calls_an_abstract_name", port)) as launcher:

@@ -245,27 +245,40 @@ def test_unusable_readiness_probe_is_a_warning_unless_health_is_set() -> None:
     assert found(w, "DarkProbe") is None
 
 
+TWO = ["0.0.0.0:80", "127.0.0.1:9000"]
+
+
 @pytest.mark.parametrize(
-    ("mode", "calls_itself", "addresses", "level"),
+    ("mode", "calls_itself", "hidden", "addresses", "level", "words"),
     [
-        (Mode.ACTIVATION, True, ["0.0.0.0:80", "unix:/run/app.sock"], "Warn"),
-        (Mode.SIGNAL, True, ["0.0.0.0:80", "127.0.0.1:9000"], "Warn"),
-        (Mode.ACTIVATION, True, ["0.0.0.0:80", "udp:0.0.0.0:80"], "Pass"),
-        (Mode.TRANSPARENT, True, ["0.0.0.0:80", "127.0.0.1:9000"], "Pass"),
-        (Mode.TRANSPARENT, False, ["0.0.0.0:80", "127.0.0.1:9000"], "Warn"),
-        (Mode.TRANSPARENT, False, ["0.0.0.0:80"], "Pass"),
+        (Mode.ACTIVATION, True, 0, ["0.0.0.0:80", "unix:/run/app.sock"], "Warn", "activation"),
+        (Mode.SIGNAL, True, 0, TWO, "Warn", "signal"),
+        (Mode.ACTIVATION, True, 0, ["0.0.0.0:80", "udp:0.0.0.0:80"], "Pass", "calls itself"),
+        (Mode.TRANSPARENT, True, 0, TWO, "Pass", "no server of the old version"),
+        (Mode.TRANSPARENT, False, 0, TWO, "Warn", "callsItself is false"),
+        (Mode.TRANSPARENT, False, 0, ["0.0.0.0:80"], "Pass", "calls itself"),
+        (Mode.TRANSPARENT, True, 1, TWO, "Warn", "may not inspect"),
+        (Mode.TRANSPARENT, True, 1, ["0.0.0.0:80"], "Pass", "may not inspect"),
+        (Mode.TRANSPARENT, True, 0, [*TWO, "udp:127.0.0.1:53"], "Warn", "udp:127.0.0.1:53"),
+        (Mode.TRANSPARENT, True, 0, [*TWO, "udp:[::1]:53"], "Warn", "udp:[::1]:53"),
+        (Mode.TRANSPARENT, True, 0, [*TWO, "udp:0.0.0.0:443"], "Pass", "udp:0.0.0.0:443"),
     ],
 )
-def test_several_servers_are_a_warning_without_separation(
-    mode: Mode, calls_itself: bool, addresses: list[str], level: str
+def test_calls_that_may_reach_the_old_version_are_named(
+    mode: Mode, calls_itself: bool, hidden: int, addresses: list[str], level: str, words: str
 ) -> None:
     w = world(GOOD, handoff=Handoff(calls_itself=calls_itself))
     sockets = [SocketStatus(address=address) for address in addresses]
-    process = ProcessGeneration(number=1, state=ProcessState.SERVING, sockets=sockets)
+    process = ProcessGeneration(
+        number=1, state=ProcessState.SERVING, sockets=sockets, hidden=hidden
+    )
     launcher = LauncherStatus(sequence=1, mode=mode, generations=[process])
     w.change(w.find("web-1"), launcher=launcher)
     w.reconcile()
+    told = found(w, "OwnServers")
+    assert told is not None
     assert levels(w, "OwnServers") == [level]
+    assert words in told.message
 
 
 def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:

@@ -4,13 +4,13 @@ from collections.abc import Callable, Iterator, Sequence
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffResources
-from hotupgrade_api.launcher_messages import Mode, ProcessState
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.second_process import can_enlarge, why_not_enlarged
 from hotupgrade_operator.model.standing import Standing, failed_hand_over, lacked_resources
 from hotupgrade_operator.rollout.plan import Plan
+from hotupgrade_operator.status.own_servers import old_version_may_answer
 from hotupgrade_operator.status.preflight_check import PreflightCheck
 
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
@@ -45,11 +45,7 @@ def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
         PreflightCheck.LIVENESS_PROBE, text, _warnings(pods, lambda pod: pod.liveness_note)
     )
     text = "the dark probe reaches no server of the old version"
-    yield from _findings(
-        PreflightCheck.OWN_SERVERS,
-        text,
-        _warnings(pods, lambda pod: _several_servers(pod, handoff)),
-    )
+    yield from _findings(PreflightCheck.OWN_SERVERS, text, _own_servers(pods, handoff))
     text = "every launcher has the current values of spec.handoff"
     yield from _findings(
         PreflightCheck.LAUNCHER_SETTINGS, text, _warnings(pods, lambda pod: pod.outdated_settings)
@@ -114,29 +110,14 @@ def _short_of_store_room(pods: Sequence[PodObservation], limit: int) -> Iterator
             )
 
 
+def _own_servers(pods: Sequence[PodObservation], handoff: Handoff) -> Iterator[Problem]:
+    for pod in pods:
+        launcher = pod.agent.launcher if pod.agent else None
+        if launcher is not None and (found := old_version_may_answer(launcher, handoff)):
+            yield pod, *found
+
+
 def _warnings(
     pods: Sequence[PodObservation], warning_of: Callable[[PodObservation], str]
 ) -> Iterator[Problem]:
     return ((pod, WARN, text) for pod in pods if pod.injected and (text := warning_of(pod)))
-
-
-def _several_servers(pod: PodObservation, handoff: Handoff) -> str:
-    """Why the old version may answer the dark probe; empty if it cannot. In mode Transparent the
-    launcher keeps the connections within a version, unless callsItself is false."""
-    launcher = pod.agent.launcher if pod.agent else None
-    if launcher is None or launcher.mode is Mode.PLAIN:
-        return ""
-    if launcher.mode is Mode.TRANSPARENT and handoff.calls_itself:
-        return ""
-    serving = [g for g in launcher.generations if g.state is ProcessState.SERVING]
-    sockets = serving[-1].sockets if serving else []
-    servers = [socket for socket in sockets if not socket.address.startswith("udp:")]
-    if len(servers) <= 1:
-        return ""
-    without = f"in mode {launcher.mode.value}"
-    if launcher.mode is Mode.TRANSPARENT:
-        without = "and spec.handoff.callsItself is false"
-    return (
-        f"the program listens on several addresses {without}: if one server calls another during "
-        "the dark probe, the old version may answer"
-    )

@@ -99,7 +99,8 @@ func (l *Launcher) describe(g *generation, table []procfs.Stat) protocol.Process
 	}
 	if g.alive() {
 		p.PID, p.Says, p.Reloading, p.Stored = g.pid, g.says, g.reloading(), len(g.store.entries)
-		p.RSSBytes = procfs.ResidentBytes(g.family(table))
+		family := g.family(table)
+		p.RSSBytes, p.Hidden = procfs.ResidentBytes(family), procfs.Hidden(family)
 		p.Connections, p.CPUSeconds = g.connections, g.cpu
 	}
 	for _, grp := range l.groups {

@@ -9,6 +9,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Hidden counts the processes whose descriptors and memory the launcher may not read.
+func Hidden(pids []int) (count int) {
+	for _, pid := range pids {
+		var program unix.Stat_t
+		err := asOwner(uint32(pid), func() error { return unix.Stat("/proc/"+strconv.Itoa(pid)+"/exe", &program) })
+		if errors.Is(err, os.ErrPermission) {
+			count++
+		}
+	}
+	return count
+}
+
 // asOwner looks into a process once more as its user, where the launcher may not by itself: it runs as
 // root without CAP_SYS_PTRACE, as containers do, and an entrypoint started the server as somebody else
 // (gosu, su-exec, setpriv). Files in /proc are judged by the file system's user of the thread that

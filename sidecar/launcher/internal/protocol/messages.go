@@ -157,6 +157,7 @@ type ProcessGeneration struct {
 	Reloading bool           `json:"reloading,omitempty"`
 	Stored    int            `json:"stored,omitempty"`
 	DrainMS   float64        `json:"drainMs,omitempty"`
+	Hidden    int            `json:"hidden,omitempty"` // processes that the launcher may not inspect
 
 	Connections int     `json:"connections,omitempty"` // when it was measured last
 	CPUSeconds  float64 `json:"cpuSeconds,omitempty"`  // likewise

@@ -103,6 +103,17 @@ def calls_a_path(port: int, file: Path) -> None:
 
 
 @behaviour
+def hides_a_worker(port: int, _: Path) -> None:
+    """Like a worker of PHP-FPM, which changes its user and stays undumpable."""
+    listener = bound(port)
+    listener.listen(128)
+    if os.fork() == 0:
+        ctypes.CDLL(None).prctl(PR_SET_DUMPABLE, 0)
+        accept(listener)
+    os.wait()
+
+
+@behaviour
 def calls_an_abstract_name(port: int, _: Path) -> None:
     name = f"\0hotupgrade-test-{port}"
     behind = socket.socket(socket.AF_UNIX)

@@ -1,0 +1,46 @@
+"""Pure: when a server of the old version may answer a call that the new version makes during the
+dark probe. docs/limits.md, "Servers that call each other", has the cases."""
+
+from hotupgrade_api.handoff import Handoff
+from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
+from hotupgrade_api.resource_status import PreflightLevel
+
+LOOPBACK_UDP = ("udp:127.", "udp:[::1]:", "udp:[::ffff:127.")
+CONSEQUENCE = "the old version may answer, and only the probes after the flip test the new one"
+
+
+def old_version_may_answer(
+    launcher: LauncherStatus, handoff: Handoff
+) -> tuple[PreflightLevel, str] | None:
+    """A warning if the program's listeners suggest such calls. If they are only possible, a note
+    that passes. None if the launcher keeps every call within its version."""
+    serving = [each for each in launcher.generations if each.state is ProcessState.SERVING]
+    if launcher.mode is Mode.PLAIN or not serving:
+        return None
+    sockets = serving[-1].sockets
+    udp = [socket.address for socket in sockets if socket.is_udp]
+    why = _why_not_separated(launcher.mode, serving[-1], handoff)
+    if why and len(sockets) - len(udp) > 1:
+        calls = "if one server of the program calls another"
+        return PreflightLevel.WARN, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
+    local = [address for address in udp if address.startswith(LOOPBACK_UDP)]
+    if local and len(sockets) > 1:
+        return PreflightLevel.WARN, _datagrams(local[0])
+    if why:
+        calls = "if the program calls itself"
+        return PreflightLevel.PASSED, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
+    return (PreflightLevel.PASSED, _datagrams(udp[0])) if udp else None
+
+
+def _why_not_separated(mode: Mode, process: ProcessGeneration, handoff: Handoff) -> str:
+    if mode is not Mode.TRANSPARENT:
+        return f"the mode is {mode.value}"
+    if not handoff.calls_itself:
+        return "spec.handoff.callsItself is false"
+    if process.hidden:
+        return "the launcher may not inspect all processes of the program"
+    return ""
+
+
+def _datagrams(address: str) -> str:
+    return f"if the program sends to {address} during the dark probe, {CONSEQUENCE}"
