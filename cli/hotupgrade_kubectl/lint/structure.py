@@ -10,6 +10,7 @@ from typing import Any
 import jsonschema
 
 from hotupgrade_api.crd import FORMS
+from hotupgrade_kubectl.lint import plain_scalars
 from hotupgrade_kubectl.lint.finding import Path
 
 Schema = dict[str, Any]
@@ -95,7 +96,7 @@ def _problems(error: Any, written: Callable[[Path], str]) -> list[Wrong]:
         case "additionalProperties":
             known = sorted(error.schema["properties"])
             return [
-                ((*path, name), "unknown field", _nearest(name, known))
+                ((*path, name), _unknown(name), _nearest(name, known))
                 for name in value
                 if name not in known
             ]
@@ -107,6 +108,14 @@ def _problems(error: Any, written: Callable[[Path], str]) -> list[Wrong]:
     if value is None:
         return [(path, "is empty", remedy)]
     return [(path, f"{_shown(value, written(path))} is {_fault(error.validator, value)}", remedy)]
+
+
+def _unknown(name: str) -> str:
+    """kubectl would report the field `on` as "true"."""
+    _, value = plain_scalars.read(name)
+    if isinstance(value, bool) and name != str(value).lower():
+        return f"unknown field; YAML reads {name} as {str(value).lower()}"
+    return "unknown field"
 
 
 def _fault(rule: str, value: Any) -> str:

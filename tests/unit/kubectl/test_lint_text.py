@@ -59,7 +59,7 @@ def test_json_objects_may_follow_each_other(indent: int | str | None) -> None:
 @pytest.mark.parametrize(
     ("line", "place", "message", "remedy"),
     [
-        ("  on: true", "spec.on", "unknown field", "one of"),
+        ("  on: true", "spec.on", "unknown field; YAML reads on as true", "one of"),
         ("  1: true", "spec.1", "unknown field", "one of"),
         ("  container: a\x07b", "", "character 0x07", ""),
         (f"  progressDeadlineSeconds: {'9' * 5000}", "spec.progressDeadlineSeconds", "is text", ""),
