@@ -6,7 +6,7 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from bench import agent_memory, measure, report
+from bench import agent_memory, growth, measure, report
 from bench.crashes import CRASHES, crashes
 from bench.deletions import deletions
 from bench.processes import ROOT, build
@@ -29,8 +29,12 @@ def main() -> int:
         crashed = crashes(binaries, directory)
         print("deleting files", flush=True)
         deleted = deletions(binaries, directory)
+        print("large inputs", flush=True)
+        large = growth.large_inputs(binaries, directory)
         agent = agent_memory.agent_resident(directory)
-    text = report.render(throughput, upgrades, crashed, deleted, agent, when)
+    text = report.render(throughput, upgrades, crashed, deleted, agent, when) + growth.section(
+        large
+    )
     PAGE.write_text(text)
     print(text)
     print(f"written to {PAGE.relative_to(ROOT)}")
