@@ -128,3 +128,25 @@ async def test_hot_upgrade_at_rest_asks_the_api_server_nothing_until_it_is_woken
         assert trouble.asked["deployments"] == 1 + IDLE_RECONCILES
         queue.add("default", "web")
         await until(lambda: trouble.asked["deployments"] > 1 + IDLE_RECONCILES)
+
+
+async def test_only_a_failed_upgrade_ends_the_rest_after_a_reconcile() -> None:
+    reconciled: list[str] = []
+
+    class Recorder:
+        async def reconcile(self, namespace: str, name: str, *, changed: bool) -> float:
+            reconciled.append(name)
+            return 3600.0
+
+    async with embedded_api(Trouble()) as (_, api):
+        pods = PodCache(api)
+        pods.synced.set()
+        queue = ReconcileQueue(Recorder(), pods, rest_after=lambda _: 3600.0)
+        for name in ("changed", "failed"):
+            queue.add("default", name)
+        await until(lambda: len(reconciled) == 2)
+        queue.add("default", "changed")
+        queue.add_urgent("default", "failed")
+        await until(lambda: len(reconciled) > 2)
+        await queue.stop()
+    assert reconciled == ["changed", "failed", "failed"]

@@ -4,7 +4,6 @@ A query that is under way when the operator stops is lost; the next operator sen
 """
 
 import asyncio
-from collections.abc import Callable
 from datetime import datetime
 
 from hotupgrade_operator.analysis.allowed_hosts import AllowedHosts
@@ -12,7 +11,7 @@ from hotupgrade_operator.analysis.evaluation import Evaluation, Outcome, evaluat
 from hotupgrade_operator.analysis.metric_status import Measurement
 from hotupgrade_operator.analysis.prometheus import Prometheus, QueryError
 from hotupgrade_operator.analysis.queries import MetricQuery
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.namespace_limit import NamespaceLimit
 
 MAX_AT_ONCE = 4  # per namespace: a server that hangs delays only the analyses of its namespace
@@ -21,7 +20,7 @@ MAX_AT_ONCE = 4  # per namespace: a server that hangs delays only the analyses o
 class QueryRunner:
     def __init__(self, prometheus: Prometheus) -> None:
         self._prometheus = prometheus
-        self._listeners: list[Callable[[str, str], None]] = []
+        self._listeners: list[Subscriber] = []
         self._running: dict[tuple[ObjectKey, str], asyncio.Task[None]] = {}
         self._measurements: dict[ObjectKey, list[Measurement]] = {}
         self._limit = NamespaceLimit(MAX_AT_ONCE)
@@ -30,7 +29,7 @@ class QueryRunner:
     def allowed(self) -> AllowedHosts:
         return self._prometheus.allowed
 
-    def subscribe(self, listener: Callable[[str, str], None]) -> None:
+    def subscribe(self, listener: Subscriber) -> None:
         """listener: called with the HotUpgrade's namespace and name after each measurement."""
         self._listeners.append(listener)
 

@@ -1,14 +1,14 @@
 """Watches the objects that are held for a HotUpgrade: they have the label LABEL_HELD."""
 
 import asyncio
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_changes import ObjectChanges
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.object_list import ObjectList
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.object_name import LabelledMetadata, ObjectName
 
 ABSENT_SECONDS = 60.0  # many clusters never get the CRD of an optional kind
@@ -37,7 +37,7 @@ class HeldObjects:
             for kind, objects in clients.items()
         }
 
-    def subscribe(self, changed: Callable[[str, str], None]) -> None:
+    def subscribe(self, changed: Subscriber) -> None:
         """Called with the namespace and name of the HotUpgrade of each change."""
         for changes in self._changes.values():
             changes.subscribe(lambda held: changed(*held.hot_upgrade))

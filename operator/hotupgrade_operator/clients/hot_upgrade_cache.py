@@ -1,7 +1,5 @@
 """The HotUpgrades that reconciles have read, kept up to date by a watch."""
 
-from collections.abc import Callable
-
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND
@@ -14,13 +12,11 @@ from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.object_list import ObjectList
 from hotupgrade_operator.clients.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.object_name import ObjectName
 from hotupgrade_operator.kube.resource import HOT_UPGRADES
 
 METADATA_BYTES = 2000  # about as many as most have
-
-Subscriber = Callable[[str, str], None]
 
 
 class HotUpgradeCache:

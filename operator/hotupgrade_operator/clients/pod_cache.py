@@ -1,7 +1,7 @@
 """A cache of the pods that carry a HotUpgrade's label, kept up to date by a watch."""
 
 import asyncio
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Collection, Iterator
 from contextlib import contextmanager
 
 from kubernetes.aio import client
@@ -10,7 +10,7 @@ from hotupgrade_api.resource import LABEL_NAME, WorkloadRef
 from hotupgrade_operator.clients.list_watch import ListWatch
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.object_list import ObjectList
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.pod_comparison import differs, sharing
 from hotupgrade_operator.kube.resource import PODS
@@ -19,13 +19,13 @@ from hotupgrade_operator.kube.resource import PODS
 class PodCache:
     def __init__(self, api: client.ApiClient) -> None:
         self._objects = ObjectList(ObjectClient(api, PODS), LABEL_NAME, whole=True)
-        self._subscribers: list[Callable[[str, str], None]] = []
+        self._subscribers: list[Subscriber] = []
         self._pods: dict[ObjectKey, Pod] = {}
         self._by_hot_upgrade: dict[ObjectKey, dict[str, Pod]] = {}  # then by name
         self._publishing: dict[str, tuple[str, str]] = {}  # by the pod's UID
         self.synced = asyncio.Event()
 
-    def subscribe(self, changed: Callable[[str, str], None]) -> None:
+    def subscribe(self, changed: Subscriber) -> None:
         """Called with the namespace and name of a HotUpgrade when one of its pods has changed in a
         field that the operator acts on."""
         self._subscribers.append(changed)

@@ -1,7 +1,6 @@
 """The workloads that reconciles have read, kept up to date by a watch of each kind."""
 
 import asyncio
-from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -13,7 +12,7 @@ from hotupgrade_operator.clients.object_changes import ObjectChanges
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.object_list import ObjectList
 from hotupgrade_operator.clients.watched_answers import Answer, WatchedAnswers
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.object_name import ObjectName
 from hotupgrade_operator.kube.resource import workloads
 from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
@@ -35,13 +34,13 @@ class WorkloadCache:
         kinds = (*HOLD_FIELDS, "ReplicaSet")
         self._clients = {kind: ObjectClient(api, workloads(kind)) for kind in kinds}
         self._kinds = {kind: self._watched(kind) for kind in HOLD_FIELDS}
-        self._subscribers: list[Callable[[str, str], None]] = []
+        self._subscribers: list[Subscriber] = []
 
     @property
     def watching(self) -> bool:
         return all(kind.changes.watching for kind in self._kinds.values())
 
-    def subscribe(self, changed: Callable[[str, str], None]) -> None:
+    def subscribe(self, changed: Subscriber) -> None:
         """Called with the namespace and name of a HotUpgrade whose workload has changed."""
         self._subscribers.append(changed)
 

@@ -8,7 +8,7 @@ reconcile, either.
 
 import asyncio
 import logging
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from hotupgrade_api.agent_messages import AgentStatus
@@ -17,7 +17,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.agent_watcher import AgentWatcher
 from hotupgrade_operator.controller.last_statuses import LastStatus, LastStatuses
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model import agent_activity
 from hotupgrade_operator.namespace_limit import NamespaceLimit
@@ -57,9 +57,9 @@ class AgentPoller:
         self._unresponsive: dict[str, _Unresponsive] = {}  # by the pod's UID
         self._last = LastStatuses()
         self.watcher = AgentWatcher(agents, pods, self._last)
-        self._subscribers: list[Callable[[str, str], None]] = []
+        self._subscribers: list[Subscriber] = []
 
-    def subscribe(self, changed: Callable[[str, str], None]) -> None:
+    def subscribe(self, changed: Subscriber) -> None:
         """Called with the namespace and name of a HotUpgrade when an idle agent has changed."""
         self._subscribers.append(changed)
 

@@ -6,12 +6,12 @@ calls the agent.
 
 import asyncio
 import logging
-from collections.abc import Callable
 
 from hotupgrade_operator.clients.agents import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.last_statuses import LastStatus, LastStatuses
+from hotupgrade_operator.kube.object_key import Subscriber
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model import agent_activity
 
@@ -19,8 +19,6 @@ log = logging.getLogger("hotupgrade.operator")
 
 # An agent that always answers at once gets a few requests in a row, and then two a second.
 PAUSE_SECONDS, REQUESTS_IN_A_ROW = 0.5, 4
-
-Subscriber = Callable[[str, str], None]
 
 
 class AgentWatcher:
@@ -86,9 +84,9 @@ class AgentWatcher:
         status = await self._agents.watch(address, uid, known.status.sequence, skipped)
         if status is None or self._last.get(uid) is not known:
             return False  # a command was sent, or a reconcile has called the agent
-        self._last.put(pod, status)
+        failed = self._last.put(pod, status)
         if agent_activity.differs(known.status, status):
-            self._notify(pod, failed=agent_activity.has_failed(known.status, status))
+            self._notify(pod, failed=failed)
         return agent_activity.is_watchable(status)
 
     def _notify(self, pod: Pod, *, failed: bool) -> None:

@@ -31,9 +31,11 @@ class LastStatuses:
         self.get = self._statuses.get
         self.failed: set[ObjectKey] = set()
 
-    def put(self, pod: Pod, status: AgentStatus) -> None:
+    def put(self, pod: Pod, status: AgentStatus) -> bool:
+        """Returns whether its upgrade has failed since the last status."""
         before = self._statuses.pop(pod.metadata.uid, None)
-        if before is not None and agent_activity.has_failed(before.status, status):
+        failed = before is not None and agent_activity.has_failed(before.status, status)
+        if failed:
             self.failed.add(pod.hot_upgrade_key)
         idle = agent_activity.is_idle(status)
         self._statuses[pod.metadata.uid] = LastStatus(
@@ -44,6 +46,7 @@ class LastStatuses:
             idle,
             idle and agent_activity.waits(status),
         )
+        return failed
 
     def forget(self, pod_uid: str) -> None:
         self._statuses.pop(pod_uid, None)

@@ -4,7 +4,9 @@ import asyncio
 import logging
 import random
 import time
+from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass, field
 from typing import Protocol
 
 from hotupgrade_operator.clients.api_error import ApiError
@@ -31,95 +33,101 @@ class Reconciler(Protocol):
         the next one; None if the HotUpgrade was deleted and nothing is left to do."""
 
 
+@dataclass
+class _Entry:
+    """What the queue knows of one HotUpgrade."""
+
+    changed: asyncio.Event = field(default_factory=asyncio.Event)  # since its reconcile began
+    urgent: asyncio.Event = field(default_factory=asyncio.Event)  # the same, by `add_urgent`
+    took_seconds: float = 0.0  # its last reconcile
+    soon: asyncio.TimerHandle | None = None
+
+
 class ReconcileQueue:
     """Runs one task for each HotUpgrade. Changes that come during a reconcile cause one more."""
 
-    def __init__(self, reconciler: Reconciler, pods: PodCache) -> None:
+    def __init__(
+        self,
+        reconciler: Reconciler,
+        pods: PodCache,
+        rest_after: Callable[[float], float] = lambda took: min(took, MAX_REST_SECONDS),
+    ) -> None:
+        """rest_after: the seconds to rest after a reconcile that took so many."""
         self._reconciler = reconciler
         self._pods = pods
-        self._changed: dict[ObjectKey, asyncio.Event] = {}
-        self._tasks: dict[ObjectKey, asyncio.Task[None]] = {}
+        self._rest_after = rest_after
+        self._entries: dict[ObjectKey, _Entry] = {}
+        self._tasks: set[asyncio.Task[None]] = set()
         self._limit = asyncio.Semaphore(MAX_CONCURRENT)
         self._namespace_limit = NamespaceLimit(MAX_CONCURRENT_IN_NAMESPACE)
-        self._took: dict[ObjectKey, float] = {}  # seconds, the last reconcile
-        self._later: dict[ObjectKey, asyncio.TimerHandle] = {}
-        self._rests: dict[ObjectKey, asyncio.Event] = {}  # set: the rest after a reconcile ends
         self._stopped = False
 
     def add(self, namespace: str, name: str) -> None:
         if self._stopped:
             return  # a late event: another replica may reconcile by now
         key = (namespace, name)
-        if key not in self._tasks or self._tasks[key].done():
-            self._changed[key] = asyncio.Event()
-            self._tasks[key] = asyncio.create_task(self._run(key))
-        self._changed[key].set()
+        if key not in self._entries:
+            self._entries[key] = _Entry()
+            task = asyncio.create_task(self._run(key))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+        self._entries[key].changed.set()
 
     def add_urgent(self, namespace: str, name: str) -> None:
         """For a failed upgrade: its rollback does not wait for the rest after a reconcile."""
         self.add(namespace, name)
-        if (rest := self._rests.get((namespace, name))) is not None:
-            rest.set()
+        if entry := self._entries.get((namespace, name)):
+            entry.urgent.set()
 
     def add_soon(self, namespace: str, name: str) -> None:
         """For changes that come by the thousand, as those of pods do: a reconcile for each would
         take more time than the upgrade."""
-        key = (namespace, name)
-        if key not in self._later:
-            seconds = min(SOON_FACTOR * self._took.get(key, 0.0), MAX_SOON_SECONDS)
-            loop = asyncio.get_running_loop()
-            self._later[key] = loop.call_later(seconds, self._add_now, key)
+        entry = self._entries.get((namespace, name))
+        if entry is None:
+            self.add(namespace, name)
+        elif entry.soon is None:
 
-    def _add_now(self, key: ObjectKey) -> None:
-        del self._later[key]
-        self.add(*key)
+            def add_now() -> None:
+                entry.soon = None
+                self.add(namespace, name)
+
+            seconds = min(SOON_FACTOR * entry.took_seconds, MAX_SOON_SECONDS)
+            entry.soon = asyncio.get_running_loop().call_later(seconds, add_now)
 
     def add_namespace(self, namespace: str) -> None:
         """Adds every HotUpgrade of the namespace that has a task."""
-        for key, task in list(self._tasks.items()):
-            if key[0] == namespace and not task.done():
-                self._changed[key].set()
+        for key, entry in self._entries.items():
+            if key[0] == namespace:
+                entry.changed.set()
 
     def add_all(self) -> None:
-        for changed in self._changed.values():
-            changed.set()
+        for entry in self._entries.values():
+            entry.changed.set()
 
     async def stop(self) -> None:
         self._stopped = True
-        for timer in self._later.values():
-            timer.cancel()
-        for task in self._tasks.values():
+        for task in self._tasks:
             task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _run(self, key: ObjectKey) -> None:
-        changed = self._changed[key]
+        entry = self._entries[key]
         await self._pods.synced.wait()  # before that, every pod would seem to be deleted
         failures = 0
         while True:
             try:
-                async with self._namespace_limit.semaphore(key[0]), self._limit:
-                    was_changed = changed.is_set()
-                    changed.clear()
-                    urgent = self._rests[key] = asyncio.Event()
-                    began = time.monotonic()
-                    delay = await self._reconciler.reconcile(*key, changed=was_changed)
+                delay = await self._reconcile_and_rest(key, entry)
                 failures = 0
-                # The others need CPU time, too.
-                self._took[key] = time.monotonic() - began
-                rest = min(self._took[key], MAX_REST_SECONDS)
-                await _wait(urgent, rest)
                 if delay is None:
-                    if changed.is_set():
+                    if entry.changed.is_set():
                         continue  # it may have been created again meanwhile
-                    del self._took[key], self._rests[key]
+                    del self._entries[key]
                     return
-                delay -= rest
             except ApiError as error:
                 metrics.RECONCILE_ERRORS.inc()
                 failures += 1
                 if error.conflict and failures == 1:
-                    changed.set()  # the HotUpgrade was: its new version is read at once
+                    entry.changed.set()  # the HotUpgrade was: its new version is read at once
                     continue
                 spread = random.random()  # noqa: S311  (no secret)
                 delay = back_off.delay_seconds(failures, error.retry_after_seconds, spread)
@@ -132,7 +140,20 @@ class ReconcileQueue:
                 log.exception("cannot reconcile %s/%s, trying again", *key)
                 metrics.RECONCILE_ERRORS.inc()
                 delay = AFTER_BUG_SECONDS
-            await _wait(changed, delay)
+            await _wait(entry.changed, delay)
+
+    async def _reconcile_and_rest(self, key: ObjectKey, entry: _Entry) -> float | None:
+        """Returns what is left of the reconciler's delay. Raises what the reconciler raises."""
+        async with self._namespace_limit.semaphore(key[0]), self._limit:
+            changed = entry.changed.is_set()
+            entry.changed.clear()
+            entry.urgent.clear()
+            began = time.monotonic()
+            delay = await self._reconciler.reconcile(*key, changed=changed)
+        entry.took_seconds = time.monotonic() - began
+        rest = self._rest_after(entry.took_seconds)  # the others need CPU time, too
+        await _wait(entry.urgent, rest)
+        return None if delay is None else delay - rest
 
 
 async def _wait(event: asyncio.Event, most_seconds: float) -> None:

@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.kube.label_selector import LabelSelector
+from hotupgrade_operator.kube.object_key import Subscriber
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.actions import Enlarge, StartUpgrade
 from hotupgrade_operator.model.condition import Reason
@@ -117,9 +118,7 @@ class NetworkPolicyController:
             raise
         await self._apply(tuple(p for p in policies if is_own(p, name)), ())
 
-    async def watch(
-        self, enqueue: Callable[[str, str], None], enqueue_namespace: Callable[[str], None]
-    ) -> None:
+    async def watch(self, enqueue: Subscriber, enqueue_namespace: Callable[[str], None]) -> None:
         """Runs until cancelled. When a policy changes, enqueues every HotUpgrade of its namespace,
         because the policies that the operator needs may change with it. Also enqueues the
         HotUpgrade that an own policy belongs to: it may have been deleted while no operator ran."""

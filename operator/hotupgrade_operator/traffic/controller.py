@@ -10,7 +10,7 @@ from kubernetes.aio import client
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.model.observation import UNREAD, Observation
 from hotupgrade_operator.model.traffic_view import TrafficView
 from hotupgrade_operator.settings import Settings
@@ -110,9 +110,7 @@ class RouteController:
         """Observes the routes without the spec: only the annotations count."""
         return await self.observe(Observation(namespace, name, "", 0, UNREAD, HotUpgradeStatus()))
 
-    async def watch(
-        self, enqueue: Callable[[str, str], None], enqueue_namespace: Callable[[str], None]
-    ) -> None:
+    async def watch(self, enqueue: Subscriber, enqueue_namespace: Callable[[str], None]) -> None:
         """Runs until cancelled. When a route changes, enqueues every HotUpgrade of its namespace,
         and those in its annotation: one that is deleted may still have to restore the route."""
 
