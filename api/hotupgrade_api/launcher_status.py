@@ -86,6 +86,10 @@ class SocketStatus(Wire, frozen=True, kw_only=True):
     def is_udp(self) -> bool:
         return self.address.startswith("udp:")
 
+    @property
+    def is_loopback(self) -> bool:
+        return self.address.removeprefix("udp:").startswith(("127.", "[::1]:", "[::ffff:127."))
+
     def has_port(self, port: int) -> bool:
         """Whether a TCP connection to that port can reach it."""
         return self.is_tcp and self.address.endswith(f":{port}")

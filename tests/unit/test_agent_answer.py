@@ -74,3 +74,12 @@ def test_status_of_a_server_with_thousands_of_ports_takes_little_memory() -> Non
     assert found is not None
     kept = found.generations[0]
     assert (kept.rss_bytes, len(kept.sockets)) == (5, 2)
+
+
+def test_long_status_keeps_a_udp_socket_on_loopback_for_preflight() -> None:
+    ports = [SocketStatus(address=f"udp:0.0.0.0:{port}") for port in range(5000)]
+    local = SocketStatus(address="udp:127.0.0.1:53")
+    serving = ProcessGeneration(number=1, state=ProcessState.SERVING, sockets=[*ports, local])
+    found = read(msgspec.structs.replace(GOOD, launcher=launcher(serving))).launcher
+    assert found is not None
+    assert found.generations[0].sockets == [local, ports[0]]

@@ -12,7 +12,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.launcher_messages import LauncherStatus
 
 MAX_KEPT_BYTES = 32 << 10  # decoded, they take up to ten times as much
-MAX_SERVERS = 2  # of a process; the operator asks whether there are several
+MAX_SERVERS = 2  # of a process, and as many for UDP; preflight asks whether there are several
 
 
 def read_status(raw: bytes) -> AgentStatus:
@@ -38,6 +38,9 @@ def _shortened(answer: AgentStatus) -> AgentStatus:
 def _with_few_sockets(launcher: LauncherStatus) -> LauncherStatus:
     processes = []
     for process in launcher.generations:
-        servers = [each for each in process.sockets if not each.address.startswith("udp:")]
-        processes.append(msgspec.structs.replace(process, sockets=servers[:MAX_SERVERS]))
+        servers = [each for each in process.sockets if not each.is_udp]
+        udp = [each for each in process.sockets if each.is_udp]
+        udp.sort(key=lambda each: not each.is_loopback)
+        kept = servers[:MAX_SERVERS] + udp[:MAX_SERVERS]
+        processes.append(msgspec.structs.replace(process, sockets=kept))
     return msgspec.structs.replace(launcher, generations=processes)

@@ -5,7 +5,6 @@ from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_api.resource_status import PreflightLevel
 
-LOOPBACK_UDP = ("udp:127.", "udp:[::1]:", "udp:[::ffff:127.")
 CONSEQUENCE = "the old version may answer, and only the probes after the flip test the new one"
 
 
@@ -23,7 +22,7 @@ def old_version_may_answer(
     if why and len(sockets) - len(udp) > 1:
         calls = "if one server of the program calls another"
         return PreflightLevel.WARN, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
-    local = [address for address in udp if address.startswith(LOOPBACK_UDP)]
+    local = [socket.address for socket in sockets if socket.is_udp and socket.is_loopback]
     if local and len(sockets) > 1:
         return PreflightLevel.WARN, _datagrams(local[0])
     if why:
