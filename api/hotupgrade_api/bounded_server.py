@@ -120,21 +120,30 @@ class BoundedServer:
         asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
     def _accept(self, listener: socket.socket) -> None:
+        """Takes all queued connections that have room: with one in each iteration of a busy event
+        loop, the last would wait for seconds."""
+        for _ in range(BACKLOG):
+            if not self._accept_one(listener) or len(self._unverified) >= self._most:
+                return
+
+    def _accept_one(self, listener: socket.socket) -> bool:
+        """Returns whether there was a connection."""
         try:
             accepted, (host, *_) = listener.accept()
         except (BlockingIOError, InterruptedError, ConnectionAbortedError):
-            return  # the peer has gone
+            return False
         except OSError as error:
             log.warning("cannot accept a connection: %s", error)
             loop = asyncio.get_running_loop()
             loop.remove_reader(listener)
             loop.call_later(SHORTAGE_PAUSE_SECONDS, self._accept_again, listener)
-            return
+            return False
         accepted.setblocking(False)
         self._make_room()
         peer = _Unverified(host)
         self._unverified.append(peer)
         peer.task = asyncio.create_task(self._set_up(accepted, peer))
+        return True
 
     def _accept_again(self, listener: socket.socket) -> None:
         if listener in self._listeners:  # not closed meanwhile

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import math
 import ssl
 
 import aiohttp
@@ -34,7 +35,7 @@ class Webhook:
                 json={"request": request},
                 ssl=self._context,
                 server_hostname=SERVICE,
-                timeout=aiohttp.ClientTimeout(total=TIMEOUT_SECONDS),
+                timeout=aiohttp.ClientTimeout(total=TIMEOUT_SECONDS, ceil_threshold=math.inf),
             ) as answer:
                 response = (await answer.json())["response"]
         except (aiohttp.ClientError, TimeoutError):

@@ -6,6 +6,7 @@ The modules and packages. Each may import only those listed before it (`make lin
     namespace_limit  limits what runs at a time for one namespace
     http_server      serves HTTP with bounded memory
     thread           runs the reconciles beside the webhook
+    precedence       lets the webhook run first while CPU time is short
     workers          does the same for many pods, a few at a time
     memory           keeps the operator's memory small
     telemetry        metrics, /healthz and /readyz

@@ -1,6 +1,8 @@
 """Serves an aiohttp application on one port, and limits the memory that clients can use."""
 
+import asyncio
 import ssl
+from collections.abc import Callable
 
 from aiohttp import web
 
@@ -25,11 +27,17 @@ async def start_server(
     address: tuple[str | None, int],
     max_unverified: int,
     context: ssl.SSLContext | None = None,
+    on_connection: Callable[[], None] = lambda: None,
 ) -> HttpServer:
     """address: host and port; None listens on every address. max_unverified: connections of clients
-    without a certificate. Raises OSError."""
+    without a certificate. on_connection: is called before the TLS handshake. Raises OSError."""
     await runner.setup()
-    assert runner.server is not None, "setup made it"
-    server = BoundedServer(runner.server, context, max_unverified)
+
+    def make_protocol() -> asyncio.Protocol:
+        assert runner.server is not None, "setup made it"
+        on_connection()
+        return runner.server()
+
+    server = BoundedServer(make_protocol, context, max_unverified)
     await server.start(*address)
     return HttpServer(runner, server)

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Coroutine
 from contextlib import AsyncExitStack, suppress
 from datetime import UTC, datetime
+from functools import partial
 from itertools import count
 from random import random
 from typing import Any
@@ -43,6 +44,7 @@ from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.controller.queue import ReconcileQueue
 from hotupgrade_operator.controller.reconciler import Reconciler
 from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
+from hotupgrade_operator.precedence import Precedence
 from hotupgrade_operator.settings import Settings, SettingsError
 from hotupgrade_operator.telemetry import metrics, server
 from hotupgrade_operator.thread import run_in_thread
@@ -73,8 +75,9 @@ async def run(settings: Settings) -> None:
         admission_api = await stack.enter_async_context(retrying_client())
         lease_api = await stack.enter_async_context(retrying_client())
         certificates = await _load_certificates(admission_api, settings, stop)
+        precedence = Precedence()
         if settings.agent_image:
-            webhook = Webhook(Cluster(admission_api), settings)
+            webhook = Webhook(Cluster(admission_api), settings, precedence)
             certificates.subscribe(webhook.set_identity)
             stack.push_async_callback((await webhook.start()).cleanup)
         readiness = server.Readiness()
@@ -87,7 +90,9 @@ async def run(settings: Settings) -> None:
                 certificates.run(),
                 memory.run(),
                 # Pods and the Lease must not wait while a large HotUpgrade is planned.
-                lease.lead(lambda: run_in_thread(lambda: reconcile(certificates, settings))),
+                lease.lead(
+                    partial(run_in_thread, partial(reconcile, certificates, settings, precedence))
+                ),
             )
             if not stop.is_set():
                 raise LeaseLost(f"lost the Lease {settings.namespace}/{settings.lease_name}")
@@ -122,12 +127,14 @@ async def _load_certificates(
     return certificates
 
 
-async def reconcile(certificates: CertificateRotation, settings: Settings) -> None:
+async def reconcile(
+    certificates: CertificateRotation, settings: Settings, precedence: Precedence
+) -> None:
     """Reconciles every HotUpgrade until cancelled. certificates: of another thread."""
     log.info("holds the Lease: reconciles")
     metrics.LEADER.set(1)
     async with client.ApiClient() as api:
-        await _reconcile(api, certificates, settings)
+        await _run_until_one_ends(_reconcile(api, certificates, settings), precedence.give_way())
 
 
 async def _reconcile(

@@ -18,6 +18,7 @@ _libc = ctypes.CDLL(None)
 def configure() -> None:
     """Call it before the first connection."""
     gc.set_threshold(GC_THRESHOLD)
+    gc.freeze()  # what is imported stays, so no collection has to visit it
     sslproto.SSLProtocol.max_size = BUFFER_BYTES
     if hasattr(_libc, "mallopt"):  # glibc returns each buffer to the system when it is freed
         _libc.mallopt(M_MMAP_THRESHOLD, BUFFER_BYTES)

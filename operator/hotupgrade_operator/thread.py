@@ -29,7 +29,7 @@ async def run_in_thread(work: Callable[[], Coroutine[Any, Any, None]]) -> None:
         else:
             ended.set_result(None)
 
-    threading.Thread(target=run, name=work.__qualname__, daemon=True).start()
+    threading.Thread(target=run, daemon=True).start()
     waiting = asyncio.wrap_future(ended)
     try:
         await asyncio.shield(waiting)

@@ -25,6 +25,7 @@ from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.precedence import Precedence
 from hotupgrade_operator.validation.accepted_spec import encode_spec
 from tests.functional.launcher_process import launcher_binary
 from tests.functional.operator_parts import embedded_api, settings, until
@@ -66,7 +67,7 @@ async def webhook(**variables: str) -> AsyncIterator[Asked]:
         cluster = Cluster(api)
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
         await rotation.refresh()
-        admission = Webhook(cluster, chosen)
+        admission = Webhook(cluster, chosen, Precedence())
         rotation.subscribe(admission.set_identity)
         runner = await admission.start()
         try:

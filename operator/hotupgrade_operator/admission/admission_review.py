@@ -44,4 +44,5 @@ def allowed(request: Request, operations: list[Object], warning: str = "") -> we
     if warning:
         response["warnings"] = [plain(f"hotupgrade: {warning}")[:MAX_WARNING_CHARACTERS]]
     answer = {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview"}
-    return web.json_response({**answer, "response": response})
+    body = msgspec.json.encode({**answer, "response": response})
+    return web.Response(body=body, content_type="application/json")

@@ -21,6 +21,7 @@ from hotupgrade_operator.admission.rollout_webhook import RolloutWebhook
 from hotupgrade_operator.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.http_server import HttpServer, start_server
+from hotupgrade_operator.precedence import Precedence
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.telemetry import metrics
 
@@ -33,7 +34,8 @@ SHUTDOWN_SECONDS = 5.0  # for requests that are being handled
 
 
 class Webhook:
-    def __init__(self, cluster: Cluster, settings: Settings) -> None:
+    def __init__(self, cluster: Cluster, settings: Settings, precedence: Precedence) -> None:
+        self._precedence = precedence
         self._reader = InjectionReader(cluster, settings)
         self._rollouts = RolloutWebhook(cluster)
         self._settings = settings
@@ -55,12 +57,16 @@ class Webhook:
             access_log=None,
             logger=RequestLog(HttpProcessingError),
             shutdown_timeout=SHUTDOWN_SECONDS,
+            handler_cancellation=True,  # a request that has timed out must not delay the next
         )
         address = (self._settings.bind_address, self._settings.webhook_port)
-        return await start_server(runner, address, MAX_CONNECTIONS, self._context)
+        return await start_server(
+            runner, address, MAX_CONNECTIONS, self._context, self._precedence.claim
+        )
 
     async def _review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming)
+        self._precedence.claim()
         operations, warning = list[dict[str, Any]](), ""
         try:
             after, warning = await self._injected(request)

@@ -1,0 +1,67 @@
+"""Lets the webhook's event loop run before that of the reconciles while CPU time is short.
+
+Both threads share the interpreter's lock, so each would get half of the time. But a pod that the
+webhook does not answer within its timeout starts without a launcher, and a reconcile can wait.
+"""
+
+import asyncio
+import math
+import threading
+import time
+from collections.abc import Callable
+from contextlib import suppress
+
+CLAIM_SECONDS = 1.0
+MAX_PAUSE_SECONDS = 1.0
+IDLE_SECONDS = 0.00005  # an iteration of an event loop that has nothing to do takes less CPU time
+# Any client in the cluster can call the webhook, so the reconciles keep a part of the time.
+MIN_SHARE, MIN_TURN_SECONDS = 0.2, 0.01
+
+
+def turn_seconds(paused_seconds: float) -> float:
+    """Pure: how long the reconciles run after a pause."""
+    return max(MIN_TURN_SECONDS, paused_seconds * MIN_SHARE / (1 - MIN_SHARE))
+
+
+class Precedence:
+    """Create it in the event loop that runs first. It costs nothing without a claim."""
+
+    def __init__(self, max_pause_seconds: float = MAX_PAUSE_SECONDS) -> None:
+        self._first = asyncio.get_running_loop()
+        self._max_pause_seconds = max_pause_seconds
+        self._until = 0.0  # of the monotonic clock
+        self._notify: Callable[[], object] = lambda: None
+
+    def claim(self) -> None:
+        """The first loop has a request; it gets precedence for CLAIM_SECONDS."""
+        now = time.monotonic()
+        expired, self._until = now >= self._until, now + CLAIM_SECONDS
+        if expired:
+            with suppress(RuntimeError):  # the other loop is closed
+                self._notify()
+
+    async def give_way(self) -> None:
+        """Run it in the other loop, until cancelled."""
+        loop, claimed = asyncio.get_running_loop(), asyncio.Event()
+        self._notify = lambda: loop.call_soon_threadsafe(claimed.set)
+        while True:
+            while time.monotonic() < self._until:  # noqa: ASYNC110  (the sleep is this loop's turn)
+                await asyncio.sleep(turn_seconds(self._pause()))
+            await claimed.wait()
+            claimed.clear()
+
+    def _pause(self) -> float:
+        """Blocks this thread until the first loop is idle. Returns the seconds."""
+        began, idle = time.monotonic(), threading.Event()
+        self._first.call_soon_threadsafe(self._find_idle, idle, -math.inf)
+        idle.wait(self._max_pause_seconds)
+        idle.set()  # ends the search
+        return time.monotonic() - began
+
+    def _find_idle(self, idle: threading.Event, used_before: float) -> None:
+        """Runs in each iteration of the first loop, until one takes almost no CPU time."""
+        used = time.thread_time()
+        if used - used_before < IDLE_SECONDS:
+            idle.set()
+        if not idle.is_set():
+            self._first.call_soon(self._find_idle, idle, used)
