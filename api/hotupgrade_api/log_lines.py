@@ -26,6 +26,7 @@ def log_to_stderr() -> None:
     """Logs of the whole process, from level INFO."""
     # The format has none of these, and an upgrade logs a line for each command to each pod.
     logging.logThreads = logging.logProcesses = logging.logMultiprocessing = False
+    logging._srcfile = None  # https://docs.python.org/3/howto/logging.html#optimization
     handler = logging.StreamHandler()
     handler.setFormatter(LineFormatter("%(asctime)s %(levelname)s %(name)s: %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[handler])

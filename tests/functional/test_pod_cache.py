@@ -10,6 +10,7 @@ import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.list_watch import (
@@ -99,6 +100,23 @@ async def test_pod_that_changes_hands_wakes_both() -> None:
         await until(lambda: names(pods, "other") == ["before"])
         assert names(pods) == []
         assert sorted(woken) == [("default", "other"), ("default", "web")]
+
+
+async def test_pod_that_ends_or_comes_later_is_judged_anew() -> None:
+    ref = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
+    async with watched() as (server, pods, _):
+
+        def of_workload() -> list[str]:
+            return [each.metadata.name for each in pods.pods_of_workload("default", "web", ref, ())]
+
+        assert of_workload() == ["before"]
+        await server.put(PODS, "default", pod("ended", phase="Failed"))
+        await until(lambda: names(pods) == ["before", "ended"])
+        assert of_workload() == ["before"]
+        await server.put(PODS, "default", pod("before", phase="Succeeded"))
+        await server.delete(PODS, "default", "ended")
+        await until(lambda: names(pods) == ["before"])
+        assert of_workload() == []
 
 
 async def test_answer_to_a_write_is_not_undone_by_an_older_event() -> None:

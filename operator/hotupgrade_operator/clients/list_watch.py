@@ -120,9 +120,9 @@ class ListWatch(Generic[T]):
 
     async def _watch(self, version: str, store: Store[T]) -> str:
         """Until the server ends the watch. Returns the version to continue from."""
+        event = None
         try:
             async for event in events(self._objects, version):
-                version = event.version
                 item = None if event.type == "BOOKMARK" else readable(event.object, self._kind)
                 if item is not None and event.type == "DELETED":
                     store.delete(item)
@@ -130,7 +130,7 @@ class ListWatch(Generic[T]):
                     store.update(item)
         except WatchTimeout as error:
             log.info("watches the %s again: %s", self._what, error)
-        return version
+        return version if event is None else event.version
 
 
 def next_pause(last: float, worked_seconds: float, retry_after_seconds: float) -> float:

@@ -22,6 +22,7 @@ class PodCache:
         self._subscribers: list[Subscriber] = []
         self._pods: dict[ObjectKey, Pod] = {}
         self._by_hot_upgrade: dict[ObjectKey, dict[str, Pod]] = {}  # then by name
+        self._origins: dict[ObjectKey, list[Pod]] = {}  # by the same; made when it is needed
         self._publishing: dict[str, tuple[str, str]] = {}  # by the pod's UID
         self.synced = asyncio.Event()
 
@@ -66,30 +67,35 @@ class PodCache:
 
     def replica_sets_to_look_up(self, key: ObjectKey, ref: WorkloadRef) -> set[str]:
         """key: of the HotUpgrade. See Pod.replica_set_to_look_up."""
-        by_origin = {pod.origin: pod for pod in self._by_hot_upgrade.get(key, {}).values()}
-        return {pod.replica_set_to_look_up(ref) for pod in by_origin.values()} - {""}
+        return {pod.replica_set_to_look_up(ref) for pod in self._one_of_each_origin(key)} - {""}
 
     def pods_of_workload(
         self, namespace: str, hot_upgrade: str, ref: WorkloadRef, adopted: Collection[str]
     ) -> list[Pod]:
         """Only those that belong to the workload; see Pod.belongs_to."""
         labelled = self.pods_of(namespace, hot_upgrade)
-        by_origin = {pod.origin: pod for pod in labelled}
-        others = {origin for origin, pod in by_origin.items() if not pod.belongs_to(ref, adopted)}
+        samples = self._one_of_each_origin((namespace, hot_upgrade))
+        others = {pod.origin for pod in samples if not pod.belongs_to(ref, adopted)}
         return [pod for pod in labelled if pod.origin not in others] if others else labelled
+
+    def _one_of_each_origin(self, key: ObjectKey) -> list[Pod]:
+        pods = self._by_hot_upgrade.get(key)
+        if pods and key not in self._origins:
+            self._origins[key] = list({pod.origin: pod for pod in pods.values()}.values())
+        return self._origins.get(key, [])
 
     def enlarged(self) -> list[Pod]:
         """The pods whose container has memory for two processes."""
         return [pod for _, pod in sorted(self._pods.items()) if pod.enlargement is not None]
 
     def update(self, pod: Pod, /, listed: bool = False) -> None:
-        """Adds or replaces a pod, unless the known one is newer: the answer to a write and the
+        """Adds or replaces a pod, unless the known one is as new: the answer to a write and the
         watch race each other, and the resource versions of one kind are ordered (KEP-5504).
         listed: the pod comes from a list, which holds whatever its version: etcd may have been
         restored."""
         known = self._pods.get(pod.key)
         same = known is not None and known.metadata.uid == pod.metadata.uid
-        if same and known is not None and not listed and pod.version < known.version:
+        if same and known is not None and not listed and pod.version <= known.version:
             return
         if known is not None and known.hot_upgrade_key != pod.hot_upgrade_key:
             self._remove(pod.key)
@@ -98,6 +104,8 @@ class PodCache:
             pod = sharing(pod, next(iter(siblings.values())))
         if known is not None:
             pod = sharing(pod, known)
+        if known is None or known.origin != pod.origin or pod.metadata.name not in siblings:
+            self._origins.pop(pod.hot_upgrade_key, None)
         self._pods[pod.key] = siblings[pod.metadata.name] = pod
         if known is None or differs(known, pod) or self._is_relabelled(known, pod):
             self._notify({pod.hot_upgrade_key, (known or pod).hot_upgrade_key})
@@ -129,6 +137,7 @@ class PodCache:
         if known is not None:
             siblings = self._by_hot_upgrade[known.hot_upgrade_key]
             del siblings[known.metadata.name]
+            self._origins.pop(known.hot_upgrade_key, None)
             if not siblings:
                 del self._by_hot_upgrade[known.hot_upgrade_key]
         return known

@@ -85,10 +85,18 @@ class PodObserver:
         return _Observed(pod, writes, pod.agent_address, _without_agent(pod, writes))
 
     def _use(self, spec: HotUpgradeSpec) -> None:
-        if spec != self._spec:
+        if spec != self._spec and self._changes_pods(spec):
             for each in self._pods.values():
                 each.with_spec = each.with_agent = None
         self._spec, self._drifts = spec, {}
+
+    def _changes_pods(self, spec: HotUpgradeSpec) -> bool:
+        """Whether a pod is observed otherwise with this spec. Usually only the version is new."""
+        texts = {each.pod.metadata.annotations.injected for each in self._pods.values()}
+        return _beside_drift(spec) != _beside_drift(self._spec) or any(
+            drift.find_drift(record, spec) != drift.find_drift(record, self._spec)
+            for record in map(read_record, texts)
+        )
 
     def _drift(self, pod: Pod) -> drift.Drift:
         text = pod.metadata.annotations.injected
@@ -114,6 +122,12 @@ class PodObserver:
                 seen, agent=agent, agent_error=error or seen.agent_error
             )
         return each.with_agent
+
+
+def _beside_drift(spec: HotUpgradeSpec) -> tuple[object, ...]:
+    """What else `_with_spec` and `_with_agent` read of a spec."""
+    secret = spec.artifact.secret_ref if spec.artifact else None
+    return spec is UNREAD, spec.new_pods, spec.handoff.mode, secret
 
 
 def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:

@@ -6,9 +6,9 @@ from hotupgrade_operator.model.observation import PodObservation
 
 def is_short(pod: PodObservation, handoff: Handoff) -> bool:
     """Whether a second process must not start in the pod."""
-    if handoff.resources is HandoffResources.IGNORE or can_enlarge(pod, handoff):
+    if pod.headroom is None or not pod.headroom.lacks:
         return False
-    return pod.headroom is not None and pod.headroom.lacks
+    return not (handoff.resources is HandoffResources.IGNORE or can_enlarge(pod, handoff))
 
 
 def can_enlarge(pod: PodObservation, handoff: Handoff) -> bool:

@@ -1,9 +1,10 @@
 """Where one pod is on its way to a revision."""
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from enum import Enum
 from functools import cached_property
+
+import msgspec
 
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
 from hotupgrade_api.command_order import command_id
@@ -11,6 +12,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_operator.model.observation import PodObservation
 
 UNFETCHED = (PodState.IDLE, PodState.FETCHING)
+SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
 
 
 class Standing(Enum):
@@ -33,9 +35,8 @@ class Standing(Enum):
 Standings = tuple[tuple[PodObservation, Standing], ...]  # of every pod
 
 
-@dataclass(frozen=True)
-class Attempt:
-    """One attempt at one revision."""
+class Attempt(msgspec.Struct, frozen=True, dict=True):
+    """One attempt at one revision. A struct, because a plan makes one for each pod that starts."""
 
     revision: str
     owner: str  # UID of the HotUpgrade: a new one counts from 1 again
@@ -115,7 +116,7 @@ def runs_its_image(pod: PodObservation, image: str) -> bool:
 
 def reported(pod: PodObservation, standing: Standing) -> Standing:
     """For status and metrics: a pod that is done but does not respond is reported unreachable."""
-    unresponsive = standing is Standing.DONE and not pod.responds
+    unresponsive = not pod.responds and standing is Standing.DONE
     return Standing.UNREACHABLE if unresponsive else standing
 
 
@@ -133,11 +134,11 @@ def found_other_libraries(pod: PodObservation) -> Progress | None:
 def lacked_resources(pod: PodObservation) -> Progress | None:
     """The pod's last upgrade, where the launcher had no memory or kernel resources for a second
     process. That says nothing about the new version."""
-    return _failed_with(pod, FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
+    return _failed_with(pod, *SHORTAGES)
 
 
 def _failed_with(pod: PodObservation, *reasons: FailureReason) -> Progress | None:
     progress = pod.agent.progress if pod.agent else None
-    if progress is None or progress.state is not PodState.FAILED:
+    if progress is None or progress.reason not in reasons:
         return None
-    return progress if progress.reason in reasons else None
+    return progress if progress.state is PodState.FAILED else None

@@ -51,13 +51,12 @@ def find_blockers(spec: HotUpgradeSpec, standings: Standings) -> Mapping[str, Bl
 
 def _find(spec: HotUpgradeSpec, standings: Standings) -> Iterator[tuple[str, Blocker]]:
     by_spec = _of_spec(spec)
+    standings = tuple(each for each in standings if each[1] in NOT_STARTED)
     failed = [pod for pod, standing in standings if hand_over_failed(pod, standing)]
     failed_names = {pod.name for pod in failed}
     # After so many failures it would fail in the other pods, too.
     everywhere = len(failed) >= spec.strategy.fallback_after
     for pod, standing in standings:
-        if standing not in NOT_STARTED:
-            continue
         blocker = by_spec or _of_pod(spec, pod, standing)
         if blocker is None and failed and (everywhere or pod.name in failed_names):
             progress = failed[0].agent.progress if failed[0].agent else None
@@ -79,23 +78,29 @@ def _of_spec(spec: HotUpgradeSpec) -> Blocker | None:
 
 
 def _of_pod(spec: HotUpgradeSpec, pod: PodObservation, standing: Standing) -> Blocker | None:
+    if standing is Standing.WAITING:
+        return _of_waiting_pod(spec, pod)
     if standing is Standing.NOT_INJECTED:
         text = f"{pod.name} has no launcher"
         return Blocker(Cause.NOT_INJECTED, text, lasting=bool(pod.refused))
     if standing is Standing.NOT_CAPABLE:
         why = pod.agent.reason if pod.agent else ""
         return Blocker(Cause.NOT_CAPABLE, f"{pod.name}: {why}", lasting=False)
-    if standing is Standing.WAITING and second_process.is_short(pod, spec.handoff):
-        # Without figures, which change all the time: the preflight check has them.
-        text = f"{pod.name}: its memory limit leaves no room for a second process"
-        if why := second_process.why_not_enlarged(pod, spec.handoff):
-            text = f"{text}; {why}"
-        return Blocker(Cause.MEMORY_HEADROOM, text, lasting=False)
     if standing is Standing.UNREACHABLE and pod.needs_replacement:
         why = pod.agent.reason if pod.agent else pod.agent_error
         text = f"{pod.name} does not respond: {why}"
         return Blocker(Cause.UNREACHABLE, text, lasting=False)
     return None
+
+
+def _of_waiting_pod(spec: HotUpgradeSpec, pod: PodObservation) -> Blocker | None:
+    if not second_process.is_short(pod, spec.handoff):
+        return None
+    # Without figures, which change all the time: the preflight check has them.
+    text = f"{pod.name}: its memory limit leaves no room for a second process"
+    if why := second_process.why_not_enlarged(pod, spec.handoff):
+        text = f"{text}; {why}"
+    return Blocker(Cause.MEMORY_HEADROOM, text, lasting=False)
 
 
 def hand_over_failed(pod: PodObservation, standing: Standing) -> bool:

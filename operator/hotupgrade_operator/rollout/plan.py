@@ -6,6 +6,7 @@ a plan makes the rest of it again.
 
 from dataclasses import dataclass
 from datetime import datetime
+from functools import cached_property
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.queries import MetricQuery
@@ -45,7 +46,16 @@ class Plan:
     route: int | None = None  # the new revision's share of requests; None: no route is changed
 
     def count(self, *kinds: Standing) -> int:
-        return sum(1 for _, standing in self.standings if standing in kinds)
+        return sum(self._standings.count(kind) for kind in kinds)
+
+    @property
+    def present(self) -> int:
+        """How many pods neither start nor end."""
+        return len(self.standings) - self.count(Standing.ABSENT)
+
+    @cached_property  # the status counts several times
+    def _standings(self) -> list[Standing]:
+        return [standing for _, standing in self.standings]
 
 
 def make(observation: Observation, now: datetime) -> Plan:

@@ -10,8 +10,8 @@ from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings, lacked_resources
 from hotupgrade_operator.model.standings import attempt, stable_target
 from hotupgrade_operator.rollout.blockers import Blocker, Cause, find_blockers
+from hotupgrade_operator.rollout.pod_counts import IN_FLIGHT
 
-UPGRADABLE = (Standing.WAITING, Standing.RUNNING, Standing.HELD, Standing.OTHER)
 # A pod may have memory or kernel resources again a moment later.
 MEMORY_TIMEOUT_SECONDS = 60.0
 MOST_TRIES = 3
@@ -28,6 +28,8 @@ def remaining_blocker(
     """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
     if not rollback and status.current_step_index < len(seen.spec.strategy.steps):
         return None
+    if _first_pods_go_on(seen, left):
+        return None
     targets = {pod.name: stable_target(status, pod) if rollback else target for pod, _ in left}
     lacking = tuple(
         (pod, standing)
@@ -41,10 +43,21 @@ def remaining_blocker(
         and (message := _lasting_shortage(seen, status, pod, targets[pod.name]))
     }
     blockers = {**short, **find_blockers(seen.spec, lacking)}
-    if any(standing in UPGRADABLE for pod, standing in lacking if pod.name not in blockers):
+    if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in blockers):
         return None
     reasons = [each for each in blockers.values() if _is_reason(each, status, rollback, now)]
     return min(reasons, key=lambda blocker: blocker.lasting, default=None)
+
+
+def _first_pods_go_on(seen: Observation, left: Standings) -> bool:
+    """The usual case, found without the blockers of thousands of pods: an upgrade is under way, or
+    no pod has failed and the first one can start."""
+    standings = [standing for _, standing in left]
+    if any(kind in standings for kind in IN_FLIGHT):
+        return True
+    if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
+        return False
+    return not (lacked_resources(left[0][0]) or find_blockers(seen.spec, left[:1]))
 
 
 def _has_revision(pod: PodObservation, standing: Standing, revision: str) -> bool:
@@ -57,8 +70,9 @@ def _lasting_shortage(
 ) -> str:
     """What the launcher lacks for a second process, after the last try; empty: nothing."""
     failed = lacked_resources(pod)
-    tries = attempt(seen, status, target).tries_of(pod)
-    return failed.message if failed and tries >= MOST_TRIES else ""
+    if failed and attempt(seen, status, target).tries_of(pod) >= MOST_TRIES:
+        return failed.message
+    return ""
 
 
 def _is_reason(blocker: Blocker, status: HotUpgradeStatus, rollback: bool, now: datetime) -> bool:

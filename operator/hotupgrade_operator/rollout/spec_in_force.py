@@ -1,12 +1,14 @@
 """Phase 1 of a plan: which revision the spec in force asks for, and a status that is up to date
 with the pods and the spec."""
 
+from dataclasses import replace
 from datetime import datetime
 
 import msgspec
 
+from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Desired, Target, desired_revision
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
@@ -47,10 +49,19 @@ def _retry_after_edit(
         return status
     failed = {
         pod.uid
-        for pod, standing in find_standings(seen, status, target)
+        for pod, standing in find_standings(replace(seen, pods=_with_failure(seen)), status, target)
         if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
     }
     if not failed:
         return status
     in_flight = [uid for uid in status.in_flight if uid not in failed]
     return msgspec.structs.replace(status, attempt=status.attempt + 1, in_flight=in_flight)
+
+
+def _with_failure(seen: Observation) -> tuple[PodObservation, ...]:
+    """The pods whose last upgrade has failed."""
+    return tuple(
+        pod
+        for pod in seen.pods
+        if pod.agent and pod.agent.progress and pod.agent.progress.state is PodState.FAILED
+    )

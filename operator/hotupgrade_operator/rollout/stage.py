@@ -25,10 +25,7 @@ def current_stage(
 ) -> Stage:
     """Pods that cannot be upgraded hot do not count: a rolling update follows the last step."""
     steps, pods = spec.strategy.steps, upgradable(spec, standings)
-    # Pods may be held although the steps were removed from the spec since.
-    held = any(standing is Standing.HELD for _, standing in standings)
-    stepwise = bool(steps) or spec.analysis is not None or held
-    if not stepwise or status.stable_revision == target.revision:
+    if not is_stepwise(spec, status, target, standings):
         return Stage(pods, 100, held=False)
     if status.current_step_index >= len(steps):
         routed = pods > 1 and changes_routes(spec)
@@ -39,6 +36,18 @@ def current_stage(
     without_count = pods if weights else 0  # 0: the first step is a pause or an analysis
     allowed = share_of(counts[-1], pods) if counts else without_count
     return Stage(allowed, weights[-1] if weights else 100, held=True)
+
+
+def is_stepwise(
+    spec: HotUpgradeSpec, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> bool:
+    """Whether the old processes stay until the whole upgrade ends."""
+    if status.stable_revision == target.revision:
+        return False
+    if spec.strategy.steps or spec.analysis is not None:
+        return True
+    # Pods may be held although the steps were removed from the spec since.
+    return Standing.HELD in (standing for _, standing in standings)
 
 
 def changes_routes(spec: HotUpgradeSpec) -> bool:

@@ -10,6 +10,7 @@ from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.standings import attempt, stable_target
 
 FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0
+STARTABLE = (Standing.WAITING, Standing.FAILED)
 
 
 def start(
@@ -29,11 +30,13 @@ def may_start(
 ) -> bool:
     """A pod tries again, after longer and longer pauses, if its launcher lacked resources, or if it
     failed to get the stable revision. Any other failure rejects the revision."""
+    if standing not in STARTABLE:
+        return False
     tries = attempt(seen, status, target).tries_of(pod)
     if standing is Standing.WAITING:
         return not tries or _has_paused(pod, tries, now)
     to_stable = stable_target(status, pod).revision == target.revision
-    return standing is Standing.FAILED and to_stable and _has_paused(pod, tries, now)
+    return to_stable and _has_paused(pod, tries, now)
 
 
 def _has_paused(pod: PodObservation, tries: int, now: datetime) -> bool:

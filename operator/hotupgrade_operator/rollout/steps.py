@@ -21,7 +21,7 @@ from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.rollout.pod_counts import SERVING, upgradable, weight_of
 from hotupgrade_operator.rollout.stability import is_young
-from hotupgrade_operator.rollout.stage import Stage, current_stage
+from hotupgrade_operator.rollout.stage import Stage, current_stage, is_stepwise
 from hotupgrade_operator.traffic import weights
 
 
@@ -62,10 +62,10 @@ def advance(
 ) -> HotUpgradeStatus:
     """Goes past every step that is done. After the last one the rollback window starts."""
     steps = seen.spec.strategy.steps
+    if not is_stepwise(seen.spec, status, target, standings):
+        return status
     while True:
         stage = current_stage(seen.spec, status, target, standings)
-        if not stage.held:
-            return status
         if status.current_step_index >= len(steps):
             return _with_window(seen, status, stage, standings, now)
         if not _is_done(steps[status.current_step_index], seen, status, stage, standings, now):

@@ -23,9 +23,7 @@ def is_complete(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> bool:
         return is_scaled_to_zero(seen) and boots == plan.target.revision
     if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(seen):
         return False
-    present = _present(plan)
-    counted = [where for where in present if where is not Standing.SUPERSEDED]
-    return bool(present) and all(where is Standing.DONE for where in counted)
+    return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
 
 
 def replaces_pods(seen: Observation) -> bool:
@@ -66,12 +64,7 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
     return false(blocker.cause.value, text)
 
 
-def _present(plan: Plan) -> list[Standing]:
-    return [where for _, where in plan.standings if where is not Standing.ABSENT]
-
-
 def _all_have_another_image(plan: Plan) -> bool:
     """Whether the image of every pod was replaced before the target was stable."""
-    present = _present(plan)
-    replaced = bool(present) and all(where is Standing.SUPERSEDED for where in present)
+    replaced = 0 < plan.count(Standing.SUPERSEDED) == plan.present
     return replaced and plan.target.revision != plan.status.stable_revision

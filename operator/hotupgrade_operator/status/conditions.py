@@ -169,7 +169,7 @@ def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
     level, check, text = most_serious(after.preflight)
     if level is PreflightLevel.BLOCK:
         return false(check, text)
-    if plan.goal is Goal.REFUSE or not plan.count(*Standing) - plan.count(Standing.ABSENT):
+    if plan.goal is Goal.REFUSE or not plan.present:
         return unknown(Reason.NOT_LOOKED)
     if level is PreflightLevel.WARN:
         return true(Reason.WARNINGS, text)

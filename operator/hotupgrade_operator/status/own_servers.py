@@ -14,11 +14,13 @@ def old_version_may_answer(
     """A warning if the program's listeners suggest such calls. If they are only possible, a note
     that passes. None if the launcher keeps every call within its version."""
     serving = [each for each in launcher.generations if each.state is ProcessState.SERVING]
-    if launcher.mode is Mode.PLAIN or not serving:
+    if not serving or launcher.mode is Mode.PLAIN:
         return None
     sockets = serving[-1].sockets
     udp = [socket.address for socket in sockets if socket.is_udp]
     why = _why_not_separated(launcher.mode, serving[-1], handoff)
+    if not why and not udp:
+        return None
     if why and len(sockets) - len(udp) > 1:
         calls = "if one server of the program calls another"
         return PreflightLevel.WARN, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
@@ -28,7 +30,7 @@ def old_version_may_answer(
     if why:
         calls = "if the program calls itself"
         return PreflightLevel.PASSED, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
-    return (PreflightLevel.PASSED, _datagrams(udp[0])) if udp else None
+    return PreflightLevel.PASSED, _datagrams(udp[0])
 
 
 def _why_not_separated(mode: Mode, process: ProcessGeneration, handoff: Handoff) -> str:

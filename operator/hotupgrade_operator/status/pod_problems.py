@@ -24,8 +24,11 @@ def failed_pods(plan: Plan) -> list[FailedPod]:
 
 def with_standing(plan: Plan, *standings: Standing) -> list[tuple[PodObservation, Standing]]:
     """The pods with one of these standings, as the status reports them."""
-    found = [(pod, reported(pod, where)) for pod, where in plan.standings]
-    return [(pod, where) for pod, where in found if where in standings]
+    return [
+        (pod, found)
+        for pod, where in plan.standings
+        if (found := reported(pod, where)) in standings
+    ]
 
 
 def problem_of(pod: PodObservation, where: Standing) -> str:

@@ -166,7 +166,7 @@ def _weights(plan: Plan) -> Weights:
     """The weights of the route, if the operator controls one; otherwise the average of the pods."""
     if plan.route is not None:
         return Weights(stable=100 - plan.route, update=plan.route)
-    serving = plan.count(*Standing) - plan.count(Standing.ABSENT)
+    serving = plan.present
     held = sum(weight_of(pod) for pod, found in plan.standings if found is Standing.HELD)
     update = (100 * plan.count(Standing.DONE) + held) // serving if serving else 0
     return Weights(stable=100 - update, update=update)
