@@ -6,6 +6,8 @@ BIN := $(VENV)/bin
 GO_MODULES := $(dir $(shell git ls-files '*go.mod' ':!tests/cluster/kubebox' ':!tests/cluster/istiod'))
 VERSION := $(shell sed -n 's/^VERSION = "\(.*\)"/\1/p' api/hotupgrade_api/program_version.py)
 KUBERNETES := 1.34 1.37  # the oldest that the chart supports, and that of the e2e tests
+# Tests start thousands of processes, and each would compile the project.
+unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: demo test test-python test-go race fuzz soak e2e conformance cluster lint reference fmt bench bench-fleet bench-images bench-peers crd manifests dashboard images dockerfiles constraints
 

@@ -2,14 +2,14 @@
 
 import json
 import ssl
-import urllib.error
-import urllib.request
 from collections.abc import Iterator
-from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
+import urllib3
+
 SECONDS = 10.0
+CONNECTIONS = 10  # that stay open
 
 
 class ApiUnreachable(Exception):
@@ -22,23 +22,20 @@ class Api:
     def __init__(self, kubeconfig: Path) -> None:
         written = json.loads(kubeconfig.read_text())
         cluster, user = written["clusters"][0]["cluster"], written["users"][0]["user"]
-        self._server = cluster["server"]
-        self._context = ssl.create_default_context(cafile=cluster["certificate-authority"])
-        self._context.load_cert_chain(user["client-certificate"], user["client-key"])
+        context = ssl.create_default_context(cafile=cluster["certificate-authority"])
+        context.load_cert_chain(user["client-certificate"], user["client-key"])
+        # Tests poll, and a TLS handshake for each request would take most of their CPU time.
+        self._pool = urllib3.connection_from_url(
+            cluster["server"], ssl_context=context, maxsize=CONNECTIONS, retries=False
+        )
 
     def text(self, path: str) -> str | None:
         """The response, or None if the object does not exist. Raises ApiUnreachable."""
         try:
-            with urllib.request.urlopen(
-                self._server + path, context=self._context, timeout=SECONDS
-            ) as answer:
-                return str(answer.read().decode())
-        except urllib.error.HTTPError as error:
-            if error.code == 404:
-                return None
-            raise ApiUnreachable(f"{path}: {error.code} {error.read()[:300]!r}") from error
-        except OSError as error:
+            answer = self._pool.request("GET", path, timeout=SECONDS)
+        except urllib3.exceptions.HTTPError as error:
             raise ApiUnreachable(f"{path}: {error}") from error
+        return None if answer.status == 404 else _accepted(path, answer).data.decode()
 
     def get(self, path: str) -> Any:
         """The decoded response, or None if the object does not exist. Raises ApiUnreachable."""
@@ -48,9 +45,13 @@ class Api:
     def lines(self, path: str, seconds: float) -> Iterator[bytes]:
         """The lines of a watch until it ends. seconds: timeout for each. Raises ApiUnreachable."""
         try:
-            with urllib.request.urlopen(
-                self._server + path, context=self._context, timeout=seconds
-            ) as answer:
-                yield from answer
-        except (OSError, HTTPException) as error:
+            with self._pool.request("GET", path, timeout=seconds, preload_content=False) as answer:
+                yield from _accepted(path, answer)
+        except urllib3.exceptions.HTTPError as error:
             raise ApiUnreachable(f"{path}: {error}") from error
+
+
+def _accepted(path: str, answer: urllib3.BaseHTTPResponse) -> urllib3.BaseHTTPResponse:
+    if answer.status >= 400:
+        raise ApiUnreachable(f"{path}: {answer.status} {answer.data[:300]!r}")
+    return answer

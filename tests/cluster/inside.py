@@ -17,7 +17,7 @@ from tests.cluster.layout import (
     NODE,
     Layout,
 )
-from tests.cluster.process import Components
+from tests.cluster.process import GO_VARIABLES, Components
 from tests.cluster.requirements import CannotStart
 
 
@@ -59,6 +59,7 @@ def run(layout: Layout, command: list[str]) -> int:
     say(f"the node is Ready after {time.monotonic() - began:.1f} s; logs are in {layout.logs}")
     environment = {
         **os.environ,
+        **GO_VARIABLES,
         "PATH": path,
         "KUBECONFIG": str(layout.kubeconfig("admin")),
         "CONTAINERD_ADDRESS": str(CONTAINERD_SOCKET),

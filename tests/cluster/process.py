@@ -11,6 +11,8 @@ from tests.cluster.requirements import CannotStart
 READY_SECONDS = 120.0
 POLL_SECONDS = 0.1
 TAIL_BYTES = 3000
+# The components and kubectl collect garbage less often, until one has this much memory.
+GO_VARIABLES = {"GOGC": "400", "GOMEMLIMIT": "1GiB"}
 
 
 class Components:
@@ -18,7 +20,7 @@ class Components:
 
     def __init__(self, logs: Path, path: str) -> None:
         self._logs = logs
-        self._environment = {**os.environ, "PATH": path}
+        self._environment = {**os.environ, **GO_VARIABLES, "PATH": path}
         self._running: dict[str, subprocess.Popen[bytes]] = {}
 
     def start(self, command: list[str], name: str = "") -> None:

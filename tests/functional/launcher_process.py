@@ -12,6 +12,7 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 from typing import Any, Self
 
@@ -24,6 +25,7 @@ FILTERED = (sys.executable, str(ODD_SERVERS / "filtered.py"))  # starts a comman
 LAUNCHER = "sidecar/launcher"
 # make race: launchers run with Go's race detector. test_launcher_leaks allows for its memory.
 RACE = bool(os.environ.get("RACE"))
+LOAD_RATE = 500
 DEADLINE_SECONDS = 60.0
 
 
@@ -31,6 +33,7 @@ class DataRace(AssertionError):
     """Go's race detector found a data race in a launcher."""
 
 
+@cache  # each command to a launcher needs its path
 def go_build(source: str, name: str, **variables: str) -> Path:
     """Builds a Go main package of this repository, with -X main.<variable>; cached by content."""
     folder, race = ROOT / source, RACE and source == LAUNCHER
@@ -230,11 +233,13 @@ class LauncherProcess:
 
 
 class Load:
-    """A process that sends requests, each on a new connection, until stop()."""
+    """A process that sends requests, each on a new connection, until stop(). Without `-requests`
+    or `-rate`, it sends LOAD_RATE a second: more would take the CPU time of all other tests."""
 
     def __init__(self, url: str, *args: str, seconds: int = 60, under: Sequence[str] = ()) -> None:
         binary = go_build("tests/functional/load", "load")
-        options = ["-url", url, "-concurrency", "4", "-duration", f"{seconds}s", *args]
+        rate = [] if "-requests" in args else ["-rate", str(LOAD_RATE)]
+        options = ["-url", url, "-concurrency", "4", "-duration", f"{seconds}s", *rate, *args]
         command = [*under, str(binary), *options]  # under: a command that runs the load
         self.process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
 

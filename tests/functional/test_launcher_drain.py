@@ -192,7 +192,7 @@ def test_no_request_fails_when_the_old_process_closes_its_listener(tmp_path: Pat
         tmp_path, [str(go_server("v1")), f"127.0.0.1:{port}"], options
     ) as launcher:
         until("it listens", lambda: listens("127.0.0.1", port))
-        load = Load(f"http://127.0.0.1:{port}/", "-concurrency", "16")
+        load = Load(f"http://127.0.0.1:{port}/", "-concurrency", "16", "-rate", "0")
         for _ in range(10):
             launcher.must("upgrade")
             until("promotion", lambda: launcher.status()["upgrade"]["state"] == "promoted")
