@@ -52,7 +52,8 @@ CLUSTERS := 3  # at the same time; each runs one test file after the other
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: $(VENV)/stamp  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
 	$(BIN)/python -m tests.cluster build
-	CI=1 $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
+	CI=1 $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
 	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
 
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in 20 minutes; make conformance ONLY="nginx redis"

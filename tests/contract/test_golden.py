@@ -46,6 +46,7 @@ GENERATION = m.ProcessGeneration(
     reloading=True,
     stored=5,
     drain_ms=4.5,
+    hidden=2,
     connections=8,
     cpu_seconds=0.5,
     accepted=9,

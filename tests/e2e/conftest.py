@@ -3,6 +3,7 @@
 import itertools
 import os
 import re
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -26,6 +27,14 @@ RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 NUMBERS = itertools.count(1)
 MAX_REASON_LENGTH = 600  # characters
 OPERATOR_SECONDS = 180.0  # the kubelet waits longer each time before it restarts a container
+# Few tests, but long ones. If they started last, the other clusters would wait for them.
+LONGEST = ("test_operator_killed.py", "test_upgrade_under_load.py")
+
+
+def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
+    """The longest files first, then those with the most tests."""
+    tests = Counter(item.path for item in items)
+    items.sort(key=lambda item: (item.path.name not in LONGEST, -tests[item.path]))
 
 
 @pytest.fixture(scope="session")

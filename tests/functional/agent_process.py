@@ -114,7 +114,7 @@ class Pod:
         return True
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
-        context = ssl.create_default_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loading the system's CAs is slow
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.load_cert_chain(self.operator_pem)
         data = None if body is None else json.dumps(body).encode()

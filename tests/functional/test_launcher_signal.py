@@ -28,7 +28,7 @@ def test_no_request_fails_during_upgrades_a_bad_version_and_a_rollback(
     server, port = KINDS[kind](), free_port()
     with running(server, tmp_path, port, "200ms") as launcher:
         until("the server listens", lambda: listens("127.0.0.1", port))
-        load = Load(f"http://127.0.0.1:{port}/", seconds=300)
+        load = Load(f"http://127.0.0.1:{port}/", "-rate", "200", seconds=300)
         for number in range(UPGRADES):
             version = "v2" if number % 2 == 0 else "v1"
             launcher.must("upgrade", *artifact(server, tmp_path, version))
