@@ -120,10 +120,11 @@ class BoundedServer:
         asyncio.get_running_loop().add_reader(listener, self._accept, listener)
 
     def _accept(self, listener: socket.socket) -> None:
-        """Takes all queued connections that have room: with one in each iteration of a busy event
-        loop, the last would wait for seconds."""
+        """Takes several: with one in each iteration of a busy event loop, the last would wait for
+        seconds. Beyond a quarter of the limit it takes one, so that the oldest are answered before
+        new ones replace them."""
         for _ in range(BACKLOG):
-            if not self._accept_one(listener) or len(self._unverified) >= self._most:
+            if not self._accept_one(listener) or len(self._unverified) >= self._most // 4:
                 return
 
     def _accept_one(self, listener: socket.socket) -> bool:

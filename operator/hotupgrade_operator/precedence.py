@@ -12,9 +12,9 @@ from collections.abc import Callable
 from contextlib import suppress
 
 CLAIM_SECONDS = 1.0
-MAX_PAUSE_SECONDS = 1.0
+MAX_PAUSE_SECONDS = 0.5  # it counts for the timeouts of calls to agents
 IDLE_SECONDS = 0.00005  # an iteration of an event loop that has nothing to do takes less CPU time
-# Any client in the cluster can call the webhook, so the reconciles keep a part of the time.
+# Any client in the cluster can call the webhook, so the reconciles run for a part of the time.
 MIN_SHARE, MIN_TURN_SECONDS = 0.2, 0.01
 
 
@@ -26,7 +26,10 @@ def turn_seconds(paused_seconds: float) -> float:
 class Precedence:
     """Create it in the event loop that runs first. It costs nothing without a claim."""
 
-    def __init__(self, max_pause_seconds: float = MAX_PAUSE_SECONDS) -> None:
+    def __init__(
+        self, max_pause_seconds: float = MAX_PAUSE_SECONDS, idle_seconds: float = IDLE_SECONDS
+    ) -> None:
+        self._idle_seconds = idle_seconds
         self._first = asyncio.get_running_loop()
         self._max_pause_seconds = max_pause_seconds
         self._until = 0.0  # of the monotonic clock
@@ -34,9 +37,8 @@ class Precedence:
 
     def claim(self) -> None:
         """The first loop has a request; it gets precedence for CLAIM_SECONDS."""
-        now = time.monotonic()
-        expired, self._until = now >= self._until, now + CLAIM_SECONDS
-        if expired:
+        before, self._until = self._until, time.monotonic() + CLAIM_SECONDS
+        if time.monotonic() >= before:  # read afterwards: `give_way` may have ended just now
             with suppress(RuntimeError):  # the other loop is closed
                 self._notify()
 
@@ -61,7 +63,7 @@ class Precedence:
     def _find_idle(self, idle: threading.Event, used_before: float) -> None:
         """Runs in each iteration of the first loop, until one takes almost no CPU time."""
         used = time.thread_time()
-        if used - used_before < IDLE_SECONDS:
+        if used - used_before < self._idle_seconds:
             idle.set()
         if not idle.is_set():
             self._first.call_soon(self._find_idle, idle, used)

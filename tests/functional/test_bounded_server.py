@@ -2,9 +2,10 @@
 
 import asyncio
 import gc
+import socket
 import ssl
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import ExitStack, asynccontextmanager
 
 import pytest
 from aiohttp import web
@@ -161,3 +162,16 @@ async def test_a_port_that_is_taken_is_an_error() -> None:
     async with serving(None) as port:
         with pytest.raises(OSError, match="in use"):
             await BoundedServer(Echo, None, MOST).start("127.0.0.1", port)
+
+
+async def test_burst_beyond_the_limit_is_answered() -> None:
+    server, port = BoundedServer(Echo, None, most_unverified=32), free_port()
+    await server.start("127.0.0.1", port)
+    with ExitStack() as stack:
+        stack.callback(server.close)
+        address = ("127.0.0.1", port)
+        clients = [stack.enter_context(socket.create_connection(address, 60)) for _ in range(40)]
+        for client in clients:  # the event loop has not run yet
+            client.sendall(b"x")
+        answers = await asyncio.to_thread(lambda: [client.recv(1) for client in clients])
+    assert answers == [b"x"] * 40

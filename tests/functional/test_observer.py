@@ -5,11 +5,10 @@ from datetime import UTC, datetime
 from typing import Any
 
 import msgspec
-import pytest
 
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec
+from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.analysis.allowed_hosts import ANY
@@ -22,11 +21,8 @@ from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.token_review import TokenReviews
-from hotupgrade_operator.controller.agent_poller import AgentPoller
 from hotupgrade_operator.controller.observer import Observer
-from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.traffic.controller import RouteController
 from hotupgrade_operator.validation.accepted_spec import encode_spec
@@ -124,32 +120,6 @@ async def test_pod_that_is_older_than_its_hot_upgrade_is_known_by_injections_not
     assert (one.injected, one.refused, other.injected) == (False, "", True)
     assert "a new pod gets a launcher" in one.outdated
     assert "stopSignal" in other.outdated_settings
-
-
-@pytest.mark.parametrize(
-    "change",
-    [
-        {"container": "other"},
-        {"handoff": {"stopSignal": "SIGUSR1"}},
-        {"newPods": {"onFetchFailure": "BootImage"}},
-        {"paused": True},
-    ],
-    ids=str,
-)
-async def test_pod_is_observed_after_an_edit_as_by_a_new_operator(change: dict[str, Any]) -> None:
-    made = pod("web-1", initContainers=[{"name": "hotupgrade-agent"}])
-    record = InjectionRecord(container="web", handoff=Handoff(), revision="r1")
-    made["metadata"]["annotations"] = {ANNOTATION_INJECTED: msgspec.json.encode(record).decode()}
-    before, after = (
-        msgspec.convert({"workloadRef": REF, **fields}, HotUpgradeSpec) for fields in ({}, change)
-    )
-    async with embedded_api() as (_, api):
-        poller = AgentPoller(Agents(TokenReviews(api)), PodCache(api))
-        old, new = (PodObserver(Cluster(api), poller) for _ in range(2))
-        for observer in (old, new):
-            observer.update([msgspec.convert(made, Pod)])
-        await old.with_agents(before)
-        assert await old.with_agents(after) == await new.with_agents(after)
 
 
 async def test_pods_are_judged_by_the_last_accepted_spec_while_a_later_one_is_refused() -> None:

@@ -102,7 +102,7 @@ async def test_pod_that_changes_hands_wakes_both() -> None:
         assert sorted(woken) == [("default", "other"), ("default", "web")]
 
 
-async def test_pod_that_ends_or_comes_later_is_judged_anew() -> None:
+async def test_pod_that_ends_or_comes_later_is_checked_again() -> None:
     ref = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
     async with watched() as (server, pods, _):
 
@@ -110,13 +110,13 @@ async def test_pod_that_ends_or_comes_later_is_judged_anew() -> None:
             return [each.metadata.name for each in pods.pods_of_workload("default", "web", ref, ())]
 
         assert of_workload() == ["before"]
-        await server.put(PODS, "default", pod("ended", phase="Failed"))
-        await until(lambda: names(pods) == ["before", "ended"])
-        assert of_workload() == ["before"]
         await server.put(PODS, "default", pod("before", phase="Succeeded"))
-        await server.delete(PODS, "default", "ended")
-        await until(lambda: names(pods) == ["before"])
+        await until(lambda: pods.pods_of("default", "web")[0].status.phase == "Succeeded")
         assert of_workload() == []
+        await server.put(PODS, "default", pod("later"))
+        await server.put(PODS, "default", pod("later-failed", phase="Failed"))
+        await until(lambda: len(names(pods)) == 3)
+        assert of_workload() == ["later"]
 
 
 async def test_answer_to_a_write_is_not_undone_by_an_older_event() -> None:

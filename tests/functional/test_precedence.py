@@ -1,4 +1,4 @@
-"""The reconciles' thread pauses for a busy webhook, but not for ever."""
+"""The reconciles' thread pauses for a busy webhook, but not forever."""
 
 import asyncio
 import time
@@ -51,7 +51,7 @@ async def answer(requests: int, precedence: Precedence) -> None:
 
 
 async def test_reconciles_pause_until_the_webhook_is_idle() -> None:
-    precedence = Precedence(max_pause_seconds=3600)
+    precedence = Precedence(max_pause_seconds=120, idle_seconds=0.0009)
     async with reconciling(precedence) as done:
         for _ in range(MAX_REQUESTS // 500):
             before = done.count

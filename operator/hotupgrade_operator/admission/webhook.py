@@ -1,5 +1,6 @@
 """The mutating webhook. It admits every pod: if it cannot inject one, it says why on the pod."""
 
+import asyncio
 import logging
 import ssl
 from typing import Any
@@ -7,6 +8,7 @@ from typing import Any
 import msgspec
 from aiohttp import web
 from aiohttp.http import HttpProcessingError
+from aiohttp.typedefs import Handler
 
 from hotupgrade_api import tls
 from hotupgrade_api.injection_record import InjectionRecord
@@ -50,7 +52,7 @@ class Webhook:
 
     async def start(self) -> HttpServer:
         """Serves until it is cleaned up. `set_identity` comes first."""
-        app = web.Application(client_max_size=MAX_BODY_BYTES)
+        app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
         app.add_routes([web.post(PATH, self._review), web.post(HOLD_PATH, self._rollouts.review)])
         runner = web.AppRunner(
             app,
@@ -64,14 +66,22 @@ class Webhook:
             runner, address, MAX_CONNECTIONS, self._context, self._precedence.claim
         )
 
+    @web.middleware
+    async def _claim(self, incoming: web.Request, handler: Handler) -> web.StreamResponse:
+        self._precedence.claim()
+        return await handler(incoming)
+
     async def _review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming)
-        self._precedence.claim()
         operations, warning = list[dict[str, Any]](), ""
         try:
             after, warning = await self._injected(request)
             operations = pod_patch(request.object, after)
             result = "refused" if warning else "injected" if operations else "unchanged"
+        except asyncio.CancelledError:
+            log.warning("cannot inject a pod of %s in time: the caller has gone", request.namespace)
+            metrics.INJECTIONS.labels("error").inc()
+            raise
         except Exception:
             # The pod must start, even without launcher and agent. The status says so.
             log.exception("cannot inject a pod of namespace %s", request.namespace)

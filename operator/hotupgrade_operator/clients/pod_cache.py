@@ -22,7 +22,7 @@ class PodCache:
         self._subscribers: list[Subscriber] = []
         self._pods: dict[ObjectKey, Pod] = {}
         self._by_hot_upgrade: dict[ObjectKey, dict[str, Pod]] = {}  # then by name
-        self._origins: dict[ObjectKey, list[Pod]] = {}  # by the same; made when it is needed
+        self._origins: dict[ObjectKey, list[Pod]] = {}  # one pod of each origin, by HotUpgrade
         self._publishing: dict[str, tuple[str, str]] = {}  # by the pod's UID
         self.synced = asyncio.Event()
 
@@ -89,13 +89,13 @@ class PodCache:
         return [pod for _, pod in sorted(self._pods.items()) if pod.enlargement is not None]
 
     def update(self, pod: Pod, /, listed: bool = False) -> None:
-        """Adds or replaces a pod, unless the known one is as new: the answer to a write and the
-        watch race each other, and the resource versions of one kind are ordered (KEP-5504).
+        """Adds or replaces a pod, unless the known one is at least as new: the answer to a write
+        and the watch race each other.
         listed: the pod comes from a list, which holds whatever its version: etcd may have been
         restored."""
         known = self._pods.get(pod.key)
         same = known is not None and known.metadata.uid == pod.metadata.uid
-        if same and known is not None and not listed and pod.version <= known.version:
+        if same and known is not None and not listed and _is_known(pod, known):
             return
         if known is not None and known.hot_upgrade_key != pod.hot_upgrade_key:
             self._remove(pod.key)
@@ -141,3 +141,9 @@ class PodCache:
             if not siblings:
                 del self._by_hot_upgrade[known.hot_upgrade_key]
         return known
+
+
+def _is_known(pod: Pod, known: Pod) -> bool:
+    """The resource versions of one kind are ordered (KEP-5504)."""
+    same = pod.metadata.resource_version == known.metadata.resource_version
+    return same or pod.version < known.version

@@ -17,6 +17,11 @@ class SharedCalls:
         task = self._running.get(key)
         if task is None:
             task = self._running[key] = asyncio.create_task(call())
-            task.add_done_callback(lambda _: self._running.pop(key))
+            task.add_done_callback(lambda _: self._end(key))
         answer: T = await asyncio.shield(task)
         return answer
+
+    def _end(self, key: Hashable) -> None:
+        task = self._running.pop(key)
+        if not task.cancelled():
+            task.exception()  # asyncio would log it if every caller was cancelled

@@ -91,9 +91,9 @@ class PodObserver:
         self._spec, self._drifts = spec, {}
 
     def _changes_pods(self, spec: HotUpgradeSpec) -> bool:
-        """Whether a pod is observed otherwise with this spec. Usually only the version is new."""
+        """Whether a pod is observed differently with this spec; not if only the version is new."""
         texts = {each.pod.metadata.annotations.injected for each in self._pods.values()}
-        return _beside_drift(spec) != _beside_drift(self._spec) or any(
+        return _other_spec_fields(spec) != _other_spec_fields(self._spec) or any(
             drift.find_drift(record, spec) != drift.find_drift(record, self._spec)
             for record in map(read_record, texts)
         )
@@ -124,7 +124,7 @@ class PodObserver:
         return each.with_agent
 
 
-def _beside_drift(spec: HotUpgradeSpec) -> tuple[object, ...]:
+def _other_spec_fields(spec: HotUpgradeSpec) -> tuple[object, ...]:
     """What else `_with_spec` and `_with_agent` read of a spec."""
     secret = spec.artifact.secret_ref if spec.artifact else None
     return spec is UNREAD, spec.new_pods, spec.handoff.mode, secret

@@ -38,7 +38,9 @@ class _Entry:
     """What the queue knows of one HotUpgrade."""
 
     changed: asyncio.Event = field(default_factory=asyncio.Event)  # since its reconcile began
-    urgent: asyncio.Event = field(default_factory=asyncio.Event)  # the same, by `add_urgent`
+    urgent: asyncio.Event = field(
+        default_factory=asyncio.Event
+    )  # `add_urgent` was called since then
     took_seconds: float = 0.0  # its last reconcile
     soon: asyncio.TimerHandle | None = None
 
@@ -52,7 +54,7 @@ class ReconcileQueue:
         pods: PodCache,
         rest_after: Callable[[float], float] = lambda took: min(took, MAX_REST_SECONDS),
     ) -> None:
-        """rest_after: the seconds to rest after a reconcile that took so many."""
+        """rest_after: the seconds to rest after a reconcile, given how long it took."""
         self._reconciler = reconciler
         self._pods = pods
         self._rest_after = rest_after
@@ -111,7 +113,12 @@ class ReconcileQueue:
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def _run(self, key: ObjectKey) -> None:
-        entry = self._entries[key]
+        try:
+            await self._repeat(key, self._entries[key])
+        finally:
+            del self._entries[key]
+
+    async def _repeat(self, key: ObjectKey, entry: _Entry) -> None:
         await self._pods.synced.wait()  # before that, every pod would seem to be deleted
         failures = 0
         while True:
@@ -121,7 +128,6 @@ class ReconcileQueue:
                 if delay is None:
                     if entry.changed.is_set():
                         continue  # it may have been created again meanwhile
-                    del self._entries[key]
                     return
             except ApiError as error:
                 metrics.RECONCILE_ERRORS.inc()

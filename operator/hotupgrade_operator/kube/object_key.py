@@ -3,4 +3,5 @@
 from collections.abc import Callable
 
 ObjectKey = tuple[str, str]  # namespace and name
-Subscriber = Callable[[str, str], None]  # gets those of a HotUpgrade that has to be reconciled
+# Gets the namespace and name of a HotUpgrade that has to be reconciled.
+Subscriber = Callable[[str, str], None]

@@ -28,7 +28,7 @@ def remaining_blocker(
     """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
     if not rollback and status.current_step_index < len(seen.spec.strategy.steps):
         return None
-    if _first_pods_go_on(seen, left):
+    if _hot_upgrades_continue(seen, left):
         return None
     targets = {pod.name: stable_target(status, pod) if rollback else target for pod, _ in left}
     lacking = tuple(
@@ -49,7 +49,7 @@ def remaining_blocker(
     return min(reasons, key=lambda blocker: blocker.lasting, default=None)
 
 
-def _first_pods_go_on(seen: Observation, left: Standings) -> bool:
+def _hot_upgrades_continue(seen: Observation, left: Standings) -> bool:
     """The usual case, found without the blockers of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
     standings = [standing for _, standing in left]

@@ -43,7 +43,7 @@ class Client:
 
 @pytest.fixture
 async def client(pod: AppPod) -> AsyncIterator[Client]:
-    context = ssl.create_default_context()
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
     context.load_cert_chain(pod.operator_pem)
     agents = Agents(Reviewer())

@@ -9,12 +9,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Hidden counts the processes whose descriptors and memory the launcher may not read.
+// Hidden counts the processes whose memory the launcher may not read.
 func Hidden(pids []int) (count int) {
 	for _, pid := range pids {
-		var program unix.Stat_t
-		err := asOwner(uint32(pid), func() error { return unix.Stat("/proc/"+strconv.Itoa(pid)+"/exe", &program) })
-		if errors.Is(err, os.ErrPermission) {
+		if _, err := ReadMemory(uint32(pid), 0, 0); errors.Is(err, os.ErrPermission) {
 			count++
 		}
 	}
