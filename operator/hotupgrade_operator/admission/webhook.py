@@ -67,9 +67,9 @@ class Webhook:
         )
 
     @web.middleware
-    async def _claim(self, incoming: web.Request, handler: Handler) -> web.StreamResponse:
+    async def _claim(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         self._precedence.claim()
-        return await handler(incoming)
+        return await handler(request)
 
     async def _review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming)

@@ -38,9 +38,7 @@ class _Entry:
     """What the queue knows of one HotUpgrade."""
 
     changed: asyncio.Event = field(default_factory=asyncio.Event)  # since its reconcile began
-    urgent: asyncio.Event = field(
-        default_factory=asyncio.Event
-    )  # `add_urgent` was called since then
+    urgent: asyncio.Event = field(default_factory=asyncio.Event)  # `add_urgent` since then
     took_seconds: float = 0.0  # its last reconcile
     soon: asyncio.TimerHandle | None = None
 
