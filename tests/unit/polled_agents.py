@@ -53,7 +53,7 @@ class Agents:
             raise self.error
         return self.answer(pod_uid)
 
-    def can_watch(self, address: str) -> bool:
+    def is_connected(self, address: str) -> bool:
         return self.connected
 
     async def watch(

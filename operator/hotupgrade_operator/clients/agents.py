@@ -62,7 +62,8 @@ class Agents:
         """Raises AgentUnreachable, also if another pod responds (a reused IP)."""
         return await self._status(address, pod_uid, *await self._call("GET", address, STATUS_PATH))
 
-    def can_watch(self, address: str) -> bool:
+    def is_connected(self, address: str) -> bool:
+        """Whether a connection is kept: a call needs no handshake, and a watch is possible."""
         return self._connections.is_kept(address)
 
     async def watch(

@@ -20,6 +20,9 @@ JSON_PATCH = "application/json-patch+json"
 MERGE_PATCH = "application/merge-patch+json"
 MERGE_BY_NAME = "application/strategic-merge-patch+json"  # of containers and other named parts
 
+# `api_call` limits the time. The library would start a second timer for each request.
+NO_TIMEOUT = aiohttp.ClientTimeout()
+
 Query = Mapping[str, str | int]
 Body = Mapping[str, Any] | list[Any]
 
@@ -61,7 +64,7 @@ class ObjectClient:
         """The answer of a watch, which goes on for up to so many seconds. namespace: empty for
         all."""
         request = _Request("GET", self._resource.path(namespace), query, accept=accept)
-        return await self._send(request, seconds)
+        return await self._send(request, aiohttp.ClientTimeout(total=seconds))
 
     async def create(self, namespace: str, body: Body) -> bytes:
         return await self._answer(_Request("POST", self._resource.path(namespace), body=body))
@@ -91,7 +94,7 @@ class ObjectClient:
         return await read_answer(await self._send(request))
 
     async def _send(
-        self, request: _Request, seconds: float | None = None
+        self, request: _Request, limit: aiohttp.ClientTimeout = NO_TIMEOUT
     ) -> aiohttp.ClientResponse:
         parts = await self._api.param_serialize(
             request.method,
@@ -101,6 +104,6 @@ class ObjectClient:
             body=request.body,
             auth_settings=["BearerToken"],
         )
-        answer = await self._api.call_api(*parts, _request_timeout=seconds)
+        answer = await self._api.call_api(*parts, _request_timeout=limit)
         response: aiohttp.ClientResponse = answer.response
         return response

@@ -43,7 +43,7 @@ class AgentWatcher:
         uid = known.status.pod_uid
         if uid not in self._tasks:
             pod = self._watchable_pod(known)
-            if pod is None or not self._agents.can_watch(address := pod.agent_address):
+            if pod is None or not self._agents.is_connected(address := pod.agent_address):
                 return False
             self._tasks[uid] = asyncio.create_task(self._run(pod, address, reports_fetch))
         return True

@@ -13,7 +13,13 @@ from hotupgrade_operator.controller.orphans import OrphanCleanup
 from hotupgrade_operator.controller.pod_actions import PodActions
 from hotupgrade_operator.controller.workload_actions import WorkloadActions
 from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.model.actions import Action, PodAction, PublishRevision, WorkloadAction
+from hotupgrade_operator.model.actions import (
+    Action,
+    PodAction,
+    PublishRevision,
+    RollBack,
+    WorkloadAction,
+)
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.traffic.controller import RouteController
 from hotupgrade_operator.workers import for_each
@@ -33,6 +39,7 @@ class Executor:
         routes: RouteController,
     ) -> None:
         self._cluster = cluster
+        self._agents = agents
         self._pods = pods
         self._routes = routes
         self._pod_actions = PodActions(cluster, agents, pods, certificates)
@@ -92,7 +99,16 @@ class Executor:
             if answer is not None:
                 answers[name] = answer
 
-        await for_each(by_pod, execute, MAX_CONCURRENT)
+        # Rollbacks that need no handshake are all sent before the first answer is read.
+        first = {
+            name
+            for name, planned in by_pod.items()
+            if isinstance(planned[0], RollBack) and self._agents.is_connected(addresses[name])
+        }
+        await asyncio.gather(
+            for_each(first, execute, len(first)),
+            for_each([name for name in by_pod if name not in first], execute, MAX_CONCURRENT),
+        )
         return answers
 
     def _publish(self, action: PublishRevision, seen: Observation, address: str) -> None:

@@ -44,16 +44,21 @@ def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodStat
     return () if fetching and reports_fetch else PASSING
 
 
+def is_failed(status: AgentStatus) -> bool:
+    """Whether its last upgrade has failed."""
+    return status.progress is not None and status.progress.state is PodState.FAILED
+
+
 def waits(status: AgentStatus) -> bool:
     """Whether the pod waits for a retry or for memory."""
     room = headroom_of(status.launcher) if status.launcher else None
-    return _is_failed(status) or (room is not None and room.lacks)
+    return is_failed(status) or (room is not None and room.lacks)
 
 
 def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
     """Whether the upgrade has failed meanwhile, and not because the operator asked for that."""
     requested = now.progress is not None and now.progress.reason is FailureReason.REQUESTED
-    return _is_failed(now) and not requested and before.progress != now.progress
+    return is_failed(now) and not requested and before.progress != now.progress
 
 
 def differs(before: AgentStatus, now: AgentStatus) -> bool:
@@ -65,10 +70,6 @@ def differs(before: AgentStatus, now: AgentStatus) -> bool:
 
 def _launcher_runs(status: AgentStatus) -> bool:
     return status.launcher is not None and not status.launcher.stopping
-
-
-def _is_failed(status: AgentStatus) -> bool:
-    return status.progress is not None and status.progress.state is PodState.FAILED
 
 
 def _content(status: AgentStatus) -> tuple[object, ...]:

@@ -10,10 +10,10 @@ from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import stable_target
 from hotupgrade_operator.rollout.blockers import find_blockers
-from hotupgrade_operator.rollout.pod_counts import lost_in_flight, present, weight_of
+from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, weight_of
 from hotupgrade_operator.rollout.resizes import start_with_room
 from hotupgrade_operator.rollout.stage import Stage, current_stage, share_of
-from hotupgrade_operator.rollout.start_upgrade import STARTABLE, may_start
+from hotupgrade_operator.rollout.start_upgrade import may_start
 from hotupgrade_operator.rollout.steps import window_is_over
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
@@ -32,7 +32,7 @@ def upgrade(
     stage = current_stage(seen.spec, status, target, standings)
     promotes = window_is_over(seen.spec, status, now) or not stage.held
     blockers = find_blockers(seen.spec, standings)
-    pods = present(standings) - len(blockers)
+    pods = counted(standings) - len(blockers)
     free = _free_places(status, stage, standings, seen.spec.strategy.max_concurrent, pods)
     actions: list[PodAction] = []
     for pod, standing in standings:
@@ -56,8 +56,6 @@ def roll_back(
     blockers = find_blockers(seen.spec, standings)
     actions: list[PodAction] = []
     for pod, standing in standings:
-        if standing not in STARTABLE:
-            continue
         target = stable_target(status, pod)
         may = may_start(seen, status, pod, standing, target, now)
         if may and (pod.name not in blockers or not pod.ready):

@@ -13,11 +13,11 @@ NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 
 def upgradable(spec: HotUpgradeSpec, standings: Standings) -> int:
     """How many pods can be upgraded hot, or were."""
-    return present(standings) - len(find_blockers(spec, standings))
+    return counted(standings) - len(find_blockers(spec, standings))
 
 
-def present(standings: Standings) -> int:
-    """How many pods count."""
+def counted(standings: Standings) -> int:
+    """How many pods neither start, nor end, nor have another image."""
     return sum(1 for _, standing in standings if standing not in NOT_COUNTED)
 
 

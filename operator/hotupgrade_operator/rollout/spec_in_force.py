@@ -6,9 +6,9 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
-from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.agent_activity import is_failed
+from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Desired, Target, desired_revision
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
@@ -47,21 +47,13 @@ def _retry_after_edit(
         status = msgspec.structs.replace(status, rollout=Rollout())
     if status.fallback_revision:
         return status
+    with_failure = tuple(pod for pod in seen.pods if pod.agent and is_failed(pod.agent))
     failed = {
         pod.uid
-        for pod, standing in find_standings(replace(seen, pods=_with_failure(seen)), status, target)
+        for pod, standing in find_standings(replace(seen, pods=with_failure), status, target)
         if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
     }
     if not failed:
         return status
     in_flight = [uid for uid in status.in_flight if uid not in failed]
     return msgspec.structs.replace(status, attempt=status.attempt + 1, in_flight=in_flight)
-
-
-def _with_failure(seen: Observation) -> tuple[PodObservation, ...]:
-    """The pods whose last upgrade has failed."""
-    return tuple(
-        pod
-        for pod in seen.pods
-        if pod.agent and pod.agent.progress and pod.agent.progress.state is PodState.FAILED
-    )

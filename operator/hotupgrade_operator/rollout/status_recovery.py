@@ -22,12 +22,8 @@ from hotupgrade_operator.rollout.stability import is_stable
 
 def recover_attempt(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
     """Counts on from the last attempt that an agent knows: agents refuse older commands."""
-    known = [
-        attempt_of(pod.agent.progress.id, seen.uid) or 0
-        for pod in seen.pods
-        if pod.agent and pod.agent.progress
-    ]
-    attempt = max(known, default=0)
+    commands = {pod.agent.progress.id for pod in seen.pods if pod.agent and pod.agent.progress}
+    attempt = max((attempt_of(command, seen.uid) or 0 for command in commands), default=0)
     return status if attempt <= status.attempt else msgspec.structs.replace(status, attempt=attempt)
 
 

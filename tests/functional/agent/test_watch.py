@@ -76,7 +76,7 @@ async def test_watch_without_news_is_answered_and_keeps_its_connection(client: C
     assert after is not None
     assert after.sequence == before.sequence
     await asyncio.sleep(11)  # the agent would close it if the watch's body were still missing
-    assert client.agents.can_watch(client.address)
+    assert client.agents.is_connected(client.address)
 
 
 async def test_command_ends_the_watch_and_uses_its_connection(
@@ -100,7 +100,7 @@ async def test_watch_fails_when_the_agent_ends(pod: AppPod, client: Client) -> N
     pod.kill_python()
     with pytest.raises(AgentUnreachable):
         await watch
-    assert not client.agents.can_watch(client.address)
+    assert not client.agents.is_connected(client.address)
 
 
 def test_watch_whose_body_has_arrived_does_not_wait(pod: AppPod) -> None:

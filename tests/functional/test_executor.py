@@ -1,4 +1,4 @@
-"""When the operator writes which revision a pod runs, against a small API server."""
+"""When the operator sends commands and writes labels, against a small API server."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -16,8 +16,8 @@ from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.token_review import TokenReviews
-from hotupgrade_operator.controller.executor import Executor
-from hotupgrade_operator.model.actions import PublishRevision
+from hotupgrade_operator.controller.executor import MAX_CONCURRENT, Executor
+from hotupgrade_operator.model.actions import PublishRevision, RollBack
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.traffic.controller import RouteController
 from tests.functional.operator_parts import embedded_api, settings, until
@@ -27,13 +27,13 @@ KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
 
 
 @asynccontextmanager
-async def started() -> AsyncIterator[tuple[Executor, ApiServer, Observation]]:
+async def started(agents=None) -> AsyncIterator[tuple[Executor, ApiServer, Observation]]:
     """With one pod."""
     chosen = settings()
     async with embedded_api() as (server, api):
         made = {"metadata": {"name": "web-0", "labels": {"hotupgrade.io/name": "web"}}}
         uid = (await server.put(kind_of("pods"), "default", made))["metadata"]["uid"]
-        pods, agents = PodCache(api), Agents(TokenReviews(api))
+        pods, agents = PodCache(api), agents or Agents(TokenReviews(api))
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
         acts = Executor(Cluster(api), agents, pods, rotation, RouteController(api, chosen))
         watch = asyncio.create_task(pods.run())
@@ -85,3 +85,31 @@ async def test_label_of_an_earlier_plan_is_not_written_any_more() -> None:
         assert label(server) is None
         await acts.execute(publish(seen, "r1"), seen, ADDRESSES)
         await until(lambda: label(server) == "r1")
+
+
+class SilentAgents:
+    """They answer when `answer` is set. An address says whether a connection to it is kept."""
+
+    def __init__(self) -> None:
+        self.commanded: list[str] = []
+        self.answer = asyncio.Event()
+
+    def is_connected(self, address):
+        return address == "kept"
+
+    async def roll_back(self, address, command):
+        self.commanded.append(address)
+        await self.answer.wait()
+
+
+async def test_rollbacks_on_kept_connections_come_first_and_wait_for_no_answer() -> None:
+    many, agents = 3 * MAX_CONCURRENT, SilentAgents()
+    addresses = {f"{kind}-{number}": kind for kind in ("new", "kept") for number in range(many)}
+    actions = tuple(RollBack(pod(name), "1", "r2", "it failed") for name in addresses)
+    async with started(agents) as (acts, _, seen):
+        executing = asyncio.create_task(acts.execute(actions, seen, addresses))
+        await until(lambda: "new" in agents.commanded)
+        assert agents.commanded == ["kept"] * many + ["new"] * MAX_CONCURRENT
+        agents.answer.set()
+        await executing
+    assert len(agents.commanded) == 2 * many
