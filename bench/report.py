@@ -122,8 +122,8 @@ There were 1,000 new connections a second and {UPGRADES} upgrades, one every
 |---|---|---|---|---|
 {latency}
 
-The p99.9 during upgrades is {ratio:.2f} times the normal one, because two processes share the CPUs
-while one starts.
+The p99.9 during upgrades is {ratio:.2f} times the normal one. Two processes share the CPUs while
+one starts.
 
 ## Time for one upgrade, in milliseconds
 
