@@ -33,8 +33,11 @@ test:  ## runs all tests that need no cluster
 test-python: $(VENV)/stamp
 	$(BIN)/pytest --numprocesses $(strip $(WORKERS)) --dist loadfile --no-loadscope-reorder  # files with few, long tests not last
 
+# Each state of the model has one goroutine, so the race detector would only make the search slow.
+MODEL := TestEveryInterleaving|TestTheModel
 test-go:
-	set -e; for module in $(GO_MODULES); do (cd $$module && go test -race -count=1 -timeout 20m ./...); done
+	set -e; for module in $(GO_MODULES); do (cd $$module && go test -race -count=1 -timeout 20m -skip '$(MODEL)' ./...); done
+	cd sidecar/launcher && go test -count=1 -run '$(MODEL)' ./internal/launcher
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
 	RACE=1 $(BIN)/pytest tests/functional

@@ -1,20 +1,22 @@
 """Builds deploy/Dockerfile.* with buildah, without a container engine or a registry: on a base
 image that is made here, and with the Go of this machine."""
 
+import fcntl
 import json
 import shutil
 import subprocess
-import tempfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from tests.cluster.cache import cached, digest
 from tests.cluster.images import debian
 
 ROOT = Path(__file__).resolve().parents[1]
 BASE = "localhost/base:1"
+NAMES = ("launcher", "agent", "operator")
 CERTIFICATES = "/etc/ssl/certs"
 PATH = "/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -29,13 +31,13 @@ class Buildah:
         command = ["buildah", *storage, verb, *arguments]
         return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True).stdout.strip()
 
-    def remove_all(self) -> None:
+    def clean(self) -> None:
+        """Keeps the layers of the last build, for the next one."""
         self("rm", "--all")
+        self("rmi", "--prune")
         mounted = self.store / "root/overlay"  # buildah leaves it mounted
         if mounted.is_mount():
             subprocess.run(["umount", str(mounted)], check=True)
-        # A mount that is left may lead out of the folder: do not follow it.
-        subprocess.run(["rm", "-r", "--one-file-system", str(self.store)], check=True)
 
 
 @dataclass(frozen=True)
@@ -59,18 +61,23 @@ class BuiltImage:
 
 @contextmanager
 def built_images(version: str) -> Iterator[dict[str, BuiltImage]]:
-    """The images of launcher, agent and operator. They are removed at the end."""
-    buildah = Buildah(Path(tempfile.mkdtemp(prefix="hotupgrade-images-")))
-    try:
-        _make_base(buildah)
-        yield {name: _built(buildah, name, version) for name in ("launcher", "agent", "operator")}
-    finally:
-        buildah.remove_all()
+    """The images of launcher, agent and operator. As with any builder, the layers whose input has
+    not changed come from a cache."""
+    base = debian.with_pip().file
+    buildah = Buildah(cached("buildah", digest(str(base)), lambda _: None))
+    with (buildah.store / "lock").open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another checkout may build, too
+        try:
+            if BASE not in buildah("images", "--format={{.Name}}:{{.Tag}}").split():
+                _make_base(buildah, base)
+            yield {name: _built(buildah, name, version) for name in NAMES}
+        finally:
+            buildah.clean()
 
 
-def _make_base(buildah: Buildah) -> None:
+def _make_base(buildah: Buildah, files: Path) -> None:
     container = buildah("from", "scratch")
-    buildah("add", "--quiet", container, str(debian.with_pip().file), "/")
+    buildah("add", "--quiet", container, str(files), "/")
     for bytecode in Path(buildah("mount", container)).glob("usr/lib/python3*/**/__pycache__"):
         shutil.rmtree(bytecode)  # the official images have none
     buildah("config", "--env", f"PATH={PATH}", container)

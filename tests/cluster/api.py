@@ -1,4 +1,4 @@
-"""Reads from the API server as administrator, which is faster than kubectl."""
+"""Calls the API server as administrator, which is faster than kubectl."""
 
 import json
 import ssl
@@ -9,6 +9,7 @@ from typing import Any
 import urllib3
 
 SECONDS = 10.0
+WRITE_SECONDS = 60.0  # a write may wait for webhooks
 CONNECTIONS = 10  # that stay open
 
 
@@ -41,6 +42,20 @@ class Api:
         """The decoded response, or None if the object does not exist. Raises ApiUnreachable."""
         text = self.text(path)
         return None if text is None else json.loads(text)
+
+    def create(self, path: str, manifest: object) -> None:
+        """Raises ApiUnreachable."""
+        self._write("POST", f"{path}?fieldValidation=Strict", manifest)
+
+    def delete(self, path: str) -> None:
+        """Does not wait until the object is gone. Raises ApiUnreachable."""
+        self._write("DELETE", path, None)
+
+    def _write(self, method: str, path: str, body: object) -> None:
+        try:
+            _accepted(path, self._pool.request(method, path, json=body, timeout=WRITE_SECONDS))
+        except urllib3.exceptions.HTTPError as error:
+            raise ApiUnreachable(f"{path}: {error}") from error
 
     def lines(self, path: str, seconds: float) -> Iterator[bytes]:
         """The lines of a watch until it ends. seconds: timeout for each. Raises ApiUnreachable."""

@@ -1,4 +1,4 @@
-"""Builds the programs of the cluster: Kubernetes as one binary, and containerd."""
+"""Builds the programs of the cluster: Kubernetes as one binary, kubectl and containerd."""
 
 import os
 import re
@@ -18,7 +18,6 @@ COMPONENTS = (
     "kube-scheduler",
     "kubelet",
     "kube-proxy",
-    "kubectl",
 )
 CONTAINERD = "github.com/containerd/containerd/v2/cmd"
 NO_SNAPSHOTTERS = (
@@ -30,7 +29,7 @@ VERSION_PACKAGE = "k8s.io/component-base/version"
 def build() -> list[Path]:
     """Builds everything that is not in the cache. Returns the programs of the node."""
     istio.build()
-    kubebox_key = digest_of_files(KUBEBOX / name for name in ("go.mod", "go.sum", "main.go"))
+    kubebox_key = digest_of_files([*KUBEBOX.glob("go.*"), *KUBEBOX.rglob("*.go")])
     kubebox = cached("kubebox", kubebox_key, _kubebox)
     containerd = cached("containerd", digest(versions.CONTAINERD, NO_SNAPSHOTTERS), _containerd)
     return [file for folder in (kubebox, containerd) for file in sorted(folder.iterdir())]
@@ -63,7 +62,7 @@ def _kubebox(target: Path) -> None:
         "gitMinor": found.group(2),
     }
     link = " ".join(f"-X {VERSION_PACKAGE}.{key}={value}" for key, value in version.items())
-    _go("build", "-o", str(target / "kubebox"), ".", link=link)
+    _go("build", "-o", f"{target}/", "./...", link=link)
 
 
 def _containerd(target: Path) -> None:

@@ -50,6 +50,7 @@ def start(layout: Layout, path: str) -> None:
 def run(layout: Layout, command: list[str]) -> int:
     """The command's exit code, or 125 if the cluster did not start."""
     path = f"{layout.bin}:{os.environ['PATH']}:/usr/sbin:/sbin"
+    os.environ["GOMAXPROCS"] = "1"  # clusters share the CPUs: no thread shall spin for work
     began = time.monotonic()
     try:
         start(layout, path)

@@ -97,6 +97,7 @@ state = "/run/cluster/containerd"
   sandbox = "{PAUSE}"
 [plugins.'io.containerd.cri.v1.runtime']
   restrict_oom_score_adj = true
+  stats_collect_period = "1m"  # the default of a second takes a tenth of the tests' CPU time
 [plugins.'io.containerd.cri.v1.runtime'.cni]
   bin_dirs = ["/usr/lib/cni"]
   conf_dir = "{layout.data / "cni"}"

@@ -2,7 +2,7 @@
 
 import subprocess
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar
 
 import yaml
@@ -33,7 +33,7 @@ PATHS = {  # kind, in lower case -> its API path and plural
 
 
 class Cluster:
-    """Reads through the API, and writes with kubectl, as users do."""
+    """Writes with kubectl, as users do. Reads, and what only prepares a test, use the API."""
 
     def __init__(self, layout: Layout) -> None:
         self.layout = layout
@@ -47,7 +47,16 @@ class Cluster:
         return done.stdout
 
     def apply(self, *objects: Object) -> str:
-        return self.kubectl("apply", "-f", "-", stdin=yaml.safe_dump_all(objects))
+        # Without the option, kubectl takes twice the time to read schemas that it has built in.
+        options = ("--openapi-patch=false", "-f", "-")
+        return self.kubectl("apply", *options, stdin=yaml.safe_dump_all(objects))
+
+    def create_namespace(self, name: str, labels: Mapping[str, str]) -> None:
+        self._api.create("/api/v1/namespaces", {"metadata": {"name": name, "labels": labels}})
+
+    def delete_namespace(self, name: str) -> None:
+        """Does not wait until it is gone."""
+        self._api.delete(f"/api/v1/namespaces/{name}")
 
     def get(self, kind: str, namespace: str, name: str) -> Object | None:
         """None if it does not exist."""

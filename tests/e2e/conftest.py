@@ -23,6 +23,7 @@ from tests.e2e.registry import Registry
 from tests.e2e.registry import registry as run_registry
 from tests.e2e.release import install, is_ready
 
+# Such a namespace refuses pods without restricted security, injected ones, too.
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 NUMBERS = itertools.count(1)
 MAX_REASON_LENGTH = 600  # characters
@@ -48,13 +49,13 @@ def cluster() -> Cluster:
 @pytest.fixture(scope="session")
 def operator(cluster: Cluster) -> Namespace:
     """Installs the operator and returns its namespace."""
-    cluster.apply(_namespace(OPERATOR_NAMESPACE))
+    cluster.create_namespace(OPERATOR_NAMESPACE, RESTRICTED)
     return install(cluster)
 
 
 @pytest.fixture(scope="session")
 def artifacts(cluster: Cluster) -> Artifacts:
-    cluster.apply(_namespace(NAMESPACE))
+    cluster.create_namespace(NAMESPACE, RESTRICTED)
     return Artifacts(Namespace(cluster, NAMESPACE))
 
 
@@ -111,9 +112,9 @@ def namespace(
     name = f"{words.removeprefix('test-')[:40].strip('-')}-{next(NUMBERS)}"
     # The test before may have killed every replica: without the webhook, new pods get no launcher.
     until("an operator is ready", lambda: is_ready(cluster), OPERATOR_SECONDS)
-    cluster.apply(_namespace(name))
+    cluster.create_namespace(name, RESTRICTED)
     yield Namespace(cluster, name)
-    cluster.kubectl("delete", "namespace", name, "--wait=false")
+    cluster.delete_namespace(name)
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
@@ -133,9 +134,3 @@ def pytest_unconfigure(config: pytest.Config) -> None:
         what = report.longreprtext.splitlines()
         reason = next((line for line in what if line.startswith("E ")), "")
         print(f"{report.outcome}: {report.nodeid}: {reason[1:].strip()[:MAX_REASON_LENGTH]}")
-
-
-def _namespace(name: str) -> dict[str, object]:
-    """A namespace that refuses pods without restricted security, injected ones, too."""
-    metadata = {"name": name, "labels": RESTRICTED}
-    return {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata}

@@ -10,6 +10,9 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.node import processes_of
 
 MAX_SECONDS = 600
+# Requests a second. A Service or route that is wrong stays so for longer than the time between two.
+RATE = 100
+HAND_OVER_RATE = 400  # for tests of the hand-over itself, which takes milliseconds
 
 
 @dataclass(frozen=True)
@@ -38,7 +41,7 @@ class Load:
         self,
         namespace: Namespace,
         service: str,
-        rate: int = 400,
+        rate: int = RATE,
         at_least: int = 0,
         url: str = "",
     ) -> None:

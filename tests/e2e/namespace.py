@@ -60,15 +60,16 @@ class Namespace:
         raw = self.cluster.get("hotupgrade", self.name, name) or {}
         return msgspec.convert(raw.get("status") or {}, HotUpgradeStatus)
 
-    def generation(self, name: str) -> int:
-        raw = self.cluster.get("hotupgrade", self.name, name) or {}
-        return int(raw.get("metadata", {}).get("generation", 0))
-
     def condition(self, name: str, kind: str) -> Condition | None:
         """None if the operator has not processed the current spec yet."""
-        found = next((c for c in self.status(name).conditions if c.type == kind), None)
-        current = found is not None and found.observed_generation == self.generation(name)
-        return found if current else None
+        return self.conditions(name).get(kind)
+
+    def conditions(self, name: str) -> dict[str, Condition]:
+        """Those for the current spec, by type."""
+        raw = self.cluster.get("hotupgrade", self.name, name) or {}
+        found = msgspec.convert((raw.get("status") or {}).get("conditions", []), list[Condition])
+        generation = raw.get("metadata", {}).get("generation")
+        return {each.type: each for each in found if each.observed_generation == generation}
 
     def until_condition(self, name: str, kind: str, reason: str) -> Condition:
         """Waits until the condition has this reason for the current spec."""

@@ -62,7 +62,7 @@ class Routed(ABC):
         return 100 * answers.count("v2") / SAMPLES
 
     def load(self) -> Load:
-        return Load(self.namespace, "web", rate=200, url=self.url)
+        return Load(self.namespace, "web", url=self.url)
 
     def until_share(self, index: int, percent: int) -> None:
         until_step(self.namespace, index, percent)

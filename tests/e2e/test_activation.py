@@ -5,7 +5,7 @@ import dataclasses
 from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
-from tests.e2e.load import MAX_SECONDS, Load
+from tests.e2e.load import HAND_OVER_RATE, MAX_SECONDS, Load
 from tests.e2e.local_load import LocalLoad
 from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import Namespace
@@ -35,7 +35,7 @@ def test_program_that_reports_readiness_is_upgraded_without_failed_requests(
 ) -> None:
     workload = Workload(namespace, "web", INHERITS, Options(replicas=2, handoff=activation([HTTP])))
     before = workload.pods()
-    load = Load(namespace, "web", at_least=REQUESTS)
+    load = Load(namespace, "web", HAND_OVER_RATE, REQUESTS)
     workload.upgrade(artifacts.spec("v2", "v2"))
     after = workload.pods()
     served = [response(pod) for pod in after]
@@ -63,7 +63,7 @@ def test_sockets_of_each_kind_are_handed_over_to_a_probed_program(
     workload = Workload(namespace, "web", INHERITS_EACH_KIND, options)
     (pod,) = workload.pods()
     scratch = cluster.layout.pod_volumes(pod.uid) / "scratch"
-    load = Load(namespace, "web", at_least=REQUESTS)
+    load = Load(namespace, "web", HAND_OVER_RATE, REQUESTS)
     local = LocalLoad(scratch, LOCAL, MAX_SECONDS)
     datagrams = Traffic(ECHO_PORT, pod.address, DATAGRAM_PAUSE)
     workload.upgrade(artifacts.spec("mute", "v2"))

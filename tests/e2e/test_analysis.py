@@ -45,7 +45,7 @@ def test_failed_analysis_rolls_back_every_pod_without_failed_requests(
 ) -> None:
     workload = Workload(namespace, "web", GO)
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     upgrade = workload.hot_upgrade(artifacts.spec("v2", "v2"))
     namespace.apply(analysed(upgrade, prometheus, "result < 1"))
     ready = workload.until_ready("AnalysisFailed")

@@ -71,7 +71,7 @@ def granted(user: str, rules: list[Object]) -> list[Object]:
 def authors(operator: Namespace) -> Namespace:
     """A namespace with the three users."""
     name = "authors"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     for user, rules in RULES.items():
         namespace.apply(*granted(user, rules))

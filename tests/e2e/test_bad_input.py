@@ -47,7 +47,7 @@ class Running:
 def running(operator: Namespace, artifacts: Artifacts) -> Iterator[Running]:
     """One workload under load for all of them."""
     name = "bad-input"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     workload = Workload(namespace, "web", GO)
     load = Load(namespace, "web", rate=50)
@@ -56,7 +56,7 @@ def running(operator: Namespace, artifacts: Artifacts) -> Iterator[Running]:
     yield Running(workload, valid, artifacts.address, identities)
     report = load.stop()
     assert (report.failed, set(report.versions) - {"v1", "v2"}) == (0, set()), report
-    operator.cluster.kubectl("delete", "namespace", name, "--wait=false")
+    operator.cluster.delete_namespace(name)
 
 
 def missing_parts(wrong: Wrong, answer: str) -> list[str]:

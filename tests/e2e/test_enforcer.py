@@ -163,7 +163,7 @@ def serve(port: int, name: str) -> Object:
 @pytest.fixture(scope="module")
 def world(cluster: Cluster) -> World:
     for name in (NAMESPACE, OTHER):
-        cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+        cluster.create_namespace(name, {})
     home, away = Namespace(cluster, NAMESPACE), Namespace(cluster, OTHER)
     server = manifests.single_pod("server", names.PAUSE, [], "Always")
     server["spec"]["containers"] = [serve(WEB, "web"), serve(ADMIN, "admin")]

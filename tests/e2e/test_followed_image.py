@@ -47,7 +47,7 @@ def test_set_image_and_undo_keep_the_pods_and_fail_no_request(
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
     workload = followed(namespace, first)
     before = [pod.identity for pod in workload.pods()]
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     set_image(namespace, second)
     assert [response(pod) for pod in workload.pods()] == ["v4", "v4"]
     namespace.kubectl("rollout", "undo", "deployment/web")
@@ -110,7 +110,7 @@ def test_sets_keep_their_pods_fail_no_request_and_get_their_update_strategy_back
     namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
     namespace.until_condition("web", "Ready", "Upgraded")
     before, strategy = namespace.pods("web"), update_strategy(namespace, kind)
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.kubectl("set", "image", f"{kind}/web", f"web={second}")
     namespace.until("the pods run v4", lambda: versions(namespace) == {"v4"})
     namespace.until("the hold ends", lambda: update_strategy(namespace, kind) == strategy)

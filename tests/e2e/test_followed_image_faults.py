@@ -42,7 +42,7 @@ def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
     workload = followed(namespace, first)
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.kubectl("set", "image", "deployment/web", f"web={second}")
     steps = {
         "the rollout is held": lambda: is_held(namespace),
@@ -79,7 +79,7 @@ def test_a_failed_version_stays_held_until_the_old_image_is_set(
     bad = images.push("follow-exits", "exit")
     workload = followed(namespace, first)
     before = [pod.identity for pod in workload.pods()]
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     fail_and_go_back(workload, bad, "ProcessExited", first)
     namespace.apply(analysed(workload.hot_upgrade(FOLLOWS), prometheus, "result < 1"))
     workload.until_ready("Upgraded")

@@ -85,7 +85,7 @@ def add(namespace: Namespace, pod: str, change: Object) -> str:
 def unrestricted(operator: Namespace) -> Namespace:
     """A namespace without pod security, which would refuse some containers first."""
     name = "unrestricted"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     return Namespace(operator.cluster, name)
 
 

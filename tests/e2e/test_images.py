@@ -21,7 +21,7 @@ def test_every_pod_gets_the_image_that_the_tag_named_first(
     namespace.apply(pull_secret())
     workload = Workload(namespace, "web", GO, WITH_LOGIN)
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(from_image(ref)))
     resolved = namespace.until("resolves the tag", lambda: namespace.status("web").image.image)
     images.push("moves", "v4")

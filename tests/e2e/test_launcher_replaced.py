@@ -15,7 +15,7 @@ from tests.cluster.images.catalogue import NEWER
 from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
-from tests.e2e.load import Load
+from tests.e2e.load import HAND_OVER_RATE, Load
 from tests.e2e.manifests import GO, MODE_SIGNAL, NGINX_DAEMON, PORT, Options, Server
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
@@ -62,7 +62,7 @@ def test_app_keeps_its_process_and_its_connections_while_its_launcher_is_replace
     before, container = status_of(pod, cluster), app_container(pod, namespace)
     kept = Connection(pod)
     assert kept.response() == case.new
-    load = Load(namespace, "web", at_least=REQUESTS, url=f"http://{pod.address}:{PORT}/")
+    load = Load(namespace, "web", HAND_OVER_RATE, REQUESTS, url=f"http://{pod.address}:{PORT}/")
     image = f"{AGENT_CONTAINER}={names.AGENT_NEWER}"
     namespace.kubectl("set", "image", f"pod/{pod.name}", image)
 

@@ -24,7 +24,7 @@ def test_new_process_that_uses_too_much_memory_is_killed_and_the_old_one_serves(
     workload = Workload(namespace, "web", GO, options)
     (pod,) = workload.pods()
     (old,) = generations(pod, cluster)
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(artifacts.spec("hog", "v3")))
     ready = workload.until_ready("OutOfMemory")
     report = load.stop()

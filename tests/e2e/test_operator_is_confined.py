@@ -46,7 +46,7 @@ def patch(namespace: Namespace, change: Object, *options: str) -> str:
 def confined(operator: Namespace) -> Namespace:
     """A namespace with one pod."""
     name = "confined"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     namespace.apply(single_pod("p", names.PAUSE, [], "Always"))
     return namespace

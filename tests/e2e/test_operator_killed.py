@@ -44,7 +44,7 @@ def test_upgrade_succeeds_exactly_once_in_every_pod_if_the_leader_is_killed(
         namespace, "web", GO, Options(replicas=2, handoff={"rollbackWindowSeconds": 1})
     )
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     moments = random.Random(4)
     phases = []
     for kill in range(1, KILLS + 1):

@@ -48,7 +48,7 @@ REFUSED_POLICIES: dict[str, tuple[str, Object, str]] = {
 def users(operator: Namespace) -> Namespace:
     """A namespace with a user's NetworkPolicy."""
     name = "confined-policies"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     namespace.apply({**OWN_POLICY, "metadata": {"name": USERS}})
     return namespace

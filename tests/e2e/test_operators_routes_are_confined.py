@@ -184,7 +184,7 @@ def patch(namespace: Namespace, change: Change, *options: str) -> str:
 def routed(operator: Namespace, route_crds: None) -> Namespace:
     """A namespace with one object of each kind that the operator may change for a route."""
     name = "confined-routes"
-    operator.cluster.apply({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}})
+    operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     namespace.apply(*OBJECTS)
     return namespace

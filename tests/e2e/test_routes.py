@@ -105,7 +105,7 @@ def test_stable_service_always_has_endpoints(
     namespace: Namespace, artifacts: Artifacts, mesh: Mesh
 ) -> None:
     routed = GatewayRouted(namespace, mesh, weight(50), weight(100), PAUSE)
-    load = Load(namespace, STABLE, rate=200)
+    load = Load(namespace, STABLE)
     namespace.apply(routed.hot_upgrade(artifacts.spec("v2", "v2")))
     routed.until_share(2, 100)
     namespace.request("web", "abort")

@@ -9,7 +9,7 @@ from tests.cluster.images.artifacts import other_version
 from tests.e2e.agent import agent_status, generations, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
-from tests.e2e.load import Load
+from tests.e2e.load import HAND_OVER_RATE, Load
 from tests.e2e.manifests import MODE_SIGNAL, NGINX_DAEMON, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
@@ -23,7 +23,7 @@ def test_nginx_is_upgraded_and_a_broken_build_is_rolled_back(
 ) -> None:
     workload = Workload(namespace, "web", NGINX_DAEMON, Options(replicas=2, handoff=MODE_SIGNAL))
     before = workload.pods()
-    load = Load(namespace, "web", at_least=REQUESTS)
+    load = Load(namespace, "web", HAND_OVER_RATE, REQUESTS)
     workload.upgrade(artifacts.spec("nginx", NEW))
     upgraded = [response(pod) for pod in workload.pods()]
     namespace.apply(workload.hot_upgrade(artifacts.spec("nginx-lacks", "lacks a module")))

@@ -58,7 +58,7 @@ def test_weights_are_measured_in_each_pod_and_promote_ends_each_pause(
 ) -> None:
     workload = stepwise(namespace, weight(10), PAUSE, weight(50), PAUSE)
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(artifacts.spec("v2", "v2")))
     measured = {}
     for index, percent in ((1, 10), (3, 50)):
@@ -79,7 +79,7 @@ def test_abort_and_undo_fail_no_request(
     verb: str, namespace: Namespace, artifacts: Artifacts
 ) -> None:
     workload = stepwise(namespace, weight(50), *([PAUSE] if verb == "abort" else []))
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(artifacts.spec("v2", "v2")))
     if verb == "abort":
         until_step(namespace, 1, 50)
@@ -103,7 +103,7 @@ def test_upgrade_continues_in_the_same_step_after_the_leader_is_killed(
     timed: Object = {"pause": {"durationSeconds": 2}}
     workload = stepwise(namespace, {"setPods": 1}, timed, weight(50), timed, replicas=2)
     before = workload.pods()
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(artifacts.spec("v2", "v2")))
     seen = -1
     deadline = time.monotonic() + 240
@@ -125,7 +125,7 @@ def test_deleting_the_hotupgrade_during_a_step_keeps_only_the_old_process(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
     workload = stepwise(namespace, weight(50), PAUSE)
-    load = Load(namespace, "web", rate=200)
+    load = Load(namespace, "web")
     namespace.apply(workload.hot_upgrade(artifacts.spec("v2", "v2")))
     until_step(namespace, 1, 50)
     namespace.kubectl("delete", "hotupgrade", "web", "--wait=true")

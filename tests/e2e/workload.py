@@ -60,8 +60,8 @@ class Workload:
         """Waits until reconciling has ended with this reason of Ready for the current spec."""
 
         def settled() -> Condition | None:
-            found = self.namespace.condition(self.name, "Ready")
-            moving = self.namespace.condition(self.name, "Reconciling")
+            conditions = self.namespace.conditions(self.name)
+            found, moving = conditions.get("Ready"), conditions.get("Reconciling")
             done = moving is not None and moving.status == "False"
             return found if done and found and found.reason == reason else None
 

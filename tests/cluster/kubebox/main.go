@@ -1,5 +1,5 @@
-// Command kubebox is the control plane and the node of Kubernetes, with etcd and kubectl, as one
-// program that looks at the name it is called by: one build, one cache, one version of everything.
+// Command kubebox is the control plane and the node of Kubernetes, with etcd, as one program
+// that looks at the name it is called by: one build, one cache, one version of everything.
 package main
 
 import (
@@ -11,7 +11,6 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdmain"
 	"k8s.io/component-base/cli"
 	_ "k8s.io/component-base/logs/json/register" // --logging-format=json
-	kubectl "k8s.io/kubectl/pkg/cmd"
 	apiserver "k8s.io/kubernetes/cmd/kube-apiserver/app"
 	manager "k8s.io/kubernetes/cmd/kube-controller-manager/app"
 	proxy "k8s.io/kubernetes/cmd/kube-proxy/app"
@@ -30,8 +29,6 @@ func main() {
 
 func command(name string) *cobra.Command {
 	switch name {
-	case "kube-apiserver":
-		return apiserver.NewAPIServerCommand()
 	case "kube-controller-manager":
 		return manager.NewControllerManagerCommand()
 	case "kube-scheduler":
@@ -41,6 +38,6 @@ func command(name string) *cobra.Command {
 	case "kube-proxy":
 		return proxy.NewProxyCommand()
 	default:
-		return kubectl.NewDefaultKubectlCommand()
+		return apiserver.NewAPIServerCommand()
 	}
 }
