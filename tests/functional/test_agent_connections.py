@@ -18,6 +18,7 @@ from hotupgrade_operator.certs.client_context import client_context
 from hotupgrade_operator.clients import agent_connection
 from hotupgrade_operator.clients.agent_connection import MAX_BYTES, CannotExchange, connect
 from hotupgrade_operator.clients.agent_connections import AgentConnections
+from hotupgrade_operator.clients.large_answers import LARGE_BYTES, MAX_LARGE, LargeAnswers
 from tests.functional.operator_parts import until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -138,6 +139,30 @@ async def test_answer_that_cannot_be_used(answer: bytes, why: str) -> None:
             await used.request("GET", address, "/v1/status", None)
 
 
+async def test_large_answers_that_never_end_make_room_for_others() -> None:
+    body, surplus, used = bytes(2 * LARGE_BYTES), 5, connections()
+    large = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
+
+    class Endless(Server):
+        async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            whole = b"/whole" in await reader.readuntil(b"\r\n\r\n")
+            writer.write(large if whole else large[:-1])
+            await reader.read()
+            writer.close()
+
+    async with listening(Endless()) as address:
+        paths = ["/endless"] * (MAX_LARGE + surplus)
+        requests = [asyncio.create_task(used.request("GET", address, p, None)) for p in paths]
+        await until(lambda: sum(each.done() for each in requests) == surplus)
+        answer, _ = await used.request("GET", address, "/whole", None)
+        for each in requests:
+            each.cancel()
+        ends = await asyncio.gather(*requests, return_exceptions=True)
+        used.close()
+    assert answer.body == body
+    assert sum("is large" in str(each) for each in ends) == surplus + 1
+
+
 async def test_request_that_is_given_up_closes_its_connection() -> None:
     """Its answer must not become that of the next request."""
     asked, closed = asyncio.Event(), asyncio.Event()
@@ -165,7 +190,7 @@ async def test_idle_connection_does_not_keep_the_last_answer() -> None:
     tracemalloc.start()
     try:
         async with listening(Server([large])) as address:
-            connection = await connect(address, context())
+            connection = await connect(address, context(), LargeAnswers())
             await connection.exchange(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
             await asyncio.sleep(0.01)  # the event loop refers to the answer for a moment
             kept = tracemalloc.take_snapshot().filter_traces(
@@ -182,7 +207,7 @@ async def test_closed_connection_takes_no_memory() -> None:
     gc.disable()
     try:
         async with listening(Server([OK])) as address:
-            connection = await connect(address, context())
+            connection = await connect(address, context(), LargeAnswers())
             await connection.exchange(b"GET / HTTP/1.1\r\nHost: x\r\n\r\n")
             connection.close()
             found = weakref.ref(connection)

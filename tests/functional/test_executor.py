@@ -5,6 +5,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from datetime import UTC, datetime
+from typing import Any
 
 import msgspec
 
@@ -27,7 +28,7 @@ KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
 
 
 @asynccontextmanager
-async def started(agents=None) -> AsyncIterator[tuple[Executor, ApiServer, Observation]]:
+async def started(agents: Any = None) -> AsyncIterator[tuple[Executor, ApiServer, Observation]]:
     """With one pod."""
     chosen = settings()
     async with embedded_api() as (server, api):
@@ -94,10 +95,10 @@ class SilentAgents:
         self.commanded: list[str] = []
         self.answer = asyncio.Event()
 
-    def is_connected(self, address):
+    def is_connected(self, address: str) -> bool:
         return address == "kept"
 
-    async def roll_back(self, address, command):
+    async def roll_back(self, address: str, command: object) -> None:
         self.commanded.append(address)
         await self.answer.wait()
 

@@ -13,6 +13,8 @@ from typing import cast
 
 import httptools
 
+from hotupgrade_operator.clients.large_answers import LARGE_BYTES, LargeAnswers
+
 MAX_BYTES = 1 << 20  # of an answer, with its head
 CONNECT_SECONDS = 2.0
 SHUTDOWN_SECONDS = 1.0  # for the agent's part in closing TLS
@@ -51,7 +53,8 @@ class AgentConnection(asyncio.BufferedProtocol):
     _watches = False  # the last request is a watch, and its body is not sent yet
     _skips = 0  # so many of the next answers are those of watches that have ended
 
-    def __init__(self) -> None:
+    def __init__(self, large: LargeAnswers) -> None:
+        self._large = large
         self._body = bytearray()
         self._received = 0  # bytes of the answer
 
@@ -102,6 +105,7 @@ class AgentConnection(asyncio.BufferedProtocol):
             if self._answer is answer:
                 self._answer = self._parser = None
                 self._body.clear()
+                self._large.discard(self)
 
     def close(self) -> None:
         if self._transport is not None:
@@ -121,16 +125,18 @@ class AgentConnection(asyncio.BufferedProtocol):
             return
         self._received += nbytes
         if self._received > MAX_BYTES:
-            self._fail(f"its answer has more than {MAX_BYTES} bytes")
+            self.fail(f"its answer has more than {MAX_BYTES} bytes")
             return
+        if self._received > LARGE_BYTES:
+            self._large.add(self)
         try:
             self._parser.feed_data(_buffer[:nbytes])
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:
-            self._fail(f"its answer is not HTTP: {error}")
+            self.fail(f"its answer is not HTTP: {error}")
 
     def connection_lost(self, error: Exception | None) -> None:
         self._transport = None
-        self._fail(str(error or "") or "it closed the connection")
+        self.fail(str(error or "") or "it closed the connection")
 
     def on_body(self, body: bytes) -> None:
         """Called by the parser."""
@@ -147,14 +153,15 @@ class AgentConnection(asyncio.BufferedProtocol):
             self._skips, self._received = self._skips - 1, 0
         else:
             answer.set_result(Answer(status, bytes(self._body), parser.should_keep_alive()))
+            self._large.discard(self)
         self._body.clear()
 
-    def _fail(self, why: str) -> None:
+    def fail(self, why: str) -> None:
         if self._answer is not None and not self._answer.done():
             self._answer.set_exception(CannotExchange(why, unanswered=self._received == 0))
 
 
-async def connect(address: str, context: ssl.SSLContext) -> AgentConnection:
+async def connect(address: str, context: ssl.SSLContext, large: LargeAnswers) -> AgentConnection:
     """address: HOST:PORT with an IP address. Raises OSError and TimeoutError."""
     host, _, port = address.rpartition(":")
     host, loop = host.strip("[]"), asyncio.get_running_loop()
@@ -164,7 +171,7 @@ async def connect(address: str, context: ssl.SSLContext) -> AgentConnection:
         async with asyncio.timeout(CONNECT_SECONDS):
             await loop.sock_connect(connection, (host, int(port)))
         _, protocol = await loop.create_connection(
-            AgentConnection,
+            lambda: AgentConnection(large),
             sock=connection,
             ssl=context,
             server_hostname=host,

@@ -14,6 +14,7 @@ from hotupgrade_operator.clients.agent_connection import (
     connect,
 )
 from hotupgrade_operator.clients.kept_connections import KeptConnections
+from hotupgrade_operator.clients.large_answers import LargeAnswers
 
 
 @dataclass(frozen=True)
@@ -26,6 +27,7 @@ class AgentConnections:
     def __init__(self, fleet_size: Callable[[], int]) -> None:
         """fleet_size: how many agents there are."""
         self._kept = KeptConnections(fleet_size)
+        self._large = LargeAnswers()
         self._context: ssl.SSLContext | None = None
         self._idle: OrderedDict[str, _Idle] = OrderedDict()  # by the address; the oldest first
 
@@ -81,7 +83,7 @@ class AgentConnections:
             except CannotExchange as error:
                 if not error.unanswered:
                     raise  # else the agent has closed it meanwhile
-        connection = await connect(address, context)
+        connection = await connect(address, context, self._large)
         return connection, await connection.exchange(request)
 
     def _close_expired(self, now: float) -> None:
