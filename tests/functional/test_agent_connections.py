@@ -18,7 +18,7 @@ from hotupgrade_operator.certs.client_context import client_context
 from hotupgrade_operator.clients import agent_connection
 from hotupgrade_operator.clients.agent_connection import MAX_BYTES, CannotExchange, connect
 from hotupgrade_operator.clients.agent_connections import AgentConnections
-from hotupgrade_operator.clients.large_answers import LARGE_BYTES, MAX_LARGE, LargeAnswers
+from hotupgrade_operator.clients.large_answers import MAX_TOTAL_BYTES, LargeAnswers
 from tests.functional.operator_parts import until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -140,7 +140,7 @@ async def test_answer_that_cannot_be_used(answer: bytes, why: str) -> None:
 
 
 async def test_large_answers_that_never_end_make_room_for_others() -> None:
-    body, surplus, used = bytes(2 * LARGE_BYTES), 5, connections()
+    body, surplus, used = bytes(MAX_BYTES - 1000), 5, connections()
     large = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%b" % (len(body), body)
 
     class Endless(Server):
@@ -151,16 +151,16 @@ async def test_large_answers_that_never_end_make_room_for_others() -> None:
             writer.close()
 
     async with listening(Endless()) as address:
-        paths = ["/endless"] * (MAX_LARGE + surplus)
+        paths = ["/endless"] * (MAX_TOTAL_BYTES // MAX_BYTES + surplus)
         requests = [asyncio.create_task(used.request("GET", address, p, None)) for p in paths]
-        await until(lambda: sum(each.done() for each in requests) == surplus)
+        await until(lambda: sum(each.done() for each in requests) >= surplus)
         answer, _ = await used.request("GET", address, "/whole", None)
         for each in requests:
             each.cancel()
         ends = await asyncio.gather(*requests, return_exceptions=True)
         used.close()
     assert answer.body == body
-    assert sum("is large" in str(each) for each in ends) == surplus + 1
+    assert surplus <= sum("is large" in str(each) for each in ends) <= surplus + 1
 
 
 async def test_request_that_is_given_up_closes_its_connection() -> None:

@@ -5,12 +5,19 @@ from bench.fleet.fleet import Size
 from bench.fleet.measure import rest, started
 
 PODS = 30
+REST_SECONDS = 12  # longer than between two calls to the agents
+
+
+async def test_many_hot_upgrades_at_rest_need_only_watches() -> None:
+    async with started(Size(PODS, 1)) as fleet:
+        idle = await rest(fleet, REST_SECONDS)
+    assert idle.reads + idle.writes + idle.handshakes == 0
 
 
 async def test_requests_of_the_operator_do_not_grow_with_the_pods() -> None:
     async with started(Size(1, PODS)) as fleet:
-        idle = await rest(fleet, 12)  # longer than between two calls to the agents
-        assert idle.reads + idle.writes < PODS / 3
+        idle = await rest(fleet, REST_SECONDS)
+        assert idle.reads + idle.writes == 0
         assert idle.agents <= 2 * PODS
 
         upgrade = await rollout.upgrade(fleet, "1.1.0")

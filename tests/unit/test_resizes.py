@@ -14,6 +14,7 @@ from hotupgrade_operator.kube.enlargement import (
     read_enlargement,
     same_memory,
 )
+from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.actions import Enlarge, GiveBack, StartUpgrade
 from tests.unit.resized_world import MIB, RESIZE, ResizedWorld, container, resized_world
 from tests.unit.world import BAD, GOOD, NOW, world
@@ -97,10 +98,24 @@ PROBLEMS = {
 }
 
 
-@pytest.mark.parametrize("kind", PROBLEMS)
-def test_container_that_cannot_be_enlarged_is_treated_as_with_check(kind: str) -> None:
+INFEASIBLE = "Infeasible: Node didn't have enough capacity: memory"
+
+
+@pytest.mark.parametrize("problem", [PROBLEMS["pending"], INFEASIBLE])
+def test_problem_of_the_kubelet_is_read_from_the_pod(problem: str) -> None:
+    reason, _, message = problem.partition(": ")
+    pending = {"type": "PodResizePending", "status": "True", "reason": reason, "message": message}
+    metadata = {"namespace": "default", "name": "web-0", "uid": "u0"}
+    pod = msgspec.convert({"metadata": metadata, "status": {"conditions": [pending]}}, Pod)
+    assert pod.resize_problem == problem
+
+
+@pytest.mark.parametrize(("kind", "problem"), [*PROBLEMS.items(), ("pending", INFEASIBLE)])
+def test_container_that_cannot_be_enlarged_is_treated_as_with_check(
+    kind: str, problem: str
+) -> None:
     w = one_pod(strategy=HOT_ONLY)
-    setattr(w, kind, PROBLEMS[kind])
+    setattr(w, kind, problem)
     assert steps(w) == [Enlarge]
     assert steps(w) == [GiveBack]
     w.reconcile()
@@ -108,7 +123,7 @@ def test_container_that_cannot_be_enlarged_is_treated_as_with_check(kind: str) -
     assert (w.started, w.find("web-0").enlargement) == ([], None)
     assert w.condition("Ready") == ("False", "Preflight")
     assert w.condition("Preflight") == ("False", "MemoryHeadroom")
-    assert PROBLEMS[kind] in w.message("Ready")
+    assert problem in w.message("Ready")
 
 
 def test_pods_that_cannot_be_enlarged_get_a_rolling_update() -> None:

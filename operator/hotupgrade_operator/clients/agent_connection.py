@@ -128,7 +128,7 @@ class AgentConnection(asyncio.BufferedProtocol):
             self.fail(f"its answer has more than {MAX_BYTES} bytes")
             return
         if self._received > LARGE_BYTES:
-            self._large.add(self)
+            self._large.put(self, self._received)
         try:
             self._parser.feed_data(_buffer[:nbytes])
         except (httptools.HttpParserError, httptools.HttpParserUpgrade) as error:

@@ -6,8 +6,8 @@ never end it.
 
 from typing import Protocol
 
-LARGE_BYTES = 16 << 10  # a usual status has a tenth of that
-MAX_LARGE = 64  # at the same time; more than a reconcile calls
+LARGE_BYTES = 16 << 10  # smaller answers do not count; a usual status has a tenth of that
+MAX_TOTAL_BYTES = 64 << 20
 
 
 class Receiver(Protocol):
@@ -15,17 +15,20 @@ class Receiver(Protocol):
 
 
 class LargeAnswers:
-    """The oldest one makes room for a new one: an agent that works needs only milliseconds."""
+    """The oldest ones make room for a new one: an agent that works needs only milliseconds."""
 
     def __init__(self) -> None:
-        self._receivers: dict[Receiver, None] = {}  # the oldest first
+        self._sizes: dict[Receiver, int] = {}  # the oldest first
+        self._total = 0
 
-    def add(self, receiver: Receiver) -> None:
-        self._receivers[receiver] = None
-        if len(self._receivers) > MAX_LARGE:
-            oldest = next(iter(self._receivers))
+    def put(self, receiver: Receiver, size: int) -> None:
+        """size: the bytes of its answer so far."""
+        self._total += size - self._sizes.get(receiver, 0)
+        self._sizes[receiver] = size
+        while self._total > MAX_TOTAL_BYTES:
+            oldest = next(iter(self._sizes))
             self.discard(oldest)
-            oldest.fail(f"its answer is large, and {MAX_LARGE} later ones began before it ended")
+            oldest.fail("its answer is large and incomplete, and later ones need the memory")
 
     def discard(self, receiver: Receiver) -> None:
-        self._receivers.pop(receiver, None)
+        self._total -= self._sizes.pop(receiver, 0)
