@@ -64,7 +64,7 @@ def built_images(version: str) -> Iterator[dict[str, BuiltImage]]:
     """The images of launcher, agent and operator. As with any builder, the layers whose input has
     not changed come from a cache."""
     base = debian.with_pip().file
-    buildah = Buildah(cached("buildah", digest(str(base)), lambda _: None))
+    buildah = Buildah(cached("buildah", digest(str(base), *_go_env("GOVERSION")), lambda _: None))
     with (buildah.store / "lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # another checkout may build, too
         try:
@@ -88,19 +88,23 @@ def _built(buildah: Buildah, name: str, version: str) -> BuiltImage:
     tag, launcher = (f"localhost/hotupgrade/{image}:{version}" for image in (name, "launcher"))
     arguments = {"BASE": BASE, "VERSION": version, "LAUNCHER": launcher}
     # --layers: the common layers of agent and operator are built once.
-    options = ["--isolation=chroot", "--layers", f"--file=deploy/Dockerfile.{name}", f"--tag={tag}"]
+    options = ["--isolation=chroot", "--layers", f"--file=deploy/Dockerfile.{name}"]
     options += [f"--build-arg={key}={value}" for key, value in arguments.items()]
     options += [f"--volume={volume}" for volume in _volumes()]
-    buildah("build", *options, str(ROOT))
+    # `clean` keeps only the layers of images with a tag.
+    buildah("build", *options, "--target=build", f"--tag=localhost/build/{name}", str(ROOT))
+    buildah("build", *options, f"--tag={tag}", str(ROOT))
     container = buildah("from", "--pull-never", tag)
     return BuiltImage(buildah, container, Path(buildah("mount", container)))
 
 
+def _go_env(*names: str) -> list[str]:
+    return subprocess.check_output(["go", "env", *names], text=True).splitlines()
+
+
 def _volumes() -> Sequence[str]:
     """This machine's Go, its module and build caches, and its CA certificates."""
-    names = ["GOROOT", "GOMODCACHE", "GOCACHE"]
-    found = subprocess.run(["go", "env", *names], check=True, capture_output=True, text=True).stdout
-    root, modules, compiled = found.splitlines()
+    root, modules, compiled = _go_env("GOROOT", "GOMODCACHE", "GOCACHE")
     return (
         f"{CERTIFICATES}:{CERTIFICATES}:ro",
         f"{root}:/usr/local/go:ro",

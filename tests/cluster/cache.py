@@ -4,6 +4,7 @@ import fcntl
 import hashlib
 import os
 import shutil
+import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterable
@@ -60,4 +61,5 @@ def _delete_unused(name: str, keep: Path) -> None:
     oldest = time.time() - UNUSED_SECONDS
     for old in keep.parent.glob(f"{name}-{'[0-9a-f]' * 16}"):
         if old != keep and old.stat().st_mtime < oldest:
-            shutil.rmtree(old, ignore_errors=True)
+            # A killed buildah leaves mounts, which may lead out of the folder.
+            subprocess.run(["rm", "-rf", "--one-file-system", str(old)], check=False)

@@ -72,7 +72,7 @@ def test_upgrade_succeeds_if_the_agent_is_killed_in_any_state(
         namespace, "web", GO, Options(replicas=1, handoff={"rollbackWindowSeconds": 1})
     )
     (pod,) = workload.pods()
-    load = Load(namespace, "web")
+    load = Load(namespace, "web", rate=200)
     missing, upgrades = list(STEPS), 0
     while missing and upgrades < MAX_UPGRADES:
         upgrades += 1

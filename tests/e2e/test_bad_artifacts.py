@@ -3,7 +3,7 @@
 import pytest
 
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.load import Load
+from tests.e2e.load import HAND_OVER_RATE, Load
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
@@ -27,7 +27,7 @@ def test_bad_artifact_leaves_the_old_version_serving_and_names_the_reason(
 ) -> None:
     workload = Workload(namespace, "web", GO)
     before = workload.pods()
-    load = Load(namespace, "web")
+    load = Load(namespace, "web", HAND_OVER_RATE)
     if artifact in ("wrong-digest", "missing"):
         file = "v2" if artifact == "wrong-digest" else artifact
         spec = artifacts.with_digest(file, "v3", WRONG_DIGEST)

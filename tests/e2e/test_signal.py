@@ -58,7 +58,7 @@ def test_within_the_rollback_window_the_old_process_serves_again(
         progress = agent_status(pod, certificate).progress
         return progress.state if progress else None
 
-    load = Load(namespace, "web")
+    load = Load(namespace, "web", HAND_OVER_RATE)
     namespace.apply(workload.hot_upgrade(artifacts.spec("nginx", NEW)))
     namespace.until("the rollback window", lambda: state() is PodState.WATCHING)
     namespace.until("the new one serves", lambda: response(pod) == NEW)

@@ -3,6 +3,7 @@
 import hashlib
 import tarfile
 from dataclasses import dataclass
+from functools import cache
 from pathlib import Path
 
 from tests.cluster import versions
@@ -24,11 +25,12 @@ class ArtifactFile:
         return hashlib.sha256(self.file.read_bytes()).hexdigest()
 
 
-def all_artifacts() -> list[ArtifactFile]:
+@cache  # it hashes the layer with nginx
+def all_artifacts() -> tuple[ArtifactFile, ...]:
     good = [ArtifactFile(version, go_server(version)) for version in ("v2", "v4")]
     bad = [ArtifactFile(behaviour, go_server("v3", behaviour)) for behaviour in BAD]
     mute = ArtifactFile("mute", go_server("v2", "unready"))  # serves, but never reports READY=1
-    return [*good, *bad, mute, *_nginx()]
+    return (*good, *bad, mute, *_nginx())
 
 
 def artifact(name: str) -> ArtifactFile:
