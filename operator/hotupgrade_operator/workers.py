@@ -17,8 +17,11 @@ async def for_each(
         for item in remaining:
             await work(item)
 
-    workers = [asyncio.create_task(worker()) for _ in range(min(max_concurrent, len(items)))]
+    workers: list[asyncio.Task[None]] = []
     try:
+        for _ in range(min(max_concurrent, len(items))):
+            workers.append(asyncio.create_task(worker()))
+            await asyncio.sleep(0)  # the first item does not wait until all others have begun
         await asyncio.gather(*workers)
     finally:
         for each in workers:

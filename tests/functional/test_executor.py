@@ -109,7 +109,7 @@ async def test_rollbacks_on_kept_connections_come_first_and_wait_for_no_answer()
     actions = tuple(RollBack(pod(name), "1", "r2", "it failed") for name in addresses)
     async with started(agents) as (acts, _, seen):
         executing = asyncio.create_task(acts.execute(actions, seen, addresses))
-        await until(lambda: "new" in agents.commanded)
+        await until(lambda: len(agents.commanded) >= many + MAX_CONCURRENT)
         assert agents.commanded == ["kept"] * many + ["new"] * MAX_CONCURRENT
         agents.answer.set()
         await executing

@@ -106,7 +106,7 @@ class Executor:
             if isinstance(planned[0], RollBack) and self._agents.is_connected(addresses[name])
         }
         await asyncio.gather(
-            for_each(first, execute, len(first)),
+            *map(execute, first),
             for_each([name for name in by_pod if name not in first], execute, MAX_CONCURRENT),
         )
         return answers
