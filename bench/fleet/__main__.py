@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 
 from bench.fleet import page, rollout
 from bench.fleet.fleet import Size
-from bench.fleet.goals import GOALS, NOT_MEASURED
+from bench.fleet.goals import CPU_SIZE, CPU_UPGRADES, GOALS, NOT_MEASURED
 from bench.fleet.kubernetes_server import enter_namespaces
 from bench.fleet.measure import Measured, measure, rest, started
 from bench.fleet.rollout import Rollback, Upgrade
@@ -79,7 +79,9 @@ async def measure_all() -> None:
         print(size, flush=True)
         try:
             kubernetes = size.all_pods <= page.MOST_KUBERNETES
-            found[size] = measured = await measure(size, REST_SECONDS, kubernetes=kubernetes)
+            upgrades = CPU_UPGRADES if size == CPU_SIZE else 1
+            measured = await measure(size, REST_SECONDS, upgrades, kubernetes=kubernetes)
+            found[size] = measured
         except (TimeoutError, RuntimeError) as error:
             found[size] = str(error).partition("\n")[0]
             print(error, flush=True)

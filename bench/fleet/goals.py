@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
+from statistics import median
 
 from bench.fleet.fleet import Size
 from bench.fleet.measure import Measured
@@ -10,6 +11,8 @@ from bench.fleet.starved import Starved
 from bench.report import goal_state
 
 MB = 1e6
+# On a shared machine, the CPU time of the same work varies by half, so it is measured repeatedly.
+CPU_SIZE, CPU_UPGRADES = Size(1, 3_000), 5
 
 Figures = tuple[float, ...]
 Found = Mapping[Size, Measured | str]  # or why it could not be measured
@@ -43,8 +46,9 @@ def _beyond_agents(measured: Measured) -> Figures:
     return upgrade.last_commit - AGENT_SECONDS, upgrade.ready - AGENT_SECONDS
 
 
-def _pod_cpu(measured: Measured) -> Figures:
-    return (1000 * measured.upgrade.usage.cpu / measured.size.all_pods,)
+def pod_cpu_ms(measured: Measured) -> Figures:
+    """Of each upgrade."""
+    return tuple(1000 * seconds / measured.size.all_pods for seconds in measured.cpu_seconds)
 
 
 GOALS = (
@@ -67,7 +71,12 @@ GOALS = (
         (2,),
         lambda measured: (measured.rollback.seconds,),
     ),
-    Goal("CPU for the upgrade of a pod, of 3,000: ms", Size(1, 3_000), (2.5,), _pod_cpu),
+    Goal(
+        f"CPU for the upgrade of a pod, of 3,000: ms, the median of {CPU_UPGRADES} upgrades",
+        CPU_SIZE,
+        (2.5,),
+        lambda measured: (median(pod_cpu_ms(measured)),),
+    ),
     Goal(
         "1,000 HotUpgrades at rest: % of a core / API requests a second besides watches and Lease",
         Size(1_000, 1),

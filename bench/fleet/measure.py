@@ -21,9 +21,12 @@ SETTLE_SECONDS = 15.0
 
 @dataclass(frozen=True)
 class Measured:
+    """upgrade: the first one. cpu_seconds: of each one."""
+
     size: Size
     rest: Usage
     upgrade: Upgrade
+    cpu_seconds: tuple[float, ...]
     rollback: Rollback
 
 
@@ -46,12 +49,11 @@ async def rest(fleet: Fleet, seconds: float) -> Usage:
     return await usage.since(before, fleet)
 
 
-async def measure(size: Size, rest_seconds: float, *, kubernetes: bool) -> Measured:
+async def measure(size: Size, rest_seconds: float, upgrades: int, *, kubernetes: bool) -> Measured:
     """Raises TimeoutError if the fleet does not start, and RuntimeError if the operator ends."""
     async with started(size, kubernetes=kubernetes) as running:
-        return Measured(
-            size,
-            await rest(running, rest_seconds),
-            await rollout.upgrade(running, "1.1.0"),
-            await rollout.roll_back(running, "1.2.0"),
-        )
+        at_rest = await rest(running, rest_seconds)
+        done = [await rollout.upgrade(running, f"1.1.{number}") for number in range(upgrades)]
+        cpu_seconds = tuple(each.usage.cpu for each in done)
+        rollback = await rollout.roll_back(running, "1.2.0")
+        return Measured(size, at_rest, done[0], cpu_seconds, rollback)

@@ -32,6 +32,13 @@ UPGRADE = (
 ROLLBACK = ("all pods are back after", "waited for a CPU", "CPU", "requests to agents")
 
 
+def _cpu_of_each(found: Found) -> str:
+    measured = found[goals.CPU_SIZE]
+    figures = goals.pod_cpu_ms(measured) if isinstance(measured, Measured) else ()
+    each = ", ".join(f"{figure:.1f}" for figure in figures) or goals.NOT_MEASURED
+    return f"CPU for a pod in each upgrade, in ms: {each}. Other figures are of the first."
+
+
 def render(found: Found, starved: Starved, when: str) -> str:
     """The page, as Markdown."""
     rows = "\n".join(goals.rows(found, starved))
@@ -44,6 +51,8 @@ def render(found: Found, starved: Starved, when: str) -> str:
 | what | figure | at most | |
 |---|---|---|---|
 {rows}
+
+{_cpu_of_each(found)}
 
 The operator is the real one, and one program simulates the agents of all pods. Up to
 {MOST_KUBERNETES:,} pods, the API server is a real one with etcd; above that, it is the one of

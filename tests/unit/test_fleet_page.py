@@ -21,9 +21,13 @@ USAGE = Usage(
     handshakes=0,
 )
 UPGRADE = Upgrade(USAGE, True, first_command=0.4, last_commit=5.0, ready=6.0)
-FOUND: dict[Size, Measured | str] = {
-    size: Measured(size, USAGE, UPGRADE, Rollback(USAGE, True, 1.5)) for size in page.SIZES
-}
+
+
+def measured(size: Size, upgrade: Upgrade = UPGRADE, cpu: tuple[float, ...] = (0.6,)) -> Measured:
+    return Measured(size, USAGE, upgrade, cpu, Rollback(USAGE, True, 1.5))
+
+
+FOUND: dict[Size, Measured | str] = {size: measured(size) for size in page.SIZES}
 GOOD = Starved(finished=True, not_injected=0, lost_leases=0)
 
 
@@ -39,12 +43,17 @@ def test_met_goals() -> None:
 
 
 def test_missed_goals() -> None:
-    slow = Measured(
-        Size(1, 100), USAGE, replace(UPGRADE, first_command=1.3), Rollback(USAGE, True, 1.0)
-    )
+    slow = measured(Size(1, 100), replace(UPGRADE, first_command=1.3))
     rows = goals.rows({**FOUND, slow.size: slow}, replace(GOOD, lost_leases=2))
     assert rows[-2].endswith("| 1.3 | 1 | MISSED |")
     assert rows[-1].endswith("| 0 / 2 | 0 / 0 | MISSED |")
+
+
+def test_cpu_time_is_the_median_and_each_upgrade_is_shown() -> None:
+    found = {**FOUND, goals.CPU_SIZE: measured(goals.CPU_SIZE, cpu=(6.0, 9.0, 8.1))}
+    text = page.render(found, GOOD, "today")
+    assert row(text, "CPU for the upgrade").endswith("| 2.7 | 2.5 | MISSED |")
+    assert "in ms: 2.0, 3.0, 2.7." in text
 
 
 def test_fleet_that_did_not_start_misses_its_goals() -> None:
@@ -55,7 +64,7 @@ def test_fleet_that_did_not_start_misses_its_goals() -> None:
 def test_upgrade_that_did_not_finish_is_shown() -> None:
     size = Size(1, 3_000)
     stuck = replace(UPGRADE, finished=False, last_commit=float("inf"), ready=240.0)
-    found = {**FOUND, size: Measured(size, USAGE, stuck, Rollback(USAGE, True, 1.0))}
+    found = {**FOUND, size: measured(size, stuck)}
     text = page.render(found, GOOD, "today")
     assert "MISSED" in row(text, "the same with 3,000 pods")
     assert "not finished" in text
