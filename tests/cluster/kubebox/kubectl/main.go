@@ -1,5 +1,5 @@
 // Command kubectl is a program of its own, because the tests call it a thousand times and kubebox
-// takes several times as long to start.
+// takes twice as long to start.
 package main
 
 import (
