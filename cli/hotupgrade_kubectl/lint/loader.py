@@ -77,7 +77,7 @@ def parts(text: str) -> Iterator[tuple[int, str]]:
 def _json_objects(text: str) -> Iterator[int]:
     """Where each object begins, and then where the rest begins."""
     decoder, at = json.JSONDecoder(), 0
-    while text.startswith("{", start := _SPACE.match(text, at).end()):  # type: ignore[union-attr]
+    while text.startswith("{", start := _SPACE.match(text, at).end()):  # type: ignore[union-attr]  # it matches an empty text, too
         try:
             _, end = decoder.raw_decode(text, start)
         except (ValueError, RecursionError):
