@@ -21,6 +21,7 @@ func started(t *testing.T, command ...string) (pid int, reap func()) {
 	}
 	reap = func() { _, _ = c.Process.Kill(), c.Wait() }
 	t.Cleanup(reap)
+	awaitProgram(t, c.Process.Pid)
 	return c.Process.Pid, reap
 }
 

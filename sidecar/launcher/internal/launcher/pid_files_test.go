@@ -22,7 +22,14 @@ func sleeper(t *testing.T, folder string, words ...string) int {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _, _ = command.Process.Kill(), command.Wait() })
+	awaitProgram(t, command.Process.Pid)
 	return command.Process.Pid
+}
+
+// awaitProgram waits for the end of execve(2). Start returns earlier, while /proc shows no arguments.
+func awaitProgram(t *testing.T, pid int) {
+	t.Helper()
+	within(t, "its program runs", func() bool { return procfs.LayoutOf(pid).Environment != 0 || !procfs.Lives(pid) })
 }
 
 func write(t *testing.T, name, content string) {

@@ -1,6 +1,7 @@
 package procfs
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"testing"
@@ -11,11 +12,14 @@ func TestLayoutIsDrawnAnewByEachExec(t *testing.T) {
 	if own == (Layout{}) || own.Stack == 0 || own.Arguments <= own.Stack || own.Environment <= own.Arguments {
 		t.Errorf("cannot be the layout of a process: %+v", own)
 	}
-	child := exec.Command("sleep", "60")
-	if err := child.Start(); err != nil {
+	child := exec.Command("sh", "-c", "echo; read line")
+	_, inErr := child.StdinPipe()
+	output, outErr := child.StdoutPipe()
+	if err := errors.Join(inErr, outErr, child.Start()); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _, _ = child.Process.Kill(), child.Wait() }()
+	_, _ = output.Read(make([]byte, 1)) // Start returns before execve(2) has made the layout
 	if other := LayoutOf(child.Process.Pid); other == (Layout{}) || other == own {
 		t.Errorf("a process that executed another program has %+v, this one %+v", other, own)
 	}
