@@ -42,7 +42,8 @@ def test_program_starts_as_a_user_without_rights(name: str, images: dict[str, Bu
     image = images[name]
     assert image.config["User"] == "65532:65532"
     assert image.config["Entrypoint"] == [f"hotupgrade-{name}"]
-    assert "usage: " in image.run(f"hotupgrade-{name}", "--help")
+    only_its_variables = ("env", "-i", *image.config["Env"])  # not every runtime adds HOME
+    assert "usage: " in image.run(*only_its_variables, f"hotupgrade-{name}", "--help")
     ours = {path.name for path in (image.folder / "venv/bin").glob("*hotupgrade*")}
     assert ours == {f"hotupgrade-{name}"}
 
