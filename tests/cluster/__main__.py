@@ -5,7 +5,7 @@ import os
 import sys
 
 from tests.cluster import binaries
-from tests.cluster.images import catalogue
+from tests.cluster.images import catalogue, store
 from tests.cluster.requirements import CannotStart, check
 from tests.cluster.unit import Unit, clean
 
@@ -27,6 +27,7 @@ def main() -> int:
         if arguments.verb == "build":
             binaries.build()
             catalogue.images()
+            store.build(catalogue.bases())
             return 0
         shell = [os.environ.get("SHELL", "/bin/bash")]
         with Unit() as unit:

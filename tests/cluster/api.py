@@ -11,6 +11,7 @@ import urllib3
 SECONDS = 10.0
 WRITE_SECONDS = 60.0  # a write may wait for webhooks
 CONNECTIONS = 10  # that stay open
+STRICT = "fieldValidation=Strict"  # as kubectl: unknown fields are errors
 
 
 class ApiUnreachable(Exception):
@@ -32,10 +33,7 @@ class Api:
 
     def text(self, path: str) -> str | None:
         """The response, or None if the object does not exist. Raises ApiUnreachable."""
-        try:
-            answer = self._pool.request("GET", path, timeout=SECONDS)
-        except urllib3.exceptions.HTTPError as error:
-            raise ApiUnreachable(f"{path}: {error}") from error
+        answer = self._request("GET", path, None, SECONDS)
         return None if answer.status == 404 else _accepted(path, answer).data.decode()
 
     def get(self, path: str) -> Any:
@@ -45,15 +43,23 @@ class Api:
 
     def create(self, path: str, manifest: object) -> None:
         """Raises ApiUnreachable."""
-        self._write("POST", f"{path}?fieldValidation=Strict", manifest)
+        _accepted(path, self._request("POST", f"{path}?{STRICT}", manifest))
+
+    def refusal(self, path: str, manifest: object) -> str:
+        """Why the API server refuses the content of an object, or empty. Raises ApiUnreachable."""
+        answer = self._request("POST", f"{path}?{STRICT}&dryRun=All", manifest)
+        accepted = answer.status in (201, 409)  # it looks for an existing object last
+        return "" if accepted else answer.json()["message"]
 
     def delete(self, path: str) -> None:
         """Does not wait until the object is gone. Raises ApiUnreachable."""
-        self._write("DELETE", path, None)
+        _accepted(path, self._request("DELETE", path, None))
 
-    def _write(self, method: str, path: str, body: object) -> None:
+    def _request(
+        self, method: str, path: str, body: object, seconds: float = WRITE_SECONDS
+    ) -> urllib3.BaseHTTPResponse:
         try:
-            _accepted(path, self._pool.request(method, path, json=body, timeout=WRITE_SECONDS))
+            return self._pool.request(method, path, json=body, timeout=seconds)
         except urllib3.exceptions.HTTPError as error:
             raise ApiUnreachable(f"{path}: {error}") from error
 

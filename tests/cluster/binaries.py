@@ -31,8 +31,12 @@ def build() -> list[Path]:
     istio.build()
     kubebox_key = digest_of_files([*KUBEBOX.glob("go.*"), *KUBEBOX.rglob("*.go")])
     kubebox = cached("kubebox", kubebox_key, _kubebox)
-    containerd = cached("containerd", digest(versions.CONTAINERD, NO_SNAPSHOTTERS), _containerd)
-    return [file for folder in (kubebox, containerd) for file in sorted(folder.iterdir())]
+    return [file for folder in (kubebox, containerd()) for file in sorted(folder.iterdir())]
+
+
+def containerd() -> Path:
+    """The folder with containerd, its shim and ctr."""
+    return cached("containerd", digest(versions.CONTAINERD, NO_SNAPSHOTTERS), _containerd)
 
 
 def link(programs: list[Path], folder: Path) -> None:

@@ -10,6 +10,7 @@ from pathlib import Path
 from tests.cluster import control_plane, node, pki
 from tests.cluster.api import Api, ApiUnreachable
 from tests.cluster.cache import say
+from tests.cluster.images.store import import_command
 from tests.cluster.layout import (
     CONTAINERD_SOCKET,
     DATA_VARIABLE,
@@ -103,8 +104,7 @@ def _node_ready(api: Api) -> bool:
 
 
 def _import_images(layout: Layout, path: str) -> None:
-    ctr = ["ctr", "--address", str(CONTAINERD_SOCKET), "--namespace", "k8s.io"]
-    command = [*ctr, "images", "import", "--local", str(layout.images)]
+    command = import_command(CONTAINERD_SOCKET, layout.images)
     log = layout.logs / "import.log"
     with log.open("wb") as output:
         environment = {**os.environ, "PATH": path}

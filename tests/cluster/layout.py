@@ -37,6 +37,10 @@ class Layout:
         return self.data / "bin"
 
     @property
+    def containerd(self) -> Path:
+        return self.data / "containerd"
+
+    @property
     def logs(self) -> Path:
         return self.data / "logs"
 

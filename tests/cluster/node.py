@@ -18,6 +18,10 @@ from tests.cluster.layout import (
 
 # Kubelet, CNI and containers write to these fixed paths, so each cluster mounts its own.
 PRIVATE = ("/run", "/var/lib", "/var/log")
+# Cgroups of version 2 beside those of version 1. crun refuses that if they have a controller.
+UNIFIED = Path("/sys/fs/cgroup/unified")
+CRUN = Path(__file__).with_name("crun-any-version")
+RUNC = "runc"  # the handler for a RuntimeClass; other pods use crun, which takes less CPU time
 NETWORK = (
     "ip link set lo up",
     "ip link add node type bridge",
@@ -36,6 +40,8 @@ def prepare() -> None:
         subprocess.run(["mount", "-t", "tmpfs", "cluster", folder], check=True)
     for folder in ("/run/netns", "/run/lock", str(CONTAINERD_SOCKET.parent)):
         Path(folder).mkdir(parents=True, exist_ok=True)
+    if UNIFIED.is_mount():
+        subprocess.run(["umount", str(UNIFIED)], check=True)
     for command in NETWORK:
         subprocess.run(command.split(), check=True)
 
@@ -87,7 +93,7 @@ def policies_enforced() -> bool:
 def _containerd_config(layout: Layout) -> str:
     return f"""\
 version = 3
-root = "{layout.data / "containerd"}"
+root = "{layout.containerd}"
 state = "/run/cluster/containerd"
 [grpc]
   address = "{CONTAINERD_SOCKET}"
@@ -98,7 +104,15 @@ state = "/run/cluster/containerd"
 [plugins.'io.containerd.cri.v1.runtime']
   restrict_oom_score_adj = true
   stats_collect_period = "1m"  # the default of a second takes a tenth of the tests' CPU time
+[plugins.'io.containerd.cri.v1.runtime'.containerd]
+  default_runtime_name = "crun"
+[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.crun]
+  runtime_type = "io.containerd.runc.v2"
+  options = {{ BinaryName = "{CRUN}", Root = "/run/cluster/crun" }}
+[plugins.'io.containerd.cri.v1.runtime'.containerd.runtimes.{RUNC}]
+  runtime_type = "io.containerd.runc.v2"
 [plugins.'io.containerd.cri.v1.runtime'.cni]
+  use_internal_loopback = true
   bin_dirs = ["/usr/lib/cni"]
   conf_dir = "{layout.data / "cni"}"
 """
@@ -118,8 +132,7 @@ def _pod_network(layout: Layout) -> dict[str, object]:
         "hairpinMode": True,  # a pod may reach itself through its Service
         "ipam": addresses,
     }
-    ports = {"type": "portmap", "capabilities": {"portMappings": True}}
-    return {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge, ports]}
+    return {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
 
 
 def _kubelet_config(layout: Layout) -> dict[str, object]:
@@ -141,6 +154,7 @@ def _kubelet_config(layout: Layout) -> dict[str, object]:
             "x509": {"clientCAFile": str(layout.pki / "ca.crt")},
         },
         "authorization": {"mode": "Webhook"},
+        "clusterDNS": ["127.0.0.1"],  # refuses at once; without any, each pod causes many events
         "clusterDomain": "cluster.local",
         "resolvConf": "/etc/resolv.conf",
         "podLogsDir": str(layout.data / "pod-logs"),

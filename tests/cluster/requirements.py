@@ -9,6 +9,7 @@ from pathlib import Path
 PROGRAMS = {
     "go": "golang-go (or a newer Go)",
     "runc": "runc",
+    "crun": "crun",
     "mmdebstrap": "mmdebstrap",
     "unshare": "util-linux",
     "ip": "iproute2",

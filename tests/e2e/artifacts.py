@@ -14,7 +14,7 @@ class Artifacts:
     def __init__(self, namespace: Namespace) -> None:
         serve = ["httpd", "-f", "-p", str(ARTIFACTS_PORT), "-h", "/artifacts"]
         namespace.apply(manifests.single_pod(NAME, names.ARTIFACTS, serve, "Always"))
-        self.address = namespace.until("the artifacts' pod", lambda: _address(namespace))
+        self.address = namespace.ready_pod(NAME).address
         self._url = f"http://{self.address}:{ARTIFACTS_PORT}"
 
     def spec(self, name: str, version: str) -> Object:
@@ -24,8 +24,3 @@ class Artifacts:
     def with_digest(self, name: str, version: str, sha256: str) -> Object:
         source = {"http": {"url": f"{self._url}/{name}"}}
         return {"version": version, "source": source, "sha256": sha256}
-
-
-def _address(namespace: Namespace) -> str:
-    pods = namespace.pods(NAME)
-    return pods[0].address if pods and pods[0].ready else ""

@@ -58,10 +58,17 @@ class Cluster:
         """Does not wait until it is gone."""
         self._api.delete(f"/api/v1/namespaces/{name}")
 
+    def refusal(self, namespace: str, manifest: Object) -> str:
+        """Why the API server refuses this as a new HotUpgrade, or empty. Changes nothing."""
+        return self._api.refusal(_path("hotupgrade", namespace), manifest)
+
+    def delete_all(self, kind: str, namespace: str) -> None:
+        """Does not wait until they are gone."""
+        self._api.delete(_path(kind, namespace))
+
     def get(self, kind: str, namespace: str, name: str) -> Object | None:
         """None if it does not exist."""
-        path, plural = PATHS[kind]
-        found: Object | None = self._api.get(f"{path}/namespaces/{namespace}/{plural}/{name}")
+        found: Object | None = self._api.get(f"{_path(kind, namespace)}/{name}")
         return found
 
     def list_all_namespaces(self, kind: str) -> list[Object]:
@@ -71,10 +78,14 @@ class Cluster:
         return list(found.get("items", []))
 
     def list(self, kind: str, namespace: str, selector: str = "") -> list[Object]:
-        path, plural = PATHS[kind]
         query = f"?labelSelector={selector}" if selector else ""
-        found = self._api.get(f"{path}/namespaces/{namespace}/{plural}{query}") or {}
+        found = self._api.get(_path(kind, namespace) + query) or {}
         return list(found.get("items", []))
+
+
+def _path(kind: str, namespace: str) -> str:
+    path, plural = PATHS[kind]
+    return f"{path}/namespaces/{namespace}/{plural}"
 
 
 def until(

@@ -66,7 +66,7 @@ def images(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         yield running
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def alertmanager(
     cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[Alertmanager]:
@@ -74,7 +74,7 @@ def alertmanager(
         yield running
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def prometheus(
     cluster: Cluster,
     operator: Namespace,
@@ -92,7 +92,7 @@ def route_crds(cluster: Cluster) -> None:
     install_crds(cluster)
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def mesh(
     cluster: Cluster,
     operator: Namespace,
@@ -113,7 +113,9 @@ def namespace(
     # The test before may have killed every replica: without the webhook, new pods get no launcher.
     until("an operator is ready", lambda: is_ready(cluster), OPERATOR_SECONDS)
     cluster.create_namespace(name, RESTRICTED)
-    yield Namespace(cluster, name)
+    made = Namespace(cluster, name)
+    with made.at_end:
+        yield made
     cluster.delete_namespace(name)
 
 

@@ -14,9 +14,14 @@ CONNECT = (
 
 def connects(source: Pod | None, address: str, port: int) -> bool:
     """Whether a TCP connection succeeds. source: None is the node."""
-    enter = ["nsenter", "--target", str(_process_of(source)), "--net"] if source else []
-    command = [*enter, sys.executable, "-c", CONNECT.format(SECONDS), address, str(port)]
+    enter = in_network_of(source) if source else []
+    command = [*enter, sys.executable, "-S", "-c", CONNECT.format(SECONDS), address, str(port)]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def in_network_of(pod: Pod) -> list[str]:
+    """A command that runs its arguments in the pod's network namespace."""
+    return ["nsenter", "--target", str(_process_of(pod)), "--net"]
 
 
 def _process_of(pod: Pod) -> int:

@@ -1,14 +1,17 @@
-"""A client in its own pod, which opens a new connection to the Service for each request."""
+"""A client in the network of a pod, which opens a new connection to a Service for each request."""
 
-import json
 from collections.abc import Mapping
 from dataclasses import dataclass
+from functools import cache
 
 from tests.cluster.images import names
 from tests.e2e import manifests
+from tests.e2e.cluster import Cluster
+from tests.e2e.connection import in_network_of
 from tests.e2e.namespace import Namespace
-from tests.e2e.node import processes_of
+from tests.functional import launcher_process
 
+CLIENT = "client"  # the name of the pod and of its namespace
 MAX_SECONDS = 600
 # Requests a second. A Service or route that is wrong stays so for longer than the time between two.
 RATE = 100
@@ -46,23 +49,21 @@ class Load:
         url: str = "",
     ) -> None:
         """url: the default is that of the Service."""
-        self._namespace = namespace
-        self._name = f"load-{service}"
+        self._name = f"{namespace.name}, {service}"
         url = url or f"http://{namespace.service_address(service)}/"
-        options = ["-url", url, "-rate", str(rate), "-concurrency", "8", "-at-least", str(at_least)]
-        options += ["-duration", f"{MAX_SECONDS}s"]
-        pod = manifests.single_pod(self._name, names.LOAD, options, "Never")
-        namespace.apply(pod)
-        namespace.until("the load runs", lambda: self._phase() == "Running")
-        self._uid = namespace.pod(self._name).uid
+        under = _as_client(namespace.cluster)
+
+        def answers() -> bool:
+            once = launcher_process.Load(url, "-requests", "1", "-timeout", "1s", under=under)
+            return not once.finish()["failed"]
+
+        namespace.until(f"{url} answers", answers)  # kube-proxy learns of ready pods later
+        options = ["-rate", str(rate), "-concurrency", "8", "-at-least", str(at_least)]
+        self._load = launcher_process.Load(url, *options, seconds=MAX_SECONDS, under=under)
+        namespace.at_end.callback(self._load.process.kill)
 
     def stop(self) -> Report:
-        """Sends SIGTERM to the client, because deleting its pod would delete the report."""
-        for process in processes_of(self._uid, "/load"):
-            process.terminate()
-        self._namespace.until("the load ends", lambda: self._phase() == "Succeeded")
-        raw = json.loads(self._namespace.kubectl("logs", self._name))
-        self._namespace.kubectl("delete", "pod", self._name, "--now", "--wait=true")
+        raw = self._load.stop()
         report = Report(
             requests=raw["requests"],
             failed=raw["failed"],
@@ -73,8 +74,14 @@ class Load:
             p99_ms=raw["p99_ms"],
             max_ms=raw["max_ms"],
         )
-        print(f"\n{self._namespace.name}, {self._name}: {report}")
+        print(f"\n{self._name}: {report}")
         return report
 
-    def _phase(self) -> str:
-        return self._namespace.pod(self._name).phase
+
+@cache
+def _as_client(cluster: Cluster) -> list[str]:
+    """A command that runs its arguments in the network of the one pod that all loads share."""
+    cluster.create_namespace(CLIENT, {})
+    namespace = Namespace(cluster, CLIENT)
+    namespace.apply(manifests.single_pod(CLIENT, names.PAUSE, [], "Always"))
+    return in_network_of(namespace.ready_pod(CLIENT))

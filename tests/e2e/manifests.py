@@ -90,6 +90,16 @@ class Options:
     seccomp: Object = field(default_factory=lambda: RUNTIME_DEFAULT)
     health: Object = field(default_factory=dict)
     pull_secrets: tuple[str, ...] = ()
+    runtime_class: str | None = None
+
+
+def runtime_class(handler: str) -> Object:
+    return {
+        "apiVersion": "node.k8s.io/v1",
+        "kind": "RuntimeClass",
+        "metadata": {"name": handler},
+        "handler": handler,
+    }
 
 
 def nginx_config() -> Object:
@@ -205,6 +215,7 @@ def _pod_spec(name: str, server: Server, options: Options) -> Object:
         "volumeMounts": mounts,
     }
     return {
+        "runtimeClassName": options.runtime_class,
         "terminationGracePeriodSeconds": 5,
         "automountServiceAccountToken": False,
         "enableServiceLinks": False,

@@ -2,6 +2,7 @@
 
 import importlib.util
 import itertools
+import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
@@ -25,6 +26,8 @@ MESH = {
     "defaultHttpRetryPolicy": {"attempts": 2, "retryOn": "reset,connect-failure,refused-stream"},
     "defaultConfig": {"discoveryAddress": XDS},
 }
+# Of Istio and the Gateway API. Each further kind slows the API server for all later tests.
+KINDS = {"Gateway", "GatewayClass", "HTTPRoute", "VirtualService", "DestinationRule"}
 HTTP2 = "envoy.extensions.upstreams.http.v3.HttpProtocolOptions"
 
 
@@ -59,11 +62,13 @@ class Mesh:
 
 
 def install_crds(cluster: Cluster) -> None:
-    """Installs the CRDs of Istio and the Gateway API, and waits until they are established."""
+    """Installs the CRDs in KINDS, and waits until they are established."""
     built = istio.build()
-    for crds in (str(built.crds), str(built.gateway_crds)):
-        cluster.kubectl("apply", "--server-side", "-f", crds)
-        cluster.kubectl("wait", "--for=condition=Established", "-f", crds, "--timeout=60s")
+    texts = (file.read_text() for file in (built.crds, built.gateway_crds))
+    crds = (crd for text in texts for crd in yaml.load_all(text, yaml.CSafeLoader) if crd)
+    wanted = [crd for crd in crds if crd["spec"]["names"]["kind"] in KINDS]
+    made = cluster.kubectl("create", "-o=name", "-f", "-", stdin="".join(map(json.dumps, wanted)))
+    cluster.kubectl("wait", "--for=condition=Established", *made.split(), "--timeout=60s")
 
 
 @contextmanager

@@ -4,6 +4,7 @@ import json
 import subprocess
 import uuid
 from collections.abc import Callable
+from contextlib import ExitStack
 from typing import TypeVar
 
 import msgspec
@@ -25,6 +26,7 @@ class Namespace:
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster = cluster
         self.name = name
+        self.at_end = ExitStack()  # closed when its test ends, also after a failure
 
     def apply(self, *objects: Object) -> None:
         placed = [{**o, "metadata": {**o["metadata"], "namespace": self.name}} for o in objects]
@@ -54,6 +56,12 @@ class Namespace:
         raw = self.cluster.get("pod", self.name, name)
         assert raw is not None, f"cannot find pod {name}"
         return Pod.of(raw)
+
+    def ready_pod(self, app: str) -> Pod:
+        """Waits for one."""
+        return self.until(
+            f"a pod of {app} is ready", lambda: next((p for p in self.pods(app) if p.ready), None)
+        )
 
     def status(self, name: str) -> HotUpgradeStatus:
         """The status of the HotUpgrade."""

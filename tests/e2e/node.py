@@ -14,9 +14,6 @@ class Process:
     def kill(self) -> None:
         self._signal(signal.SIGKILL)
 
-    def terminate(self) -> None:
-        self._signal(signal.SIGTERM)
-
     def freeze(self) -> None:
         """Stops it, so that it does not respond."""
         self._signal(signal.SIGSTOP)

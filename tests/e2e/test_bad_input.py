@@ -1,8 +1,9 @@
 """The API server or the operator refuses each invalid HotUpgrade with a clear message, and changes
 no pod."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 import pytest
 
@@ -63,16 +64,26 @@ def missing_parts(wrong: Wrong, answer: str) -> list[str]:
     return [part for part in wrong.says if part not in answer]
 
 
-@pytest.mark.parametrize(
-    "table", [OF_STRUCTURE, OF_RULES, IMMUTABLE], ids=["structure", "rules", "immutable"]
-)
-def test_api_server_refuses_an_invalid_spec(table: Sequence[Wrong], running: Running) -> None:
+def unclear_refusals(
+    table: Sequence[Wrong], running: Running, refusal: Callable[[Object], str]
+) -> Object:
     unclear = {}
     for wrong in table:
-        answer = running.workload.namespace.refusal(changed(running.valid, wrong.changes))
+        answer = refusal(changed(running.valid, wrong.changes))
         if missing := missing_parts(wrong, answer):
             unclear[str(wrong)] = (missing, answer)
-    assert not unclear
+    return unclear
+
+
+@pytest.mark.parametrize("table", [OF_STRUCTURE, OF_RULES], ids=["structure", "rules"])
+def test_api_server_refuses_an_invalid_spec(table: Sequence[Wrong], running: Running) -> None:
+    namespace = running.workload.namespace
+    assert not unclear_refusals(table, running, partial(namespace.cluster.refusal, namespace.name))
+    assert running.is_unchanged()
+
+
+def test_api_server_refuses_a_change_of_an_immutable_field(running: Running) -> None:
+    assert not unclear_refusals(IMMUTABLE, running, running.workload.namespace.refusal)
     assert running.is_unchanged()
 
 

@@ -170,13 +170,8 @@ def world(cluster: Cluster) -> World:
     server["spec"]["containers"][0]["ports"] = [{"name": "web", "containerPort": WEB}]
     home.apply(server, manifests.single_pod("client", names.PAUSE, [], "Always"))
     away.apply(manifests.single_pod("client", names.PAUSE, [], "Always"))
-
-    def ready(namespace: Namespace, name: str) -> Pod:
-        return namespace.until(
-            name, lambda: next((p for p in namespace.pods(name) if p.ready), None)
-        )
-
-    return World(home, ready(home, "server"), ready(home, "client"), ready(away, "client"))
+    pods = (home.ready_pod("server"), home.ready_pod("client"), away.ready_pod("client"))
+    return World(home, *pods)
 
 
 @pytest.fixture(params=CASES)
@@ -185,7 +180,7 @@ def case(request: pytest.FixtureRequest, world: World) -> Iterator[tuple[list[Ob
     if specs:
         world.home.apply(*(policy(n, spec, NAMESPACE) for n, spec in enumerate(specs)))
     yield specs, expected
-    world.home.kubectl("delete", "networkpolicy", "--all")
+    world.home.cluster.delete_all("networkpolicy", NAMESPACE)
 
 
 def test_kernel_allows_what_the_policies_allow(

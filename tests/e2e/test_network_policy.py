@@ -82,8 +82,7 @@ def network_ready(namespace: Namespace, reason: str) -> Condition:
 
 def stranger(namespace: Namespace) -> Pod:
     namespace.apply(manifests.single_pod("stranger", names.PAUSE, [], "Always"))
-    pod = namespace.until("a stranger", lambda: next(iter(namespace.pods("stranger")), None))
-    return namespace.until("it runs", lambda: pod if namespace.pod(pod.name).ready else None)
+    return namespace.ready_pod("stranger")
 
 
 def test_artifact_is_reachable_only_with_the_operators_policy(
@@ -189,9 +188,6 @@ def unresponsive_artifact(namespace: Namespace) -> Object:
     listen = ["nc", "-ll", "-p", str(ARTIFACTS_PORT), "-e", "/bin/busybox", "sleep", "600"]
     pod["spec"]["containers"][0]["command"] = ["/bin/busybox", *listen]
     namespace.apply(pod)
-    found = namespace.until(
-        "an unresponsive server",
-        lambda: next((p for p in namespace.pods(UNRESPONSIVE) if p.ready), None),
-    )
+    found = namespace.ready_pod(UNRESPONSIVE)
     source = {"http": {"url": f"http://{found.address}:{ARTIFACTS_PORT}/v2"}}
     return {"version": "v2", "source": source, "sha256": "0" * 64}

@@ -6,7 +6,7 @@ import io
 import json
 import tarfile
 from collections.abc import Iterable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -16,9 +16,10 @@ from tests.cluster.images.layer import Layer
 MEDIA = "application/vnd.oci.image"
 
 
-def write(target: Path, images: Iterable[Image]) -> None:
+def write(target: Path, images: Iterable[Image], stored: Iterable[Image] = ()) -> None:
+    """stored: images that containerd has already. Their layers are left out."""
     with tarfile.open(target, "w") as tar:
-        archive = _Archive(tar)
+        archive = _Archive(tar, {layer.sha256 for image in stored for layer in image.layers})
         manifests = [archive.image(image) for image in images]
         index = {"schemaVersion": 2, "mediaType": f"{MEDIA}.index.v1+json", "manifests": manifests}
         archive.add("oci-layout", _json({"imageLayoutVersion": "1.0.0"}))
@@ -28,7 +29,7 @@ def write(target: Path, images: Iterable[Image]) -> None:
 @dataclass
 class _Archive:
     tar: tarfile.TarFile
-    known: set[str] = field(default_factory=set)
+    known: set[str]
 
     def add(self, name: str, content: bytes) -> None:
         info = tarfile.TarInfo(name)

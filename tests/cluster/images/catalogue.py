@@ -3,11 +3,11 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from tests.cluster.cache import cached, digest
+from tests.cluster.cache import digest
 from tests.cluster.images import debian, names, python
 from tests.cluster.images.artifacts import all_artifacts
-from tests.cluster.images.image import Image
-from tests.cluster.images.layer import Entry, Layer, layer_of, program, write_layer
+from tests.cluster.images.image import ENVIRONMENT, Image
+from tests.cluster.images.layer import Entry, Layer, cached_layer, program, write_layer
 from tests.functional.launcher_process import go_build, go_server, launcher_binary
 
 BUSYBOX = Path("/bin/busybox")
@@ -24,6 +24,7 @@ def images() -> list[Image]:
             names.OPERATOR,
             (base, python.dependencies("operator"), python.project("operator")),
             ("/usr/local/bin/hotupgrade-operator",),
+            environment={**ENVIRONMENT, "HOME": "/"},
         ),
         _agent(names.AGENT, launcher),
         _agent(names.AGENT_NEWER, newer),
@@ -36,19 +37,27 @@ def images() -> list[Image]:
     ]
 
 
+def bases() -> list[Image]:
+    """The large layers of images(), which no change of the project's code affects."""
+    layers = {
+        "operator": (debian.base(), python.dependencies("operator")),
+        "agent": (debian.base(), python.dependencies("agent")),
+        "nginx": (debian.nginx(),),
+    }
+    return [Image(names.reference(f"{name}-base"), each, ()) for name, each in layers.items()]
+
+
 def _agent(reference: str, launcher: Path) -> Image:
     layers = (debian.base(), python.dependencies("agent"), python.project("agent", launcher))
     return Image(reference, layers, ("/usr/local/bin/hotupgrade-agent",))
 
 
 def _test_images() -> list[Image]:
-    load = program("load", go_build("tests/functional/load", "load"))
     busybox = program("bin/busybox", BUSYBOX)
     served = [program(f"artifacts/{found.name}", found.file) for found in all_artifacts()]
     serve = ("httpd", "-f", "-p", str(ARTIFACTS_PORT), "-h", "/artifacts")
     return [
         Image(names.PAUSE, (_layer("pause", [busybox]),), ("/bin/busybox", "sleep", "1000000000")),
-        Image(names.LOAD, (_layer("load", [load]),), ("/load",)),
         Image(
             names.ARTIFACTS,
             (_layer("artifacts", [busybox, *served]),),
@@ -70,7 +79,7 @@ def _layer(name: str, entries: Iterable[Entry]) -> Layer:
     content = list(entries)
 
     def build(target: Path) -> None:
-        write_layer(target / "layer.tar", content, folders=("tmp",))
+        write_layer(target, content, folders=("tmp",))
 
     key = digest(*(part for e in content for part in (e.path, e.content, e.link)))
-    return layer_of(cached(f"layer-{name}", key, build) / "layer.tar")
+    return cached_layer(name, key, build)

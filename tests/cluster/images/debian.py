@@ -5,10 +5,9 @@ import sys
 from pathlib import Path
 
 from tests.cluster import versions
-from tests.cluster.cache import cached, digest
-from tests.cluster.images.layer import Layer, layer_of
+from tests.cluster.cache import digest
+from tests.cluster.images.layer import Layer, cached_layer
 
-TAR = "layer.tar"
 UNUSED = ("/usr/share/doc/*", "/usr/share/man/*", "/usr/share/locale/*", "/usr/share/info/*")
 
 
@@ -31,8 +30,8 @@ def _layer(name: str, *packages: str) -> Layer:
     def build(target: Path) -> None:
         command = ["nice", "mmdebstrap", "--quiet", "--variant=essential"]
         command += [f"--dpkgopt=path-exclude={path}" for path in UNUSED]
-        command += [f"--include={','.join(packages)}", versions.DEBIAN_SUITE, str(target / TAR)]
+        command += [f"--include={','.join(packages)}", versions.DEBIAN_SUITE, str(target)]
         subprocess.run(command, check=True, stdout=sys.stderr)
 
     key = digest(versions.DEBIAN_SUITE, *packages, *UNUSED)
-    return layer_of(cached(f"layer-{name}", key, build) / TAR)
+    return cached_layer(name, key, build)

@@ -3,10 +3,13 @@
 import hashlib
 import io
 import tarfile
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.cluster.cache import cached, digest
+
+TAR = "layer.tar"
 FOLDER_MODE = 0o755
 
 
@@ -32,6 +35,22 @@ def layer_of(file: Path) -> Layer:
     with file.open("rb") as opened:
         sha256 = hashlib.file_digest(opened, "sha256").hexdigest()
     return Layer(file, sha256, file.stat().st_size)
+
+
+def cached_layer(name: str, key: str, write: Callable[[Path], None]) -> Layer:
+    """The layer in the tar file that write() makes for this key, now or earlier."""
+
+    def build(target: Path) -> None:
+        write(target / TAR)
+
+    file = cached(f"layer-{name}", key, build) / TAR
+
+    def record(target: Path) -> None:
+        (target / "sha256").write_text(layer_of(file).sha256)
+
+    # Each cluster needs the digests of all layers, and hashing them takes seconds.
+    recorded = cached(f"digest-{name}", digest(key, str(file.stat().st_mtime_ns)), record)
+    return Layer(file, (recorded / "sha256").read_text(), file.stat().st_size)
 
 
 def program(path: str, file: Path) -> Entry:

@@ -13,7 +13,6 @@ OPERATOR = reference("operator")
 AGENT = reference("agent")
 AGENT_NEWER = reference("agent", "newer")  # with a newer launcher
 LAUNCHER = reference("launcher")
-LOAD = reference("load")
 ARTIFACTS = reference("artifacts")
 APP_V1 = reference("app", "v1")
 APP_V5 = reference("app", "v5")  # for rolling updates by users

@@ -10,11 +10,10 @@ import tomllib
 from pathlib import Path
 
 from tests.cluster import versions
-from tests.cluster.cache import cached, digest, digest_of_files
-from tests.cluster.images.layer import Entry, Layer, layer_of, program, tree, write_layer
+from tests.cluster.cache import digest, digest_of_files
+from tests.cluster.images.layer import Entry, Layer, cached_layer, program, tree, write_layer
 from tests.functional.launcher_process import ROOT
 
-TAR = "layer.tar"
 PACKAGES = f"usr/local/lib/python{versions.PYTHON}/dist-packages"
 LAUNCHER = "usr/local/bin/hotupgrade-launcher"
 PACKAGES_OF = {
@@ -32,18 +31,18 @@ def dependencies(part: str) -> Layer:
     wanted = groups["agent"] if part == "agent" else pyproject["project"]["dependencies"]
 
     def build(target: Path) -> None:
-        installed = target / "installed"
+        installed = target.with_name("installed")
         pip = [sys.executable, "-m", "pip", "--disable-pip-version-check", "install", "--quiet"]
         chosen = ["--only-binary=:all:", "--python-version", versions.PYTHON, "--no-compile"]
         where = ["--root-user-action=ignore", "--target", str(installed)]
         command = [*pip, *chosen, *where, "--constraint", str(constraints), *wanted]
         subprocess.run(command, check=True, stdout=sys.stderr)
         _compile(installed)
-        write_layer(target / TAR, tree(installed, PACKAGES))
+        write_layer(target, tree(installed, PACKAGES))
         shutil.rmtree(installed)
 
     key = digest(versions.PYTHON, constraints.read_text(), *wanted)
-    return layer_of(cached(f"layer-{part}-libraries", key, build) / TAR)
+    return cached_layer(f"{part}-libraries", key, build)
 
 
 def project(part: str, launcher: Path | None = None) -> Layer:
@@ -61,10 +60,10 @@ def project(part: str, launcher: Path | None = None) -> Layer:
                 shutil.copytree(ROOT / folder, Path(copied) / folder.name, ignore=ignore)
             _compile(Path(copied))
             entries += tree(Path(copied), PACKAGES)
-        write_layer(target / TAR, entries)
+        write_layer(target, entries)
 
     key = digest(digest_of_files(sources), launcher.name if launcher else "", script.content)
-    return layer_of(cached(f"layer-{part}", key, build) / TAR)
+    return cached_layer(part, key, build)
 
 
 def _compile(folder: Path) -> None:

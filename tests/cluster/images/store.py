@@ -1,0 +1,63 @@
+"""A root directory for containerd that has the large layers already, so that clusters start fast."""
+
+import shutil
+import subprocess
+import tempfile
+from collections.abc import Sequence
+from pathlib import Path
+
+from tests.cluster import binaries, versions
+from tests.cluster.cache import cached, digest
+from tests.cluster.images import archive
+from tests.cluster.images.image import Image
+from tests.cluster.process import Components
+
+# Nothing but the store: the others create files and sockets at fixed paths.
+UNUSED_PLUGINS = [
+    "io.containerd.cri.v1.images",
+    "io.containerd.cri.v1.runtime",
+    "io.containerd.grpc.v1.cri",
+    "io.containerd.internal.v1.opt",
+    "io.containerd.nri.v1.nri",
+]
+
+
+def build(images: Sequence[Image]) -> Path:
+    """The directory with these images, unpacked."""
+
+    def fill(target: Path) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            _fill(target, images, Path(folder))
+
+    layers = (layer.sha256 for image in images for layer in image.layers)
+    return cached("image-store", digest(versions.CONTAINERD, *layers), fill)
+
+
+def copy(store: Path, target: Path) -> None:
+    """Links the files, because containerd changes only its databases."""
+    subprocess.run(["cp", "--archive", "--link", store, target], check=True)
+    for database in list(target.glob("*/*.db")):
+        database.unlink()
+        shutil.copyfile(store / database.relative_to(target), database)
+
+
+def import_command(socket: Path, file: Path) -> list[str]:
+    """Imports and unpacks the images of an archive, for Kubernetes."""
+    ctr = ["ctr", "--address", str(socket), "--namespace", "k8s.io"]
+    return [*ctr, "images", "import", "--local", str(file)]
+
+
+def _fill(target: Path, images: Sequence[Image], folder: Path) -> None:
+    socket, config, file = folder / "socket", folder / "config.toml", folder / "images.tar"
+    archive.write(file, images)
+    config.write_text(f"version = 3\ndisabled_plugins = {UNUSED_PLUGINS}\n")
+    path = str(binaries.containerd())
+    where = [f"--root={target}", f"--state={folder / 'state'}", f"--address={socket}"]
+    components = Components(folder, path)
+    components.start(["containerd", f"--config={config}", *where])
+    try:
+        components.wait("containerd's socket", socket.exists, "containerd")
+        command = import_command(socket, file)
+        subprocess.run(command, env={"PATH": path}, stdout=subprocess.DEVNULL, check=True)
+    finally:
+        components.stop()
