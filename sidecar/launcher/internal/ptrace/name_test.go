@@ -1,22 +1,27 @@
 package ptrace
 
 import (
+	"errors"
 	"os"
 	"os/exec"
 	"runtime"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
 
-// named starts a process, and names it by a thread that ends.
-func named(t *testing.T, name string, command ...string) *exec.Cmd {
+// named starts a shell script and, once that has printed something, names it by a thread that ends.
+func named(t *testing.T, name, script string) *exec.Cmd {
 	t.Helper()
-	c := exec.Command(command[0], command[1:]...)
-	if err := c.Start(); err != nil {
+	c := exec.Command("sh", "-c", script)
+	_, inErr := c.StdinPipe()
+	output, outErr := c.StdoutPipe()
+	if err := errors.Join(inErr, outErr, c.Start()); err != nil {
 		t.Fatal(err)
 	}
+	_, _ = output.Read(make([]byte, 1))
 	time.Sleep(100 * time.Millisecond) // it waits in a call by then, or computes
 	done := make(chan error)
 	go func() {
@@ -30,12 +35,13 @@ func named(t *testing.T, name string, command ...string) *exec.Cmd {
 }
 
 func TestProcessIsNamedWhereverItStandsAndGoesOn(t *testing.T) {
-	for _, command := range []string{"sleep 0.4; exit 7", "n=0; while [ $n -lt 100000 ]; do n=$((n+1)); done; exit 7"} {
-		c := named(t, "shopserver", "sh", "-c", command)
+	for _, command := range []string{"read line", "while :; do :; done"} {
+		c := named(t, "shopserver", "trap 'exit 7' USR1; echo; "+command)
 		name, err := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/comm")
 		if err != nil || strings.TrimSpace(string(name)) != "shopserver" {
 			t.Errorf("it is called %q (%v)", name, err)
 		}
+		_ = c.Process.Signal(syscall.SIGUSR1)
 		if _ = c.Wait(); c.ProcessState.ExitCode() != 7 {
 			t.Errorf("%s: %v", command, c.ProcessState)
 		}
@@ -44,8 +50,8 @@ func TestProcessIsNamedWhereverItStandsAndGoesOn(t *testing.T) {
 
 func TestCallThatAProcessWaitsInGoesOnWaiting(t *testing.T) {
 	began := time.Now()
-	c := named(t, "x", "sleep", "1")
-	if err := c.Wait(); err != nil || time.Since(began) < time.Second {
+	c := named(t, "x", "echo; exec sleep 3")
+	if err := c.Wait(); err != nil || time.Since(began) < 3*time.Second {
 		t.Errorf("it ended after %v: %v", time.Since(began), err)
 	}
 }
