@@ -13,7 +13,7 @@ from tests.cluster.layout import Layout
 Object = dict[str, Any]
 T = TypeVar("T")
 
-POLL_SECONDS = 0.2
+POLL_SECONDS, SLOWEST_POLL_SECONDS = 0.2, 0.5  # at first, and after some seconds
 PATHS = {  # kind, in lower case -> its API path and plural
     "pod": ("/api/v1", "pods"),
     "service": ("/api/v1", "services"),
@@ -95,7 +95,7 @@ def until(
     explain: Callable[[], str] = str,
 ) -> T:
     """Returns the first true value of check(). A timeout fails with `what` and explain()."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         try:
             found = check()
@@ -103,6 +103,7 @@ def until(
             found = None
         if found:
             return found
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f"timed out after {seconds:g} s: {what}\n{explain()}")
-        time.sleep(POLL_SECONDS)
+        time.sleep(min(POLL_SECONDS + waited / 10, SLOWEST_POLL_SECONDS))

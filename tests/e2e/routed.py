@@ -9,7 +9,7 @@ from tests.e2e.cluster import Object
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.test_steps import SAMPLES, until_step
+from tests.e2e.test_steps import share_at, until_step
 from tests.e2e.workload import Workload
 
 
@@ -57,9 +57,7 @@ class Routed(ABC):
 
     def share(self) -> float:
         """The new version's share of responses through the gateway, in percent."""
-        answers = [self.answer() for _ in range(SAMPLES)]
-        assert set(answers) <= {"v1", "v2"}, set(answers)
-        return 100 * answers.count("v2") / SAMPLES
+        return share_at(self.url)
 
     def load(self) -> Load:
         return Load(self.namespace, "web", url=self.url)

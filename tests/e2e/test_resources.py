@@ -31,7 +31,8 @@ SMALL_DEFAULTS: Object = {  # below what the agent requests
 def cores(pid: int) -> float:
     """The CPU limit of the process' cgroup, in cores. Supports both cgroup versions; cgroups(7)."""
     groups = (line.split(":", 2)[2] for line in Path(f"/proc/{pid}/cgroup").read_text().split())
-    folders = [root / group.lstrip("/") for group in set(groups) for root in hierarchies()]
+    own = set(groups) - {"/"}  # it stays in the root of a hierarchy that the runtime does not use
+    folders = [root / group.lstrip("/") for group in own for root in hierarchies()]
     for folder in folders:
         if (folder / "cpu.cfs_quota_us").exists():
             names = ("cpu.cfs_quota_us", "cpu.cfs_period_us")

@@ -10,10 +10,11 @@ from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.load import Load
-from tests.e2e.manifests import GO, Options
+from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.test_operator_killed import kill_leader
 from tests.e2e.workload import Workload, response
+from tests.functional import launcher_process
 
 SAMPLES = 1000  # requests to one pod, to measure its share
 DEVIATIONS = 5
@@ -41,11 +42,14 @@ def until_step(namespace: Namespace, index: int, percent: int) -> None:
 
 def shares(workload: Workload) -> list[float]:
     """The new version's share of each pod's responses, in percent."""
-    found = []
-    for pod in workload.pods():
-        answers = [response(pod) for _ in range(SAMPLES)]
-        found.append(100 * answers.count("v2") / SAMPLES)
-    return found
+    return [share_at(f"http://{pod.address}:{PORT}/") for pod in workload.pods()]
+
+
+def share_at(url: str) -> float:
+    """The new version's share of the responses, in percent. No request may fail."""
+    report = launcher_process.Load(url, "-light", "-requests", str(SAMPLES)).finish()
+    assert (report["failed"], set(report["versions"]) - {"v1", "v2"}) == (0, set()), report
+    return float(100 * report["versions"].get("v2", 0) / SAMPLES)
 
 
 def near(share: float, percent: int) -> bool:

@@ -1,4 +1,4 @@
-"""A root directory for containerd that has the large layers already, so that clusters start fast."""
+"""A root directory for containerd with the large layers in it, so that clusters start fast."""
 
 import shutil
 import subprocess
