@@ -10,13 +10,14 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
 from typing import Any, Self
 
 from hotupgrade_demo.ports import free_run
+from tests.functional.launcher_commands import Commands
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "hotupgrade" / "tests"
@@ -113,14 +114,15 @@ def free_pair(host: str = "127.0.0.1") -> int:
 
 def until(what: str, check: Any, seconds: float = DEADLINE_SECONDS) -> Any:
     """Polls check() until it is true; fails with `what` at the deadline."""
-    deadline = time.monotonic() + seconds
+    began = time.monotonic()
     while True:
         value = check()
         if value:
             return value
-        if time.monotonic() > deadline:
+        waited = time.monotonic() - began
+        if waited > seconds:
             raise AssertionError(f"timeout: {what} did not happen within {seconds} s")
-        time.sleep(0.02)
+        time.sleep(min(0.02 + waited / 10, 0.1))  # many checks start a process or a TLS session
 
 
 def server_port() -> int:
@@ -228,6 +230,9 @@ class LauncherProcess:
         os.kill(pid, number)
 
     def status(self) -> dict[str, Any]:
+        # Tests poll, so the command is only for a launcher that replaces itself or fails.
+        with suppress(OSError, ValueError), closing(Commands(self.socket)) as commands:
+            return commands.say("status", measure=True)
         answer: dict[str, Any] = json.loads(self.must("status", "--json"))
         return answer
 

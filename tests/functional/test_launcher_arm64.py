@@ -11,6 +11,7 @@ import pytest
 from tests.functional.launcher_process import ROOT
 
 LAUNCHER = ROOT / "sidecar/launcher"
+FLAGS = "-trimpath -ldflags=-w"  # every checkout uses the same entries of Go's build cache
 # Tests by package. qemu's user mode has no seccomp, ptrace or reuseport programs.
 PURE = {
     "./internal/seccomp": (
@@ -32,8 +33,10 @@ PURE = {
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
     made = tmp_path_factory.mktemp("arm64")
     environment = {**os.environ, "CGO_ENABLED": "0", "GOARCH": "arm64"}
-    commands = [f"go build -o {made}/launcher ."]
-    commands += [f"go test -c -o {binary(made, package)} {package}" for package in PURE]
+    commands = [f"go build {FLAGS} -o {made}/launcher ."]
+    commands += [
+        f"go test -c -vet=off {FLAGS} -o {binary(made, package)} {package}" for package in PURE
+    ]
     for command in commands:
         subprocess.run(command.split(), cwd=LAUNCHER, env=environment, check=True)
     return made

@@ -20,7 +20,7 @@ CONNECTIONS = 10_000
 
 def assert_shares(url: str, **percent: int) -> None:
     """Each version's share is its weight, within 5 standard deviations of a binomial."""
-    report = Load(url, "-requests", str(CONNECTIONS)).finish()
+    report = Load(url, "-light", "-requests", str(CONNECTIONS)).finish()
     assert report["failed"] == 0, report
     assert set(report["versions"]) == {version for version, share in percent.items() if share}
     for version, share in percent.items():

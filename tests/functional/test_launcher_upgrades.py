@@ -23,6 +23,9 @@ from tests.nginx_config import answering, nginx_config
 
 SERVERS = Path(__file__).parent / "servers"
 UPGRADES = 5
+QUICK_START = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+JAVA = ("java", "-Xmx64m", *QUICK_START)
+JAVAC = ("javac", *(f"-J{option}" for option in QUICK_START))
 
 
 @dataclass(frozen=True)
@@ -48,8 +51,8 @@ def _python(_: Path, port: int) -> list[str]:
 
 def _java(directory: Path, port: int) -> list[str]:
     source = str(SERVERS / "java/Server.java")
-    subprocess.run(["javac", "-d", str(directory), source], check=True)
-    return ["java", "-Xmx64m", "-cp", str(directory), "Server", "127.0.0.1", str(port)]
+    subprocess.run([*JAVAC, "-d", str(directory), source], check=True)
+    return [*JAVA, "-cp", str(directory), "Server", "127.0.0.1", str(port)]
 
 
 def _netty(directory: Path, port: int) -> list[str]:
@@ -61,10 +64,10 @@ def _netty(directory: Path, port: int) -> list[str]:
         copy = ["mvn", "-q", "-B", "dependency:copy-dependencies", f"-DoutputDirectory={partial}"]
         subprocess.run(copy, cwd=source, check=True)
         partial.rename(jars)
-    compile_ = ["javac", "-cp", f"{jars}/*", "-d", str(directory), str(source / "Server.java")]
+    compile_ = [*JAVAC, "-cp", f"{jars}/*", "-d", str(directory), str(source / "Server.java")]
     subprocess.run(compile_, check=True)
     path = f"{directory}:{jars}/*"
-    return ["java", "-Xmx64m", "-cp", path, "Server", "127.0.0.1", str(port)]
+    return [*JAVA, "-cp", path, "Server", "127.0.0.1", str(port)]
 
 
 def _epoll_first(directory: Path, port: int) -> list[str]:

@@ -30,6 +30,7 @@ STEPS = (
     [Step(analysis=StepAnalysis(metrics=["errors"]))],  # refused
 )
 MOST_RECONCILES = 150
+AFTERWARDS = (*[5] * 8, 31, 61, 601, 5)  # seconds between reconciles that must keep the result
 
 
 class Histories(RuleBasedStateMachine):
@@ -88,6 +89,14 @@ class Histories(RuleBasedStateMachine):
         strategy = Strategy(max_concurrent="100%", steps=steps)
         self.routed.world.apply(spec(artifact, strategy=strategy, **more))
 
+    def reconcile_and_wait(self, seconds: int) -> None:
+        w = self.routed.world
+        self.routed.reconcile()
+        w.wait(seconds)
+        if w.seen.status.paused:
+            self.count += 1
+            w.request(f"resume/{self.count}")
+
     def teardown(self) -> None:
         """All is well from here on."""
         w, self.routed.settled = self.routed.world, True
@@ -96,11 +105,11 @@ class Histories(RuleBasedStateMachine):
             steps = [Step(set_weight=10), Step(set_weight=60)]
             self.apply(artifact, steps, traffic_routing=self.routing)
             for _ in range(MOST_RECONCILES):
-                self.routed.reconcile()
-                w.wait(5)
-                if w.seen.status.paused:
-                    self.count += 1
-                    w.request(f"resume/{self.count}")
+                self.reconcile_and_wait(5)
+                if w.revisions() == {revision_of(artifact)} and self.routed.is_restored():
+                    break
+            for seconds in AFTERWARDS:
+                self.reconcile_and_wait(seconds)
             assert w.revisions() == {revision_of(artifact)}
             assert w.condition("Ready") == ("True", "Upgraded")
             assert self.routed.is_restored()
