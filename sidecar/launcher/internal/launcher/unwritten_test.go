@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"encoding/json"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,9 +34,8 @@ func fullPipe(t *testing.T) (reader *os.File, writer int) {
 func TestLogThatNobodyReadsIsBoundedAndSaysWhatIsMissing(t *testing.T) {
 	reader, writer := fullPipe(t)
 	u, line := unwritten{to: writer}, strings.Repeat("x", 1<<10)
-	for range maxUnwritten/len(line) + 7 {
-		u.add(line)
-	}
+	// In one call, so that the writer cannot count the dropped lines in two parts.
+	u.add(slices.Repeat([]string{line}, maxUnwritten/len(line)+7)...)
 	u.flush(time.Millisecond) // it comes back
 	if left := u.left(); len(left) != maxUnwritten/len(line)+1 {
 		t.Errorf("%d lines are left", len(left))

@@ -61,11 +61,11 @@ func TestNoVersionIsStartedBesideOneThatIsFlippedWhileTheFileIsHashed(t *testing
 	if err != nil {
 		t.Fatal(err)
 	}
-	answer := make(chan *protocol.LauncherError)
+	answer := make(chan *protocol.LauncherError, 1)
 	go func() {
 		answer <- w.l.Do(protocol.Command{Command: "start", Upgrade: "late", Hold: true, Program: &protocol.Program{File: path, SHA256: sum}})
 	}()
-	for w.l.starts.TryLock() { // it has not begun
+	for len(answer) == 0 && w.l.starts.TryLock() { // it has not begun
 		w.l.starts.Unlock()
 		time.Sleep(time.Millisecond)
 	}

@@ -12,8 +12,9 @@ import (
 	"time"
 )
 
-// named starts a shell script and, once that has printed something, names it by a thread that ends.
-func named(t *testing.T, name, script string) *exec.Cmd {
+// named starts a shell script, and names it by a thread that ends. Before, it waits until the script has printed
+// something, and until it has this name and state; proc_pid_stat(5).
+func named(t *testing.T, name, script, state string) *exec.Cmd {
 	t.Helper()
 	c := exec.Command("sh", "-c", script)
 	_, inErr := c.StdinPipe()
@@ -21,8 +22,17 @@ func named(t *testing.T, name, script string) *exec.Cmd {
 	if err := errors.Join(inErr, outErr, c.Start()); err != nil {
 		t.Fatal(err)
 	}
+	t.Cleanup(func() { _ = c.Process.Kill() })
 	_, _ = output.Read(make([]byte, 1))
-	time.Sleep(100 * time.Millisecond) // it waits in a call by then, or computes
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/stat")
+		if strings.Contains(string(stat), state) {
+			break
+		}
+		if time.Now().After(end) {
+			t.Fatalf("it is %s, want %s", stat, state)
+		}
+	}
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -35,8 +45,8 @@ func named(t *testing.T, name, script string) *exec.Cmd {
 }
 
 func TestProcessIsNamedWhereverItStandsAndGoesOn(t *testing.T) {
-	for _, command := range []string{"read line", "while :; do :; done"} {
-		c := named(t, "shopserver", "trap 'exit 7' USR1; echo; "+command)
+	for command, state := range map[string]string{"read line": "(sh) S", "while :; do :; done": "(sh) R"} {
+		c := named(t, "shopserver", "trap 'exit 7' USR1; echo; "+command, state)
 		name, err := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/comm")
 		if err != nil || strings.TrimSpace(string(name)) != "shopserver" {
 			t.Errorf("it is called %q (%v)", name, err)
@@ -50,7 +60,7 @@ func TestProcessIsNamedWhereverItStandsAndGoesOn(t *testing.T) {
 
 func TestCallThatAProcessWaitsInGoesOnWaiting(t *testing.T) {
 	began := time.Now()
-	c := named(t, "x", "echo; exec sleep 3")
+	c := named(t, "x", "echo; exec sleep 3", "(sleep) S")
 	if err := c.Wait(); err != nil || time.Since(began) < 3*time.Second {
 		t.Errorf("it ended after %v: %v", time.Since(began), err)
 	}

@@ -20,13 +20,13 @@ func TestEstablishedConnectionsAreListedWithPortAndInode(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer client.Close()
-		seen := map[uint16]uint64{}
-		if err := EachEstablished(family, func(inode uint64, port uint16) { seen[port] = inode }); err != nil {
+		seen := map[uint64]uint16{} // by inode: connections to different addresses may share a port
+		if err := EachEstablished(family, func(inode uint64, port uint16) { seen[inode] = port }); err != nil {
 			t.Fatal(err)
 		}
 		port := netip.MustParseAddrPort(client.LocalAddr().String()).Port()
-		if want := inodeOf(t, client.(*net.TCPConn)); seen[port] != want {
-			t.Errorf("%s: inode %d has port %d, want %d", address, seen[port], port, want)
+		if inode := inodeOf(t, client.(*net.TCPConn)); seen[inode] != port {
+			t.Errorf("%s: inode %d has port %d, want %d", address, inode, seen[inode], port)
 		}
 	}
 }
