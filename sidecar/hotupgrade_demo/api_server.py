@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 from typing import Any
 
 from aiohttp import web
-from aiohttp.typedefs import Middleware
+from aiohttp.typedefs import Handler, Middleware
 
 from hotupgrade_api.agent_messages import AUDIENCE
 from hotupgrade_demo import discovery, tables
@@ -26,6 +26,15 @@ MOST_WATCH_SECONDS = 300.0
 STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
 Review = Callable[[web.Request, Object, Object], Awaitable[Object]]
+
+
+@web.middleware
+async def _ignore_disconnects(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Otherwise aiohttp prints a traceback if the client ends during its request."""
+    try:
+        return await handler(request)
+    except ConnectionError:
+        return web.Response(status=400)  # nobody receives it
 
 
 class ApiServer(ObjectStore):
@@ -41,7 +50,8 @@ class ApiServer(ObjectStore):
         self._runner: web.AppRunner | None = None
 
     async def start(self, host: str, port: int) -> None:
-        app = web.Application(middlewares=[self._admission] if self._admission else [])
+        admission = [self._admission] if self._admission else []
+        app = web.Application(middlewares=[_ignore_disconnects, *admission])
         app.add_routes(discovery.routes())
         for base in ("/api/v1", "/apis/{group}/{version}"):
             for scope in ("", "/namespaces/{namespace}"):
@@ -110,7 +120,7 @@ class ApiServer(ObjectStore):
                     sent = version
                     if not await self.changes_after(sent, BOOKMARK_SECONDS) and bookmarks:
                         await response.write(_bookmark(kind, sent))
-        except (TimeoutError, ConnectionError):
+        except TimeoutError:
             pass
         return response
 

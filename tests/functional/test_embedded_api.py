@@ -1,14 +1,19 @@
 """The API server of the demo does what the real one does."""
 
+import asyncio
 import json
 from typing import Any
 
 import aiohttp
+import pytest
+from aiohttp import web
+from aiohttp.typedefs import Handler
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.object_store import merge
 from tests.functional.launcher_process import free_port
+from tests.functional.operator_parts import until
 
 KNOWN = "x-kubernetes-group-version-kind"
 OBJECT = {"metadata": {"name": "web"}, "spec": {"paused": False}}
@@ -70,6 +75,35 @@ async def test_a_watch_by_label_tells_that_an_object_lost_it() -> None:
                 assert json.loads(await anext(lines))["type"] == "DELETED"
     finally:
         await server.stop()
+
+
+@pytest.mark.parametrize(
+    "start",
+    ["GET /api/v1/pods?watch=1 HTTP/1.1", "POST /api/v1/pods HTTP/1.1\r\nContent-Length: 9"],
+)
+async def test_client_that_ends_during_its_request_is_not_logged(
+    start: str, caplog: pytest.LogCaptureFixture
+) -> None:
+    handled = asyncio.Event()
+
+    @web.middleware
+    async def after_the_end(request: web.Request, handler: Handler) -> web.StreamResponse:
+        client.close()
+        await until(lambda: request.transport is None)
+        try:
+            return await handler(request)
+        finally:
+            handled.set()
+
+    server, port = ApiServer(after_the_end), free_port()
+    await server.start("127.0.0.1", port)
+    try:
+        _, client = await asyncio.open_connection("127.0.0.1", port)
+        client.write(f"{start}\r\nHost: api\r\n\r\n".encode())
+        await asyncio.wait_for(handled.wait(), 60)
+    finally:
+        await server.stop()
+    assert not caplog.records
 
 
 def test_a_strategic_merge_patch_keeps_the_other_containers() -> None:
