@@ -7,8 +7,8 @@ import pytest
 
 
 def pytest_configure() -> None:
-    """A shell makes its background jobs ignore these signals, and perf its command. The processes
-    of a test would inherit that, unlike those of a container."""
+    """A shell or perf can make its command ignore these signals. The processes of a test would
+    inherit that, unlike those of a container."""
     for number, handler in (
         (signal.SIGINT, signal.default_int_handler),
         (signal.SIGQUIT, signal.SIG_DFL),

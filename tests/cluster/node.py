@@ -18,7 +18,7 @@ from tests.cluster.layout import (
 
 # Kubelet, CNI and containers write to these fixed paths, so each cluster mounts its own.
 PRIVATE = ("/run", "/var/lib", "/var/log")
-# Cgroups of version 2 beside those of version 1. crun refuses that if they have a controller.
+# Unmounted in the cluster: crun refuses cgroups of version 2 beside those of version 1.
 UNIFIED = Path("/sys/fs/cgroup/unified")
 CRUN = Path(__file__).with_name("crun-any-version")
 RUNC = "runc"  # the handler for a RuntimeClass; other pods use crun, which takes less CPU time
@@ -95,6 +95,7 @@ def _containerd_config(layout: Layout) -> str:
 version = 3
 root = "{layout.containerd}"
 state = "/run/cluster/containerd"
+disabled_plugins = ["io.containerd.internal.v1.opt"]  # it would create /opt/containerd
 [grpc]
   address = "{CONTAINERD_SOCKET}"
 [plugins.'io.containerd.cri.v1.images']

@@ -31,16 +31,18 @@ class Components:
                 command, env=self._environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
 
-    def wait(self, what: str, ready: Callable[[], bool], *relevant: str) -> None:
+    def wait(
+        self, what: str, ready: Callable[[], bool], *relevant: str, seconds: float = READY_SECONDS
+    ) -> None:
         """Raises CannotStart, with the ends of the relevant logs."""
-        deadline = time.monotonic() + READY_SECONDS
+        deadline = time.monotonic() + seconds
         while not ready():
             dead = [name for name, process in self._running.items() if process.poll() is not None]
             if dead:
                 raise CannotStart(f"cannot start the cluster: {dead[0]} ended\n{self.tails(*dead)}")
             if time.monotonic() > deadline:
                 raise CannotStart(
-                    f"cannot start the cluster: timed out after {READY_SECONDS:.0f} s: {what}\n"
+                    f"cannot start the cluster: timed out after {seconds:.0f} s: {what}\n"
                     f"{self.tails(*relevant)}"
                 )
             time.sleep(POLL_SECONDS)

@@ -75,8 +75,8 @@ def install_crds(cluster: Cluster) -> None:
 def mesh(cluster: Cluster, folder: Path) -> Iterator[Mesh]:
     """Runs until the block ends. folder: for the configurations."""
     built = istio.build()
-    cluster.create_namespace(NAMESPACE, {})
-    cluster.apply(*_gateway())
+    namespace = {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": NAMESPACE}}
+    cluster.apply(namespace, *_gateway())
     config, proxy = folder / "mesh.yaml", folder / "envoy.yaml"
     config.write_text(yaml.safe_dump(MESH))
     proxy.write_text(yaml.safe_dump(_bootstrap()))

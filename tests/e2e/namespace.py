@@ -26,7 +26,7 @@ class Namespace:
     def __init__(self, cluster: Cluster, name: str) -> None:
         self.cluster = cluster
         self.name = name
-        self.at_end = ExitStack()  # closed when its test ends, also after a failure
+        self.at_end = ExitStack()  # the fixture `namespace` closes it, also after a failure
 
     def apply(self, *objects: Object) -> None:
         placed = [{**o, "metadata": {**o["metadata"], "namespace": self.name}} for o in objects]

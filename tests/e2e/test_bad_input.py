@@ -82,8 +82,10 @@ def test_api_server_refuses_an_invalid_spec(table: Sequence[Wrong], running: Run
     assert running.is_unchanged()
 
 
-def test_api_server_refuses_a_change_of_an_immutable_field(running: Running) -> None:
-    assert not unclear_refusals(IMMUTABLE, running, running.workload.namespace.refusal)
+def test_api_server_refuses_an_invalid_change(running: Running) -> None:
+    """With kubectl, which is too slow for all rows."""
+    table = [*IMMUTABLE, *OF_STRUCTURE[::8], *OF_RULES[::8]]
+    assert not unclear_refusals(table, running, running.workload.namespace.refusal)
     assert running.is_unchanged()
 
 

@@ -3,6 +3,7 @@
 import pytest
 
 from hotupgrade_api.launcher_messages import ProcessState
+from tests.cluster.node import RUNC
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
@@ -20,7 +21,8 @@ LIMIT = {"limits": {"memory": "96Mi"}, "requests": {"memory": "96Mi"}}
 def test_new_process_that_uses_too_much_memory_is_killed_and_the_old_one_serves(
     probes: int, serves: bool, namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
-    options = Options(replicas=1, resources=LIMIT, health={"successThreshold": probes})
+    health = {"successThreshold": probes}
+    options = Options(replicas=1, resources=LIMIT, health=health, runtime_class=RUNC)
     workload = Workload(namespace, "web", GO, options)
     (pod,) = workload.pods()
     (old,) = generations(pod, cluster)

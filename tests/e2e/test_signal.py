@@ -6,6 +6,7 @@ from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import ProcessState
 from tests.cluster import versions
 from tests.cluster.images.artifacts import other_version
+from tests.cluster.node import RUNC
 from tests.e2e.agent import agent_status, generations, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
@@ -21,7 +22,8 @@ REQUESTS = 5_000
 def test_nginx_is_upgraded_and_a_broken_build_is_rolled_back(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
-    workload = Workload(namespace, "web", NGINX_DAEMON, Options(replicas=2, handoff=MODE_SIGNAL))
+    options = Options(replicas=2, handoff=MODE_SIGNAL, runtime_class=RUNC)
+    workload = Workload(namespace, "web", NGINX_DAEMON, options)
     before = workload.pods()
     load = Load(namespace, "web", HAND_OVER_RATE, REQUESTS)
     workload.upgrade(artifacts.spec("nginx", NEW))

@@ -48,8 +48,9 @@ def shares(workload: Workload) -> list[float]:
 def share_at(url: str) -> float:
     """The new version's share of the responses, in percent. No request may fail."""
     report = launcher_process.Load(url, "-light", "-requests", str(SAMPLES)).finish()
-    assert (report["failed"], set(report["versions"]) - {"v1", "v2"}) == (0, set()), report
-    return float(100 * report["versions"].get("v2", 0) / SAMPLES)
+    old, new = (int(report["versions"].get(version, 0)) for version in ("v1", "v2"))
+    assert old + new == SAMPLES, report["errors"]
+    return 100 * new / SAMPLES
 
 
 def near(share: float, percent: int) -> bool:

@@ -1,7 +1,4 @@
-"""A HotUpgrade replaces the servers in running pods without failed requests.
-
-These pods run under runc, those of the other tests under crun.
-"""
+"""A HotUpgrade replaces the servers in running pods without failed requests."""
 
 import pytest
 
@@ -10,7 +7,7 @@ from tests.cluster.images.artifacts import other_version
 from tests.cluster.node import RUNC
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.load import Load
-from tests.e2e.manifests import GO, NGINX, Options, Server, runtime_class
+from tests.e2e.manifests import GO, NGINX, Options, Server
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
 from tests.e2e.workload import Workload, response
@@ -33,7 +30,6 @@ def test_every_pod_serves_the_new_version_and_no_request_failed(
     namespace: Namespace,
     artifacts: Artifacts,
 ) -> None:
-    namespace.cluster.apply(runtime_class(RUNC))
     workload = Workload(namespace, "web", server, Options(replicas=3, runtime_class=RUNC))
     before = workload.pods()
     load = Load(namespace, "web", rate=800, at_least=REQUESTS)

@@ -22,6 +22,8 @@ class Workload:
         self.name = name
         self.server = server
         self.options = options or Options()
+        if self.options.runtime_class:
+            namespace.cluster.apply(manifests.runtime_class(self.options.runtime_class))
         if server.config_map:
             namespace.apply(manifests.nginx_config())
         namespace.apply(

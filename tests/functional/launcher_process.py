@@ -9,6 +9,7 @@ import socket
 import subprocess
 import sys
 import time
+import uuid
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass
@@ -48,7 +49,7 @@ def go_build(source: str, name: str, **variables: str) -> Path:
     flags = " ".join(["-s", "-w", *(f"-X main.{key}={value}" for key, value in variables.items())])
     if race:  # the detector needs cgo; static, because containers may have no libc
         flags += " -linkmode external -extldflags -static"
-    partial = target.with_name(f"{target.name}.{os.getpid()}")
+    partial = target.with_name(f"{target.name}.{uuid.uuid4()}")  # clusters have the same PIDs
     subprocess.run(
         ["go", "build", *["-race"][:race], "-trimpath", "-ldflags", flags, "-o", partial, "."],
         cwd=folder,
@@ -230,7 +231,7 @@ class LauncherProcess:
         os.kill(pid, number)
 
     def status(self) -> dict[str, Any]:
-        # Tests poll, so the command is only for a launcher that replaces itself or fails.
+        # Uses the socket, because tests poll. Falls back to the command if the connection fails.
         with suppress(OSError, ValueError), closing(Commands(self.socket)) as commands:
             return commands.say("status", measure=True)
         answer: dict[str, Any] = json.loads(self.must("status", "--json"))

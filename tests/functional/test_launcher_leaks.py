@@ -1,6 +1,7 @@
 """Many upgrades leak no descriptors, processes, threads or memory."""
 
 import os
+import time
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -46,13 +47,9 @@ def held(launcher: LauncherProcess) -> Held:
     until("the drains end", lambda: [s for s in launcher.states() if s != "exited"] == ["serving"])
     process = Path(f"/proc/{launcher.process.pid}")
     seen: list[int] = []
-
-    def rests() -> bool:
-        """The launcher frees memory half a second after a change: the lowest value counts."""
+    for _ in range(100):  # the launcher frees memory half a second after a change
         seen.append(resident(process))
-        return len(seen) > 100
-
-    until("it rests", rests)
+        time.sleep(0.02)
     tasks = list((process / "task").iterdir())
     return Held(
         descriptors=len([fd for fd in (process / "fd").iterdir() if link(fd) not in listening()]),

@@ -30,7 +30,7 @@ STEPS = (
     [Step(analysis=StepAnalysis(metrics=["errors"]))],  # refused
 )
 MOST_RECONCILES = 150
-AFTERWARDS = (*[5] * 8, 31, 61, 601, 5)  # seconds between reconciles that must keep the result
+AFTERWARDS = (*[5] * 8, 31, 61, 601, 5)  # seconds between the reconciles after an upgrade
 
 
 class Histories(RuleBasedStateMachine):

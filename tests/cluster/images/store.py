@@ -1,5 +1,6 @@
 """A root directory for containerd with the large layers in it, so that clusters start fast."""
 
+import os
 import shutil
 import subprocess
 import tempfile
@@ -12,7 +13,10 @@ from tests.cluster.images import archive
 from tests.cluster.images.image import Image
 from tests.cluster.process import Components
 
-# Nothing but the store: the others create files and sockets at fixed paths.
+# containerd mounts layers to unpack them. Neither it nor its mounts may outlive this process.
+CONFINED = ("setpriv", "--pdeathsig=KILL", "unshare", "--mount")
+START_SECONDS = 3600.0  # .ci/run builds with idle CPU time only
+# Only the image store is needed. These plugins create files at fixed paths.
 UNUSED_PLUGINS = [
     "io.containerd.cri.v1.images",
     "io.containerd.cri.v1.runtime",
@@ -51,12 +55,12 @@ def _fill(target: Path, images: Sequence[Image], folder: Path) -> None:
     socket, config, file = folder / "socket", folder / "config.toml", folder / "images.tar"
     archive.write(file, images)
     config.write_text(f"version = 3\ndisabled_plugins = {UNUSED_PLUGINS}\n")
-    path = str(binaries.containerd())
+    path = f"{binaries.containerd()}:{os.environ['PATH']}"
     where = [f"--root={target}", f"--state={folder / 'state'}", f"--address={socket}"]
     components = Components(folder, path)
-    components.start(["containerd", f"--config={config}", *where])
+    components.start([*CONFINED, "containerd", f"--config={config}", *where], "containerd")
     try:
-        components.wait("containerd's socket", socket.exists, "containerd")
+        components.wait("containerd's socket", socket.exists, "containerd", seconds=START_SECONDS)
         command = import_command(socket, file)
         subprocess.run(command, env={"PATH": path}, stdout=subprocess.DEVNULL, check=True)
     finally:
