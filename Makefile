@@ -55,7 +55,7 @@ CLUSTERS := 4  # at the same time; each runs one test file after the other
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: $(VENV)/stamp  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
 	$(BIN)/python -m tests.cluster build
-	CI=1 $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
 	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
 	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
 

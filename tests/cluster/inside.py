@@ -5,6 +5,7 @@ import subprocess
 import sys
 import time
 import urllib.request
+from functools import partial
 from pathlib import Path
 
 from tests.cluster import control_plane, node, pki
@@ -14,6 +15,7 @@ from tests.cluster.images.store import import_command
 from tests.cluster.layout import (
     CONTAINERD_SOCKET,
     DATA_VARIABLE,
+    EARLY_VARIABLE,
     ETCD_URL,
     NODE,
     Layout,
@@ -24,9 +26,6 @@ from tests.cluster.requirements import CannotStart
 
 def start(layout: Layout, path: str) -> None:
     """Starts the components and waits until the node is Ready. Raises CannotStart."""
-    layout.logs.mkdir()
-    node.prepare()
-    pki.write(layout)
     api = Api(layout.kubeconfig("admin"))
     components = Components(layout.logs, path)
     components.start(node.containerd(layout))
@@ -52,13 +51,6 @@ def run(layout: Layout, command: list[str]) -> int:
     """The command's exit code, or 125 if the cluster did not start."""
     path = f"{layout.bin}:{os.environ['PATH']}:/usr/sbin:/sbin"
     os.environ["GOMAXPROCS"] = "1"  # clusters share the CPUs: no thread shall spin for work
-    began = time.monotonic()
-    try:
-        start(layout, path)
-    except (CannotStart, subprocess.CalledProcessError) as error:
-        say(str(error))
-        return 125
-    say(f"the node is Ready after {time.monotonic() - began:.1f} s; logs are in {layout.logs}")
     environment = {
         **os.environ,
         **GO_VARIABLES,
@@ -68,7 +60,20 @@ def run(layout: Layout, command: list[str]) -> int:
         "CONTAINERD_NAMESPACE": "k8s.io",
         DATA_VARIABLE: str(layout.data),
     }
-    return subprocess.run(command, env=environment, check=False).returncode
+    run_command = partial(subprocess.Popen, command, env=environment)
+    began = time.monotonic()
+    try:
+        layout.logs.mkdir()
+        node.prepare()
+        pki.write(layout)
+        early = run_command() if os.environ.get(EARLY_VARIABLE) else None
+        start(layout, path)
+    except (CannotStart, subprocess.CalledProcessError) as error:
+        say(str(error))
+        return 125
+    say(f"the node is Ready after {time.monotonic() - began:.1f} s; logs are in {layout.logs}")
+    layout.ready.touch()
+    return (early or run_command()).wait()
 
 
 def main() -> int:

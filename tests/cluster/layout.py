@@ -14,6 +14,7 @@ API_SERVICE_ADDRESS = str(ipaddress.ip_network(SERVICE_NETWORK)[1])
 ETCD_URL = "http://127.0.0.1:2379"
 ETCD_PEER_URL = "http://127.0.0.1:2380"
 DATA_VARIABLE = "HOTUPGRADE_CLUSTER"  # in the command's environment: the data directory
+EARLY_VARIABLE = "HOTUPGRADE_CLUSTER_EARLY"  # if set, the command itself waits for Layout.ready
 CONTAINERD_SOCKET = Path("/run/cluster/containerd.sock")  # /run is private to the cluster
 
 
@@ -43,6 +44,11 @@ class Layout:
     @property
     def logs(self) -> Path:
         return self.data / "logs"
+
+    @property
+    def ready(self) -> Path:
+        """Exists when the node is Ready."""
+        return self.data / "ready"
 
     @property
     def pki(self) -> Path:

@@ -27,6 +27,7 @@ from tests.e2e.release import install, is_ready
 RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 NUMBERS = itertools.count(1)
 MAX_REASON_LENGTH = 600  # characters
+START_SECONDS = 900.0  # a cluster that cannot start ends sooner, with the reason
 OPERATOR_SECONDS = 180.0  # the kubelet waits longer each time before it restarts a container
 # Few tests, but long ones. If they started last, the other clusters would wait for them.
 LONGEST = ("test_operator_killed.py", "test_upgrade_under_load.py")
@@ -43,7 +44,9 @@ def cluster() -> Cluster:
     data = os.environ.get(DATA_VARIABLE)
     if not data:
         pytest.exit("cannot run outside of the tests' cluster: use `make e2e`", returncode=2)
-    return Cluster(Layout(Path(data)))
+    layout = Layout(Path(data))
+    until("the node is Ready", layout.ready.exists, START_SECONDS)
+    return Cluster(layout)
 
 
 @pytest.fixture(scope="session")

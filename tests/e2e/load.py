@@ -50,7 +50,7 @@ class Load:
     ) -> None:
         """url: the default is that of the Service."""
         self._name = f"{namespace.name}, {service}"
-        url = url or f"http://{namespace.service_address(service)}/"
+        url = url or f"http://{namespace.service_address(service)}:80/"
         under = _as_client(namespace.cluster)
 
         def answers() -> bool:

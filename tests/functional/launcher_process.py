@@ -256,5 +256,6 @@ class Load:
     def finish(self) -> dict[str, Any]:
         """Waits for the end of a load with -requests; returns its report."""
         output, _ = self.process.communicate(timeout=2 * DEADLINE_SECONDS)
+        assert output, f"{self.process.args!r} ended with {self.process.returncode}"
         report: dict[str, Any] = json.loads(output)
         return report
