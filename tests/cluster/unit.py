@@ -68,7 +68,7 @@ class Unit:
             shutil.rmtree(KEPT_LOGS, ignore_errors=True)
             shutil.move(self.layout.logs, KEPT_LOGS)
             say(f"the logs are kept in {KEPT_LOGS}")
-        shutil.rmtree(self.layout.data, ignore_errors=True)
+        _remove(self.layout.data)
         self._lock.close()
 
 
@@ -89,4 +89,12 @@ def _remove_if_dead(left: Path) -> None:
         except BlockingIOError:
             return
         cgroups.remove(Layout(left).cgroup)
-        shutil.rmtree(left, ignore_errors=True)
+        _remove(left)
+
+
+def _remove(data: Path) -> None:
+    """Removes the lock last. If this is interrupted, `clean` takes a directory without a lock for
+    that of a starting cluster."""
+    others = [str(each) for each in data.glob("*") if each.name != LOCK]
+    if subprocess.run(["rm", "-rf", "--one-file-system", *others], check=False).returncode == 0:
+        shutil.rmtree(data, ignore_errors=True)
