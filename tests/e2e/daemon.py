@@ -9,6 +9,8 @@ from pathlib import Path
 from tests.e2e.cluster import until
 
 STOP_SECONDS = 10
+# For clients and proxies at a fixed rate: on a busy machine, requests would queue up in them.
+PREFERRED = ("nice", "-n", "-10")
 
 
 @contextmanager
@@ -17,7 +19,7 @@ def running(command: list[str], log: Path, ready: str) -> Iterator[None]:
     with log.open("wb") as output:
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
     try:
-        until(f"{command[0]} ready", lambda: _is_ok(ready), explain=log.read_text)
+        until(f"{log.stem} ready", lambda: _is_ok(ready), explain=log.read_text)
         yield
     finally:
         process.terminate()

@@ -8,6 +8,7 @@ from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.cluster import Cluster
 from tests.e2e.connection import in_network_of
+from tests.e2e.daemon import PREFERRED
 from tests.e2e.namespace import Namespace
 from tests.functional import launcher_process
 
@@ -61,6 +62,7 @@ class Load:
         options = ["-rate", str(rate), "-concurrency", "8", "-at-least", str(at_least)]
         if rate <= RATE and not at_least:  # -light would time out if it fell behind a high rate
             options += ["-light", "-concurrency", "64"]
+            under = [*PREFERRED, *under]
         self._load = launcher_process.Load(url, *options, seconds=MAX_SECONDS, under=under)
         namespace.at_end.callback(self._load.process.kill)
 

@@ -12,7 +12,7 @@ import yaml
 from tests.cluster import istio
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e.cluster import Cluster, Object
-from tests.e2e.daemon import running
+from tests.e2e.daemon import PREFERRED, running
 
 XDS, ISTIOD_HTTP, ENVOY_ADMIN = "127.0.0.1:15010", "127.0.0.1:15080", "127.0.0.1:15000"
 NAMESPACE = "istio-system"
@@ -91,7 +91,7 @@ def mesh(cluster: Cluster, folder: Path) -> Iterator[Mesh]:
     istiod += [f"--kubeconfig={cluster.layout.kubeconfig('admin')}", f"--grpcAddr={XDS}"]
     istiod += ["--httpsAddr=", "--secureGRPCAddr=", f"--httpAddr={ISTIOD_HTTP}"]
     logs = cluster.layout.logs
-    envoy = [str(_envoy()), "--config-path", str(proxy), "--concurrency", "1"]
+    envoy = [*PREFERRED, str(_envoy()), "--config-path", str(proxy), "--concurrency", "1"]
     envoy += ["--disable-hot-restart"]  # it would share memory with other Envoys on this machine
     with running(istiod, logs / "istiod.log", f"http://{ISTIOD_HTTP}/ready"):
         with running(envoy, logs / "envoy.log", f"http://{ENVOY_ADMIN}/ready"):

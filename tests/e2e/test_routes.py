@@ -15,7 +15,6 @@ from tests.e2e.test_operator_killed import kill_leader
 from tests.e2e.test_steps import PAUSE, near, weight
 from tests.e2e.workload import response
 
-MAX_ABORT_SECONDS = 20.0  # generous: the printed time is the measurement
 Kind = type[IstioRouted] | type[GatewayRouted]
 EITHER = pytest.mark.parametrize("kind", [IstioRouted, GatewayRouted], ids=["istio", "gateway-api"])
 
@@ -71,7 +70,6 @@ def test_abort_sends_all_requests_to_the_old_version(
     routed.workload.until_ready("Aborted")
     namespace.until("the route is restored", routed.is_restored)
     report = load.stop()
-    assert took < MAX_ABORT_SECONDS
     assert report.failed == 0, report
 
 

@@ -9,6 +9,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
+from tests.e2e.daemon import PREFERRED
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import Namespace
@@ -47,7 +48,8 @@ def shares(workload: Workload) -> list[float]:
 
 def share_at(url: str) -> float:
     """The new version's share of the responses, in percent. No request may fail."""
-    report = launcher_process.Load(url, "-light", "-requests", str(SAMPLES)).finish()
+    options = ("-light", "-requests", str(SAMPLES))
+    report = launcher_process.Load(url, *options, seconds=100, under=PREFERRED).finish()
     old, new = (int(report["versions"].get(version, 0)) for version in ("v1", "v2"))
     assert old + new == SAMPLES, report["errors"]
     return 100 * new / SAMPLES
