@@ -51,7 +51,7 @@ fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testda
 soak: $(VENV)/stamp  ## checks that 1,000 upgrades leak nothing; prints the launcher's resources before and after
 	UPGRADES=1000 $(BIN)/pytest -s tests/functional/test_launcher_leaks.py
 
-CLUSTERS := 4  # at the same time; each runs one test file after the other
+CLUSTERS := 3  # at the same time; each runs one test file after the other
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: $(VENV)/stamp  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
 	$(BIN)/python -m tests.cluster build

@@ -81,6 +81,7 @@ def mesh(cluster: Cluster, folder: Path) -> Iterator[Mesh]:
     config.write_text(yaml.safe_dump(MESH))
     proxy.write_text(yaml.safe_dump(_bootstrap()))
     istiod = [
+        *PREFERRED,
         "env",
         *FEATURES,
         "POD_NAME=istiod",

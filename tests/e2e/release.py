@@ -18,8 +18,8 @@ def install(cluster: Cluster) -> Namespace:
     values = [f"image.registry={registry}", "istio.enabled=true", "gatewayAPI.enabled=true"]
     values += ["images.enabled=true", "images.follow=true", "autoscaling.enabled=true"]
     values += ["resize.enabled=true"]
-    # Gateway and mesh are in the cluster, and know little else.
-    values += ["gatewayAPI.propagationSeconds=2", "istio.propagationSeconds=2"]
+    # Less than the defaults. On a busy machine, the gateway can be more than 4 seconds behind.
+    values += ["gatewayAPI.propagationSeconds=6", "istio.propagationSeconds=6"]
     values += [f"image.{part}.tag={names.TAG}" for part in ("operator", "agent")]
     done = _helm("install", NAME, str(CHART), *(f"--set={value}" for value in values))
     assert done.returncode == 0, done.stderr
