@@ -3,10 +3,13 @@
 import asyncio
 import ssl
 from collections.abc import Callable
+from typing import Any
 
 from aiohttp import web
+from aiohttp.http import HttpProcessingError
 
 from hotupgrade_api.bounded_server import BoundedServer
+from hotupgrade_api.server_options import server_options
 
 
 class HttpServer:
@@ -23,14 +26,18 @@ class HttpServer:
 
 
 async def start_server(
-    runner: web.AppRunner,
+    app: web.Application,
     address: tuple[str | None, int],
     max_unverified: int,
     context: ssl.SSLContext | None = None,
     on_connection: Callable[[], None] = lambda: None,
+    **options: Any,
 ) -> HttpServer:
     """address: host and port; None listens on every address. max_unverified: connections of clients
-    without a certificate. on_connection: is called before the TLS handshake. Raises OSError."""
+    without a certificate. on_connection: is called before the TLS handshake. options: further ones
+    for web.AppRunner. Raises OSError."""
+    options |= server_options(HttpProcessingError, web.RequestPayloadError)
+    runner = web.AppRunner(app, **options)
     await runner.setup()
 
     def make_protocol() -> asyncio.Protocol:

@@ -113,15 +113,18 @@ class Pod:
             return False
         return True
 
-    def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
+    def as_operator(self) -> ssl.SSLContext:
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # loading the system's CAs is slow
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         context.load_cert_chain(self.operator_pem)
+        return context
+
+    def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         data = None if body is None else json.dumps(body).encode()
         url = f"https://127.0.0.1:{self.port}{path}"
         request = urllib.request.Request(url, data=data, method=method)
         try:
-            with urllib.request.urlopen(request, context=context, timeout=30) as answer:
+            with urllib.request.urlopen(request, context=self.as_operator(), timeout=30) as answer:
                 return answer.status, json.loads(answer.read() or "null")
         except urllib.error.HTTPError as error:
             text = error.read()

@@ -14,7 +14,7 @@ from aiohttp.http import HttpProcessingError
 from hotupgrade_agent.certificate import make_pem, server_context
 from hotupgrade_api import tls
 from hotupgrade_api.bounded_server import COLLECT_AFTER, READ_BYTES, BoundedServer
-from hotupgrade_api.request_log import RequestLog
+from hotupgrade_api.server_options import server_options
 from hotupgrade_operator.memory import GC_THRESHOLD
 from tests.functional.launcher_process import free_port
 
@@ -118,7 +118,7 @@ async def test_requests_that_are_none_fill_neither_the_memory_nor_the_log(
 ) -> None:
     """With a garbage collector as rare as the operator's."""
     runner, rarely = (
-        web.AppRunner(web.Application(), logger=RequestLog(HttpProcessingError)),
+        web.AppRunner(web.Application(), **server_options(HttpProcessingError)),
         gc.get_threshold(),
     )
     await runner.setup()

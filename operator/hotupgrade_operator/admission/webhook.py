@@ -7,12 +7,10 @@ from typing import Any
 
 import msgspec
 from aiohttp import web
-from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
 from hotupgrade_api import tls
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.request_log import RequestLog
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.admission import inject
 from hotupgrade_operator.admission.admission_review import Request, allowed, read_request
@@ -54,16 +52,14 @@ class Webhook:
         """Serves until it is cleaned up. `set_identity` comes first."""
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
         app.add_routes([web.post(PATH, self._review), web.post(HOLD_PATH, self._rollouts.review)])
-        runner = web.AppRunner(
+        return await start_server(
             app,
-            access_log=None,
-            logger=RequestLog(HttpProcessingError),
+            (self._settings.bind_address, self._settings.webhook_port),
+            MAX_CONNECTIONS,
+            self._context,
+            self._precedence.claim,
             shutdown_timeout=SHUTDOWN_SECONDS,
             handler_cancellation=True,  # a request that has timed out must not delay the next
-        )
-        address = (self._settings.bind_address, self._settings.webhook_port)
-        return await start_server(
-            runner, address, MAX_CONNECTIONS, self._context, self._precedence.claim
         )
 
     @web.middleware

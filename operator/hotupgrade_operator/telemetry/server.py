@@ -3,10 +3,8 @@
 import asyncio
 
 from aiohttp import web
-from aiohttp.http import HttpProcessingError
 from prometheus_client import generate_latest
 
-from hotupgrade_api.request_log import RequestLog
 from hotupgrade_operator.http_server import HttpServer, start_server
 from hotupgrade_operator.telemetry import metrics
 
@@ -47,5 +45,4 @@ async def serve(address: str | None, port: int, readiness: Readiness) -> HttpSer
     app.add_routes(
         [web.get("/healthz", healthy), web.get("/readyz", ready), web.get("/metrics", metrics_page)]
     )
-    runner = web.AppRunner(app, access_log=None, logger=RequestLog(HttpProcessingError))
-    return await start_server(runner, (address, port), MAX_CONNECTIONS)
+    return await start_server(app, (address, port), MAX_CONNECTIONS)

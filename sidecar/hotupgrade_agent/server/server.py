@@ -21,11 +21,12 @@ from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade.journal import serving_since
 from hotupgrade_api.bounded_server import BoundedServer
 from hotupgrade_api.launcher_messages import LauncherStatus, StatusCommand
-from hotupgrade_api.request_log import RequestLog
+from hotupgrade_api.server_options import server_options
 
 MAX_BODY_BYTES = 1 << 20
 MOST_PLAIN_CONNECTIONS = 32  # a kubelet and some Prometheus servers
 IDLE_SECONDS = 75.0  # without a request; Prometheus usually sends one every minute or more often
+OPTIONS = server_options(HttpProcessingError, web.RequestPayloadError)
 
 
 class Server:
@@ -43,7 +44,7 @@ class Server:
         self._launcher = launcher
         self._upgrade = upgrade
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[refusals, operator_only])
-        self._api = web.AppRunner(app, access_log=None, logger=RequestLog(HttpProcessingError))
+        self._api = web.AppRunner(app, **OPTIONS)
         self._listener = Listener(self._api, settings.bind_address, settings.agent_port, pem)
         self._add_routes(app)
 
@@ -73,12 +74,7 @@ class Server:
         await self._trust_operator()
         plain = web.Application()
         plain.add_routes([web.get("/healthz", _healthz), web.get("/metrics", self._metrics)])
-        runner = web.AppRunner(
-            plain,
-            access_log=None,
-            logger=RequestLog(HttpProcessingError),
-            keepalive_timeout=IDLE_SECONDS,
-        )
+        runner = web.AppRunner(plain, keepalive_timeout=IDLE_SECONDS, **OPTIONS)
         await runner.setup()
         assert runner.server is not None, "it is set up"
         server = BoundedServer(runner.server, None, MOST_PLAIN_CONNECTIONS)
