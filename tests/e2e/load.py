@@ -59,10 +59,12 @@ class Load:
             return not once.finish()["failed"]
 
         namespace.until(f"{url} answers", answers)  # kube-proxy learns of ready pods later
-        options = ["-rate", str(rate), "-concurrency", "8", "-at-least", str(at_least)]
+        options = ["-rate", str(rate), "-at-least", str(at_least)]
         if rate <= RATE and not at_least:  # -light would time out if it fell behind a high rate
             options += ["-light", "-concurrency", "64"]
             under = [*PREFERRED, *under]
+        else:
+            options += ["-concurrency", "8"]
         self._load = launcher_process.Load(url, *options, seconds=MAX_SECONDS, under=under)
         namespace.at_end.callback(self._load.process.kill)
 

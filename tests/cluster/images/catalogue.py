@@ -16,13 +16,12 @@ NEWER = "newer"  # the version of the launcher in AGENT_NEWER
 
 
 def images() -> list[Image]:
-    base = debian.base()
     launcher = launcher_binary()
     newer = go_build("sidecar/launcher", "hotupgrade-launcher", version=NEWER)
     return [
         Image(
             names.OPERATOR,
-            (base, python.dependencies("operator"), python.project("operator")),
+            (*_python_base("operator"), python.project("operator")),
             ("/usr/local/bin/hotupgrade-operator",),
             environment={**ENVIRONMENT, "HOME": "/"},
         ),
@@ -40,15 +39,19 @@ def images() -> list[Image]:
 def bases() -> list[Image]:
     """The large layers of images(), which no change of the project's code affects."""
     layers = {
-        "operator": (debian.base(), python.dependencies("operator")),
-        "agent": (debian.base(), python.dependencies("agent")),
+        "operator": _python_base("operator"),
+        "agent": _python_base("agent"),
         "nginx": (debian.nginx(),),
     }
     return [Image(names.reference(f"{name}-base"), each, ()) for name, each in layers.items()]
 
 
+def _python_base(part: str) -> tuple[Layer, ...]:
+    return debian.base(), python.dependencies(part)
+
+
 def _agent(reference: str, launcher: Path) -> Image:
-    layers = (debian.base(), python.dependencies("agent"), python.project("agent", launcher))
+    layers = (*_python_base("agent"), python.project("agent", launcher))
     return Image(reference, layers, ("/usr/local/bin/hotupgrade-agent",))
 
 
