@@ -79,9 +79,10 @@ def test_socket_named_after_its_process_belongs_to_that_process(tmp_path: Path) 
         assert versions(f"http://127.0.0.1:{port}/") == {"v2"}
 
 
-def test_removed_path_is_not_required_of_the_next_version(tmp_path: Path) -> None:
+@pytest.mark.parametrize("behaviour", ["removes_its_path", "random_paths"])
+def test_temporary_path_is_not_required_of_the_next_version(behaviour: str, tmp_path: Path) -> None:
     port = free_port()
-    command = odd_server("removes_its_path", port, tmp_path / "known")
+    command = odd_server(behaviour, port, tmp_path / "known")
     with LauncherProcess(tmp_path, command, QUICK) as launcher:
         until("it listens", lambda: listens("127.0.0.1", port))
         upgrade(launcher)

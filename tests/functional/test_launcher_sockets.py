@@ -67,11 +67,13 @@ def test_sockets_with_ephemeral_ports_are_not_handed_over(tmp_path: Path) -> Non
         assert addresses(launcher) == {f"127.0.0.1:{port}", f"unix:{file}.sock"}
 
 
-def test_port_chosen_by_the_kernel_is_not_required_of_the_next_version(tmp_path: Path) -> None:
+@pytest.mark.parametrize("host", ["127.0.0.1", "::1"])
+def test_port_chosen_by_the_kernel_is_not_required_of_the_next_version(
+    host: str, tmp_path: Path
+) -> None:
     port, file = free_pair(), tmp_path / "picked"
-    with LauncherProcess(
-        tmp_path, odd_server("port_of_the_kernels_choice", port, file), QUICK
-    ) as launcher:
+    command = odd_server("port_of_the_kernels_choice", port, file)
+    with LauncherProcess(tmp_path, command, QUICK, env={"ADDRESS": host}) as launcher:
         until("both listen", lambda: len(addresses(launcher)) == 2)
         picked = {reported(file)}
         for version in ("v2", "v3"):

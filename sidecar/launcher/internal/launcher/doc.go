@@ -33,7 +33,7 @@
 //	Trapped calls        notify, takeover, courier, copied, acceptconn, unlink, unseen, untrapped
 //	Calls to itself      connect, own_servers, locals
 //	Launcher's sockets   sockets, group, lending, slot_index, descriptors, let_go
-//	Addresses            binder, late_options, picked, own_names, overlap, neighbour
+//	Addresses            binder, late_options, picked, own_names, random_names, overlap, neighbour
 //	Weights              transport, streams, datagrams, client_sockets, client_connects, paths, abstract, resteer
 //	Closed by the app    look_closed, look_hangups, replaced, stand_in
 //	Queued connections   look_queues, look_listeners, orphans, splice

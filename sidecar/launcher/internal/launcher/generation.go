@@ -76,7 +76,7 @@ type generation struct {
 	pidFiles     []pidFile
 	holders      procfs.Holders // of the sockets that it binds; for who answers its trapped calls
 	bindsUDP     bool           // it got a UDP slot from this launcher; likewise
-	offers       atomic.Int32   // ports that the kernel picked for it, and that it has not bound by number yet
+	offers       offers
 }
 
 func (g *generation) alive() bool { return g.state != protocol.ProcessExited }

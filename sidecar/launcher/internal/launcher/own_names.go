@@ -22,7 +22,6 @@ func (g *generation) namedAfter(a sockaddr.Address) bool {
 
 // processIDs are the numbers in a name that may be some: app8.sock and app-1.8.sock are none of process 8's. Pure.
 func processIDs(name string) (ids []int) {
-	isDigit := func(r rune) bool { return r >= '0' && r <= '9' }
 	isLetter := func(r rune) bool { return r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' }
 	for before, rest := "", name; ; {
 		start := strings.IndexFunc(rest, isDigit)
@@ -60,26 +59,4 @@ func (l *Launcher) hasCounterpart(g *generation, grp *group) bool {
 		}
 	}
 	return false
-}
-
-const leastRandom = 6 // characters; mkstemp(3)
-
-// differInRandomParts compares two names word by word. Pure.
-func differInRandomParts(a, b string) bool {
-	isSeparator := func(r rune) bool { return strings.ContainsRune("/.-:@+ ", r) }
-	one, other := strings.FieldsFunc(a, isSeparator), strings.FieldsFunc(b, isSeparator)
-	if len(a) != len(b) || len(one) != len(other) {
-		return false
-	}
-	for i := range one {
-		if one[i] != other[i] && (len(one[i]) != len(other[i]) || len(one[i]) < leastRandom || isPlainWord(one[i]) && isPlainWord(other[i])) {
-			return false
-		}
-	}
-	return true
-}
-
-// isPlainWord says whether somebody may have chosen it: letters of one case, perhaps with a capital first. Pure.
-func isPlainWord(word string) bool {
-	return strings.IndexFunc(word[1:], func(r rune) bool { return r < 'a' || r > 'z' }) < 0
 }

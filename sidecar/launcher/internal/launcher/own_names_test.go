@@ -63,25 +63,6 @@ func TestWhatTheNextProcessWouldNotOpenIsNotAskedOfIt(t *testing.T) {
 	}
 }
 
-func TestNamesThatDifferInRandomPartsAlone(t *testing.T) {
-	for _, c := range []struct {
-		a, b string
-		want bool
-	}{
-		{"/tmp/pymp-x1y2z3_a/listener-4a5b6c7d", "/tmp/pymp-q9w8e7rt/listener-zz_1y2x3", true},
-		{"/tmp/tmpabcdefgh/s", "/tmp/tmpx1234567/s", true},
-		{"@/tmp/dbus-Ab3dEf9h1J", "@/tmp/dbus-Zz3dEf9h1K", true},
-		{"/run/app/control.sock", "/run/app/metrics.sock", false},
-		{"/run/app-v1.sock", "/run/app-v2.sock", false},
-		{"/run/app.sock", "/run/app.sock.old", false},
-		{"/run/a1b2c3d4/app.sock", "/run/e5f6a7b8/www.sock", false},
-	} {
-		if got := differInRandomParts(c.a, c.b); got != c.want || differInRandomParts(c.b, c.a) != got {
-			t.Errorf("%s, %s: %v", c.a, c.b, got)
-		}
-	}
-}
-
 func TestTemporaryNameIsCoveredByTheNextProcessOwn(t *testing.T) {
 	l, folder := newLauncher(config{}), t.TempDir()
 	l.serving = &generation{number: 1, state: protocol.ProcessServing, weight: 100}

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"hotupgrade.io/launcher/internal/sockaddr"
 )
@@ -29,26 +30,36 @@ func ephemeralPorts() portRange {
 	return ports
 }
 
-// offered takes note that the kernel picks a port for the generation. Go's net tries what the host can do on
-// [::1] and then on 127.0.0.1, and means no port by it: the first takes the second back.
+// offers counts the ports that the kernel picked for a process generation, and that it has not bound by number yet.
+// Libraries bind [::1]:0 to see whether the host has IPv6 (Go's net, gRPC, urllib3), and mean no port by it. So such an
+// offer is good for [::1] alone.
+type offers struct{ anywhere, onIPv6Loopback atomic.Int32 }
+
+// mappedLoopback is what Go's net tries after [::1]. Java binds it for 127.0.0.1, and means it.
+var mappedLoopback = netip.AddrFrom16([16]byte{10: 0xff, 11: 0xff, 12: 127, 15: 1})
+
+// offered takes note that the kernel picks a port for the generation.
 func (g *generation) offered(a sockaddr.Address) {
 	switch {
 	case a.Kind != sockaddr.TCP:
 	case a.IP == netip.IPv6Loopback():
-		g.offers.Add(-1)
+		g.offers.onIPv6Loopback.Add(1)
+	case a.IP == mappedLoopback && takeOne(&g.offers.onIPv6Loopback):
 	default:
-		g.offers.Add(1)
+		g.offers.anywhere.Add(1)
 	}
 }
 
 // claims says whether a port that the generation binds is one that was picked for it.
 func (g *generation) claims(a sockaddr.Address) bool {
-	if a.Kind != sockaddr.TCP || g.offers.Load() <= 0 || !ephemeralPorts().has(a.Port) {
+	if a.Kind != sockaddr.TCP || g.offers.anywhere.Load()+g.offers.onIPv6Loopback.Load() == 0 || !ephemeralPorts().has(a.Port) {
 		return false
 	}
-	g.offers.Add(-1)
-	return true
+	return a.IP == netip.IPv6Loopback() && takeOne(&g.offers.onIPv6Loopback) || takeOne(&g.offers.anywhere)
 }
+
+// takeOne counts down, and says whether there was one. Only who answers the generation's trapped calls counts.
+func takeOne(count *atomic.Int32) bool { return count.Load() > 0 && count.Add(-1) >= 0 }
 
 // openedLate says whether the serving process opened the address when it had been up for long, or after the new one had
 // started: for a debugger, or for one client's transfer. The new one would not be waited for until it does. mu is held.

@@ -54,6 +54,38 @@ func TestOnlyAPickedPortMayBeAnotherOne(t *testing.T) {
 	}
 }
 
+func TestPortIsPickedOnlyIfPortZeroWasNoTrialOfIPv6(t *testing.T) {
+	const mapped = "::ffff:127.0.0.1"
+	for name, c := range map[string]struct {
+		offered []string // bound to port 0
+		binds   string
+		picked  int // of three ports that it binds there
+	}{
+		"picked on [::1]":                   {[]string{"::1"}, "::1", 1},
+		"picked on all, bound on [::1]":     {[]string{"::"}, "::1", 1},
+		"Go's trial":                        {[]string{"::1", mapped}, "::1", 0},
+		"Go's trial, then picked":           {[]string{"::1", mapped, "::1"}, "::1", 1},
+		"picked, then Go's trial":           {[]string{"::1", "::1", mapped}, "::1", 1},
+		"trials of two Go programs at once": {[]string{"::1", "::1", mapped, mapped}, "::1", 0},
+		"gRPC's trial, then its own port":   {[]string{"::1"}, "::", 0},
+		"urllib3's trial, then picked":      {[]string{"::1", "127.0.0.1"}, "127.0.0.1", 1},
+		"picked by Java":                    {[]string{mapped, mapped}, mapped, 2},
+	} {
+		g, picked := &generation{}, 0
+		for _, ip := range c.offered {
+			g.offered(sockaddr.Address{IP: netip.MustParseAddr(ip)})
+		}
+		for range 3 {
+			if g.claims(sockaddr.Address{IP: netip.MustParseAddr(c.binds), Port: ephemeralPorts()[0]}) {
+				picked++
+			}
+		}
+		if picked != c.picked {
+			t.Errorf("%s: %d ports count as picked, want %d", name, picked, c.picked)
+		}
+	}
+}
+
 func TestAddressThatOnlyAVersionHadWhichWasTakenBackRefuses(t *testing.T) {
 	// Warm: others that are held have all the users.
 	for _, state := range []protocol.ProcessState{protocol.ProcessServing, protocol.ProcessWarm} {

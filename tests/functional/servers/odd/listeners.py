@@ -67,10 +67,13 @@ def accept_from_all(opened: Iterable[socket.socket], file: Path) -> None:
 
 @behaviour
 def port_of_the_kernels_choice(port: int, file: Path) -> None:
-    """Listens also on a port that the kernel chooses, as for calls among its own processes."""
-    with bound(0) as picked:
+    """Listens also on a port of ADDRESS that the kernel chooses, as for calls among its own
+    processes. Before that it tries whether the host has IPv6, as urllib3 does."""
+    bound(0, "::1").close()
+    host = os.environ["ADDRESS"]
+    with bound(0, host) as picked:
         own = picked.getsockname()[1]
-    threading.Thread(target=accept, args=(bound(own),)).start()
+    threading.Thread(target=accept, args=(bound(own, host),)).start()
     report(file, own)
     accept(bound(port))
 

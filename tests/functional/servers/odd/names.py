@@ -5,6 +5,7 @@ import os
 import socket
 import sys
 import threading
+import uuid
 from pathlib import Path
 
 from serving import HOST, VERSION, accept, accept_from, behaviour, bound, report, wait_for
@@ -56,6 +57,18 @@ def renames_path(_: int, file: Path) -> None:
     listener.listen(128)
     own.rename(file)
     accept_from(listener)
+
+
+@behaviour
+def random_paths(port: int, file: Path) -> None:
+    """Has two Unix sockets beside FILE that are named by UUIDs: for streams and for datagrams."""
+    os.chdir(file.parent)  # the whole path may be too long
+    streams = socket.socket(socket.AF_UNIX)
+    datagrams = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+    for own in (streams, datagrams):
+        own.bind(f"{uuid.uuid4()}.sock")
+    streams.listen()
+    accept(bound(port))
 
 
 @behaviour
