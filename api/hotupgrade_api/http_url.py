@@ -112,7 +112,9 @@ def _resolved(target: str, relative: str) -> str:
 
 
 def _shown(url: str) -> str:
-    scheme, _, rest = url.partition("://")
+    scheme, separator, rest = url.partition("://")
+    if not separator:  # as the endpoint of S3
+        return _shown(f"://{url}").removeprefix("://")
     if has_user_info(url):
         authority = END_OF_HOST.split(rest, maxsplit=1)[0]
         if "@" in rest[len(authority) :]:

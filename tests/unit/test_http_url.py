@@ -145,3 +145,16 @@ def test_long_text_of_others_costs_no_more_than_its_length() -> None:
 )
 def test_user_info_is_found(url: str, has: bool) -> None:
     assert has_user_info(url) is has
+
+
+@pytest.mark.parametrize(
+    ("written", "shown"),
+    [
+        ("minio:9000/bucket", "minio:9000/bucket"),
+        ("key:secret@minio:9000/bucket", "minio:9000/bucket"),
+        ("key:sec/ret@minio:9000", "..."),
+        ("minio:9000?token=secret", "minio:9000"),
+    ],
+)
+def test_address_without_a_scheme_is_shown_without_secrets(written: str, shown: str) -> None:
+    assert without_secrets(written, written) == shown
