@@ -14,7 +14,7 @@ from hotupgrade_operator.analysis.connector import MAX_BYTES, MAX_RECEIVED_BYTES
 from hotupgrade_operator.analysis.prometheus import MAX_SERIES, Prometheus, QueryError
 from tests.functional.launcher_process import free_port
 from tests.functional.prometheus_server import PrometheusServer, prometheus_server, success, vector
-from tests.functional.raw_server import OK, serving
+from tests.functional.raw_server import OK, answer, serving
 
 AT = datetime(2026, 1, 1, tzinfo=UTC)
 DEEP = b"[" * 5_000 + b"]" * 5_000
@@ -117,6 +117,22 @@ async def test_answer_without_end_is_cut_off(first: bytes, piece: bytes) -> None
             await client.query(server.url, "up", AT)
     await client.close()
     assert server.sent < 10 * MAX_RECEIVED_BYTES  # the kernel takes some, too
+
+
+@pytest.mark.parametrize(
+    "sent",
+    [
+        b"HTTP/1.1 100 Continue\r\n\r\n" * 20_000 + answer(vector("1")),
+        OK + b"Transfer-Encoding: chunked\r\n\r\n" + b"1\r\n \r\n" * 20_000 + b"0\r\n\r\n",
+    ],
+    ids=["interim responses", "chunks"],
+)
+async def test_answer_in_thousands_of_parts_is_cut_off(sent: bytes) -> None:
+    client = Prometheus(AllowedHosts.parse("127.0.0.1"))
+    async with serving(lambda _: sent) as server:
+        with pytest.raises(QueryError, match="cannot query"):
+            await client.query(server.url, "up", AT)
+    await client.close()
 
 
 async def test_compressed_answer_is_refused() -> None:

@@ -15,6 +15,7 @@ from hotupgrade_operator.analysis.allowed_hosts import AllowedHosts
 
 MAX_BYTES = 1 << 20  # of an answer's body
 MAX_RECEIVED_BYTES = 2 * MAX_BYTES  # with its head, interim responses (1xx) and chunk extensions
+MAX_LINES = 10_000  # aiohttp needs time for each header, interim response and chunk
 
 
 def connector(allowed: AllowedHosts) -> aiohttp.TCPConnector:
@@ -30,11 +31,12 @@ def connector(allowed: AllowedHosts) -> aiohttp.TCPConnector:
 class _BoundedAnswer(ResponseHandler):
     """Of a connection with one request."""
 
-    _received = 0
+    _received = _lines = 0
 
     def data_received(self, data: bytes) -> None:
         self._received += len(data)
-        if self._received <= MAX_RECEIVED_BYTES:
+        self._lines += data.count(b"\n")
+        if self._received <= MAX_RECEIVED_BYTES and self._lines <= MAX_LINES:
             super().data_received(data)
         elif self.transport is not None:
             self.transport.abort()
