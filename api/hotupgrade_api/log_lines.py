@@ -7,6 +7,8 @@ from types import TracebackType
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.plain_text import lines, plain
 
+MAX_CHARACTERS = 16_000  # of a message, and of a traceback
+
 ExceptionInfo = (
     tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None]
 )
@@ -16,10 +18,17 @@ class LineFormatter(logging.Formatter):
     """The lines of a traceback are indented, so that none looks like a record."""
 
     def formatMessage(self, record: logging.LogRecord) -> str:
-        return plain(super().formatMessage(record))
+        return plain(_shortened(super().formatMessage(record)))
 
     def formatException(self, ei: ExceptionInfo) -> str:
-        return indent(lines(without_secrets(super().formatException(ei))), "    ")
+        return indent(lines(without_secrets(_shortened(super().formatException(ei)))), "    ")
+
+
+def _shortened(text: str) -> str:
+    """Cuts between words: in a part of a URL, a password would not be recognized."""
+    if len(text) <= MAX_CHARACTERS:
+        return text
+    return f"{text[:MAX_CHARACTERS].rpartition(' ')[0]} ..."
 
 
 def log_to_stderr() -> None:

@@ -3,13 +3,23 @@
 import asyncio
 import ssl
 from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 from aiohttp import web
 from aiohttp.http import HttpProcessingError
 
 from hotupgrade_api.bounded_server import BoundedServer
+from hotupgrade_api.memory_budget import MemoryBudget
 from hotupgrade_api.server_options import server_options
+
+
+@dataclass(frozen=True)
+class Limits:
+    """For all clients of a port together."""
+
+    connections: int
+    memory_bytes: int  # for requests and answers
 
 
 class HttpServer:
@@ -28,14 +38,15 @@ class HttpServer:
 async def start_server(
     app: web.Application,
     address: tuple[str | None, int],
-    max_unverified: int,
+    limits: Limits,
     context: ssl.SSLContext | None = None,
     on_connection: Callable[[], None] = lambda: None,
     **options: Any,
 ) -> HttpServer:
-    """address: host and port; None listens on every address. max_unverified: connections of clients
-    without a certificate. on_connection: is called before the TLS handshake. options: further ones
-    for web.AppRunner. Raises OSError."""
+    """address: host and port; None listens on every address. on_connection: is called before the
+    TLS handshake. options: further ones for web.AppRunner. Raises OSError."""
+    budget = MemoryBudget(limits.memory_bytes)
+    app.on_response_prepare.append(budget.count_response)
     options |= server_options(HttpProcessingError, web.RequestPayloadError)
     runner = web.AppRunner(app, **options)
     await runner.setup()
@@ -43,8 +54,8 @@ async def start_server(
     def make_protocol() -> asyncio.Protocol:
         assert runner.server is not None, "setup made it"
         on_connection()
-        return runner.server()
+        return budget.counted(runner.server())
 
-    server = BoundedServer(make_protocol, context, max_unverified)
+    server = BoundedServer(make_protocol, context, limits.connections)
     await server.start(*address)
     return HttpServer(runner, server)

@@ -2,6 +2,7 @@
 
 import asyncio
 import gzip
+import json
 import socket
 import ssl
 from contextlib import suppress
@@ -49,12 +50,31 @@ async def test_webhook(path: str, caplog: pytest.LogCaptureFixture) -> None:
     assert caplog.text == ""
 
 
+@pytest.mark.parametrize("path", [PATH, HOLD_PATH])
+async def test_review_that_no_api_server_sends(path: str, caplog: pytest.LogCaptureFixture) -> None:
+    labels = {"hotupgrade.io/name": "x" * 300}
+    template = {"metadata": {"labels": labels}}
+    wrong: list[dict[str, object]] = [
+        {"object": {}},
+        {"object": {"metadata": 1, "spec": {"template": {"metadata": 1}}}},
+        {"object": {**template, "spec": {"template": template}}},
+        {"object": {**pod(), "spec": {"template": pod()}}, "namespace": "x" * 300},
+    ]
+    async with webhook() as asked, aiohttp.ClientSession() as session:
+        for each in wrong:
+            body = {"request": {"uid": "r", "namespace": "default", **each}}
+            url = f"https://127.0.0.1:{asked.port}{path}"
+            async with session.post(url, json=body, ssl=False) as answer:
+                assert answer.status == 400
+    assert caplog.text == ""
+
+
 async def test_compressed_body_is_not_expanded() -> None:
-    review = b'{"request": {"uid": "r", "namespace": "default", "object": {}}}'
+    review = json.dumps({"request": {"uid": "r", "namespace": "default", "object": pod()}})
     async with webhook() as asked, aiohttp.ClientSession() as session:
         answer = await session.post(
             f"https://127.0.0.1:{asked.port}{PATH}",
-            data=gzip.compress(review),
+            data=gzip.compress(review.encode()),
             headers={"Content-Encoding": "gzip"},
             ssl=False,
         )

@@ -7,7 +7,7 @@ import logging
 import msgspec
 import pytest
 
-from hotupgrade_api.log_lines import LineFormatter
+from hotupgrade_api.log_lines import MAX_CHARACTERS, LineFormatter
 from hotupgrade_api.plain_text import json_lines, one_line, shown
 
 
@@ -63,3 +63,10 @@ def test_no_text_of_others_makes_a_record_of_the_log_and_no_secret_gets_there() 
         "WARNING cannot fetch http://h/x",
         r"ERROR cannot reconcile no\nINFO audit: shop/web-0: upgrade",
     ]
+
+
+@pytest.mark.parametrize("kept", range(8, 24))
+def test_long_message_is_cut_and_shows_no_part_of_a_password(kept: int) -> None:
+    start = "x" * (MAX_CHARACTERS - kept)
+    record = logging.makeLogRecord({"msg": f"{start} http://me:s3cret@host/{'y' * 10**6}"})
+    assert LineFormatter("%(message)s").format(record) == f"{start} ..."

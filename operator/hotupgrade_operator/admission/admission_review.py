@@ -1,7 +1,7 @@
 """The requests and answers of an admission webhook: admission.k8s.io/v1 AdmissionReview."""
 
 import base64
-from typing import Any
+from typing import Annotated, Any
 
 import msgspec
 from aiohttp import web
@@ -12,13 +12,14 @@ from hotupgrade_api.plain_text import plain
 MAX_WARNING_CHARACTERS = 250
 
 Object = dict[str, Any]
+Name = Annotated[str, msgspec.Meta(max_length=253)]  # the longest that Kubernetes has
 
 
 class Request(msgspec.Struct, rename="camel"):
     """old_object: None if the object is created."""
 
-    uid: str
-    namespace: str
+    uid: Name
+    namespace: Name
     object: Object
     old_object: Object | None = None
 
@@ -27,10 +28,12 @@ class _Review(msgspec.Struct):
     request: Request
 
 
-async def read_request(incoming: web.Request) -> Request:
-    """Raises HTTPBadRequest."""
+async def read_request(incoming: web.Request, shape: type) -> Request:
+    """shape: what the object has if an API server sent it. Raises HTTPBadRequest."""
     try:
-        return decode(await incoming.read(), _Review).request
+        request = decode(await incoming.read(), _Review).request
+        msgspec.convert(request.object, shape)
+        return request
     except msgspec.DecodeError as error:
         raise web.HTTPBadRequest(text=f"cannot read the AdmissionReview: {error}") from error
 

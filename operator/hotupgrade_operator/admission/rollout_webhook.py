@@ -12,7 +12,13 @@ from hotupgrade_api.resource import (
     HotUpgradeSpec,
     StrategyType,
 )
-from hotupgrade_operator.admission.admission_review import Object, Request, allowed, read_request
+from hotupgrade_operator.admission.admission_review import (
+    Name,
+    Object,
+    Request,
+    allowed,
+    read_request,
+)
 from hotupgrade_operator.admission.hold import hold
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
@@ -23,6 +29,22 @@ from hotupgrade_operator.model.image_source import follows_workload
 log = logging.getLogger("hotupgrade.operator")
 
 
+class _Metadata(msgspec.Struct):
+    labels: dict[str, Name] | None = None
+
+
+class _Template(msgspec.Struct):
+    metadata: _Metadata
+
+
+class _Spec(msgspec.Struct):
+    template: _Template
+
+
+class _Workload(msgspec.Struct):
+    spec: _Spec
+
+
 class RolloutWebhook:
     """Reads only, because any client in the cluster can call it."""
 
@@ -30,10 +52,10 @@ class RolloutWebhook:
         self._cluster = cluster
 
     async def review(self, incoming: web.Request) -> web.Response:
-        request = await read_request(incoming)
+        request = await read_request(incoming, _Workload)
         try:
             after = await self._held(request)
-        except (ApiError, msgspec.DecodeError, KeyError, TypeError) as error:
+        except (ApiError, msgspec.DecodeError, KeyError, TypeError, AttributeError) as error:
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a rollout in namespace %s: %s", request.namespace, error)
             after = request.object

@@ -13,14 +13,20 @@ from hotupgrade_api import tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.admission import inject
-from hotupgrade_operator.admission.admission_review import Request, allowed, read_request
+from hotupgrade_operator.admission.admission_review import (
+    Name,
+    Object,
+    Request,
+    allowed,
+    read_request,
+)
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
 from hotupgrade_operator.admission.pod_patch import pod_patch
 from hotupgrade_operator.admission.rollout_webhook import RolloutWebhook
 from hotupgrade_operator.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.http_server import HttpServer, start_server
+from hotupgrade_operator.http_server import HttpServer, Limits, start_server
 from hotupgrade_operator.precedence import Precedence
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.telemetry import metrics
@@ -30,7 +36,21 @@ log = logging.getLogger("hotupgrade.operator")
 PATH, HOLD_PATH = "/inject", "/hold"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
+MAX_MEMORY_BYTES = 64 << 20  # the review of a usual pod counts with 100 kB
 SHUTDOWN_SECONDS = 5.0  # for requests that are being handled
+
+
+class _Labels(msgspec.Struct):
+    name: Name = msgspec.field(name=LABEL_NAME)
+
+
+class _Metadata(msgspec.Struct):
+    labels: _Labels
+
+
+class _LabelledPod(msgspec.Struct):
+    metadata: _Metadata
+    spec: Object
 
 
 class Webhook:
@@ -55,7 +75,7 @@ class Webhook:
         return await start_server(
             app,
             (self._settings.bind_address, self._settings.webhook_port),
-            MAX_CONNECTIONS,
+            Limits(MAX_CONNECTIONS, MAX_MEMORY_BYTES),
             self._context,
             self._precedence.claim,
             shutdown_timeout=SHUTDOWN_SECONDS,
@@ -68,7 +88,7 @@ class Webhook:
         return await handler(request)
 
     async def _review(self, incoming: web.Request) -> web.Response:
-        request = await read_request(incoming)
+        request = await read_request(incoming, _LabelledPod)
         operations, warning = list[dict[str, Any]](), ""
         try:
             after, warning = await self._injected(request)

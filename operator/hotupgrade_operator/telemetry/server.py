@@ -5,10 +5,10 @@ import asyncio
 from aiohttp import web
 from prometheus_client import generate_latest
 
-from hotupgrade_operator.http_server import HttpServer, start_server
+from hotupgrade_operator.http_server import HttpServer, Limits, start_server
 from hotupgrade_operator.telemetry import metrics
 
-MAX_CONNECTIONS = 100
+LIMITS = Limits(connections=100, memory_bytes=32 << 20)  # the page of metrics can have megabytes
 
 
 class Readiness:
@@ -32,9 +32,11 @@ async def serve(address: str | None, port: int, readiness: Readiness) -> HttpSer
 
     one_page = asyncio.Lock()
 
-    async def metrics_page(_: web.Request) -> web.Response:
+    async def metrics_page(request: web.Request) -> web.Response:
         """With thousands of HotUpgrades, it takes seconds: the webhook must not wait for it."""
         async with one_page:
+            if request.transport is None:  # the client has gone while it waited
+                raise web.HTTPRequestTimeout
             page = await asyncio.to_thread(generate_latest, metrics.REGISTRY)
         return web.Response(
             body=page,
@@ -45,4 +47,4 @@ async def serve(address: str | None, port: int, readiness: Readiness) -> HttpSer
     app.add_routes(
         [web.get("/healthz", healthy), web.get("/readyz", ready), web.get("/metrics", metrics_page)]
     )
-    return await start_server(app, (address, port), MAX_CONNECTIONS)
+    return await start_server(app, (address, port), LIMITS)

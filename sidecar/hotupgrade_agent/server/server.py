@@ -1,5 +1,6 @@
 """Starts both ports of the agent: HTTPS for the operator, plain HTTP for kubelet and Prometheus."""
 
+import asyncio
 import ssl
 from contextlib import suppress
 
@@ -21,10 +22,12 @@ from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade.journal import serving_since
 from hotupgrade_api.bounded_server import BoundedServer
 from hotupgrade_api.launcher_messages import LauncherStatus, StatusCommand
+from hotupgrade_api.memory_budget import MemoryBudget
 from hotupgrade_api.server_options import server_options
 
 MAX_BODY_BYTES = 1 << 20
 MOST_PLAIN_CONNECTIONS = 32  # a kubelet and some Prometheus servers
+MOST_PLAIN_BYTES = 4 << 20  # of memory, for all of them
 IDLE_SECONDS = 75.0  # without a request; Prometheus usually sends one every minute or more often
 OPTIONS = server_options(HttpProcessingError, web.RequestPayloadError)
 
@@ -43,6 +46,7 @@ class Server:
         self._store = store
         self._launcher = launcher
         self._upgrade = upgrade
+        self._one_scrape = asyncio.Lock()  # commands need the launcher's other connections
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[refusals, operator_only])
         self._api = web.AppRunner(app, **OPTIONS)
         self._listener = Listener(self._api, settings.bind_address, settings.agent_port, pem)
@@ -74,10 +78,15 @@ class Server:
         await self._trust_operator()
         plain = web.Application()
         plain.add_routes([web.get("/healthz", _healthz), web.get("/metrics", self._metrics)])
-        runner = web.AppRunner(plain, keepalive_timeout=IDLE_SECONDS, **OPTIONS)
+        budget = MemoryBudget(MOST_PLAIN_BYTES)
+        plain.on_response_prepare.append(budget.count_response)
+        runner = web.AppRunner(
+            plain, keepalive_timeout=IDLE_SECONDS, handler_cancellation=True, **OPTIONS
+        )
         await runner.setup()
-        assert runner.server is not None, "it is set up"
-        server = BoundedServer(runner.server, None, MOST_PLAIN_CONNECTIONS)
+        protocol = runner.server
+        assert protocol is not None, "it is set up"
+        server = BoundedServer(lambda: budget.counted(protocol()), None, MOST_PLAIN_CONNECTIONS)
         await server.start(self._settings.bind_address, self._settings.metrics_port)
 
     async def _trust_operator(self) -> None:
@@ -93,7 +102,8 @@ class Server:
     async def _metrics(self, _: web.Request) -> web.Response:
         launcher: LauncherStatus | None = None
         with suppress(LauncherUnreachable):
-            launcher = await self._launcher.call(StatusCommand(measure=True))
+            async with self._one_scrape:
+                launcher = await self._launcher.call(StatusCommand(measure=True))
         metrics.update(launcher, serving_since(self._upgrade.journal))
         return web.Response(body=generate_latest(metrics.REGISTRY), content_type="text/plain")
 

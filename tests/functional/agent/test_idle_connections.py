@@ -1,6 +1,7 @@
 """Strangers who connect to the agent and say nothing do not keep others out."""
 
 import socket
+import ssl
 import urllib.request
 from contextlib import ExitStack, suppress
 
@@ -10,10 +11,10 @@ IDLE = 200
 
 
 def is_open(connection: socket.socket) -> bool:
-    with suppress(ConnectionResetError):
+    with suppress(ConnectionError, ssl.SSLEOFError):
         try:
             connection.recv(1)
-        except BlockingIOError:
+        except (BlockingIOError, ssl.SSLWantReadError):
             return True
     return False
 
