@@ -8,8 +8,9 @@ import pytest
 import yaml
 from lupa.lua51 import LuaRuntime  # Argo CD's interpreter speaks Lua 5.1
 
-from hotupgrade_api.resource import Pause, Step, StepAnalysis, Strategy
-from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy
+from hotupgrade_operator.kube.workload import Container, Workload
+from tests.unit.image_world import from_image, image_world
 from tests.unit.world import BAD, GOOD, World, spec, world
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -97,6 +98,56 @@ def test_what_comes_in_a_later_wave_is_not_waited_for(workload: Workload) -> Non
     w.seen = replace(w.seen, workload=workload)
     w.settle()
     assert of(w)[0] == "Healthy"
+
+
+@pytest.mark.parametrize(("replicas", "reason"), [(3, "NoPods"), (0, "ScaledToZero")])
+@pytest.mark.parametrize("command", [(), ("server",), ("/app/server",)], ids=str)
+def test_image_is_checked_by_the_pods_of_a_later_wave(
+    replicas: int, reason: str, command: tuple[str, ...]
+) -> None:
+    w = image_world(from_image(path=""))
+    later = w.seen
+    before = Workload(replicas=replicas, containers=(Container("web", command=command),))
+    w.seen = replace(later, pods=(), workload=before)
+    w.settle()
+    assert of(w)[0] == "Healthy"
+    assert w.condition("Ready") == ("False", reason)
+    assert w.condition("Reconciling")[0] == str(replicas > 0)
+    assert not w.seen.status.accepted_spec, "nothing has checked the image"
+    assert not w.seen.status.fallback_revision, "so no pod boots it"
+    w.seen = replace(w.seen, pods=later.pods, workload=later.workload)
+    w.reconcile()
+    assert w.condition("Ready") == ("False", "ResolvingImage")
+    assert of(w)[0] == "Progressing"
+    w.settle()
+    assert of(w)[1].startswith("Upgraded: ")
+
+
+def test_version_that_was_taken_back_does_not_keep_the_next_image_from_its_pods() -> None:
+    w = world(BAD)
+    w.settle()
+    w.seen = replace(w.seen, pods=(), workload=Workload(replicas=0))
+    w.apply(spec(from_image()))
+    w.settle()
+    assert of(w)[0] == "Healthy"
+    assert w.condition("Stalled")[0] == "False"
+
+
+@pytest.mark.parametrize(
+    "artifact",
+    [from_image(path="server"), msgspec.structs.replace(from_image(path=""), replaces="server")],
+)
+def test_path_that_no_later_wave_mends_is_degraded(artifact: Artifact) -> None:
+    w = world(artifact, pods=0)
+    w.settle()
+    assert of(w)[0] == "Degraded"
+
+
+def test_image_does_not_hide_that_pods_cannot_be_created() -> None:
+    w = world(from_image(), pods=0)
+    w.seen = replace(w.seen, workload=Workload(creation_failure="exceeded quota"))
+    w.settle()
+    assert w.condition("Ready") == ("False", "PodCreationFailed")
 
 
 def test_status_of_a_release_is_understood() -> None:

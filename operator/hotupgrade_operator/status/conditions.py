@@ -36,14 +36,14 @@ def conditions(
     """By type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled.
     During a rollback both are True, so these tools wait for its end. Then they report a failure
     with the message of Stalled."""
-    rejected = rejected_entry(after, plan)
+    rejected = rejected_entry(seen, after, plan)
     ready = ready_condition(seen, after, plan, complete)
     stuck = stall(seen, plan) is not None or (plan.overdue and not complete)
     waits = plan.refusal is not None and plan.refusal.temporary
     refused = plan.refusal is not None and not waits
     stalled = refused or rejected is not None or stuck
-    idle = complete or stuck or is_scaled_to_zero(seen)
-    moving = waits or (plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not idle)
+    changes_pods = plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not (complete or stuck)
+    moving = (waits or changes_pods) and not is_scaled_to_zero(seen)
     progress = progress_text(seen, after, plan)
     return {
         ConditionType.READY: ready,

@@ -22,8 +22,11 @@ def ready_condition(
     seen: Observation, after: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> ConditionContent:
     progress = progress_text(seen, after, plan)
-    if (rejected := rejected_entry(after, plan)) is not None:
+    if (rejected := rejected_entry(seen, after, plan)) is not None:
         return false(rejected.reason, _rolled_back(seen, rejected, after, plan, progress))
+    if plan.refusal is not None and _waits_for_first_pod(seen, plan):
+        missing = _creation_failed(seen, progress) or _no_pods(seen)
+        return false(missing.reason, f"{missing.message}; {plan.refusal.message}")
     if plan.refusal is not None:
         return false(plan.refusal.reason, plan.refusal.message)
     if complete:
@@ -33,10 +36,8 @@ def ready_condition(
         return false(Reason.ROLLING_OUT, text)
     if (stalled := stall(seen, plan)) is not None:
         return false(stalled.reason, f"{progress}; {stalled.message}")
-    if why := seen.workload.creation_failure:
-        return false(
-            Reason.POD_CREATION_FAILED, f"{progress}; the workload cannot create pods: {why}"
-        )
+    if (failed := _creation_failed(seen, progress)) is not None:
+        return failed
     if replaces_pods(seen):
         text = "the workload is rolling out its image: its controller replaces the pods"
         return false(Reason.WORKLOAD_ROLLING, text)
@@ -56,8 +57,10 @@ def ready_condition(
     return _in_progress(seen, after, plan, progress)
 
 
-def rejected_entry(after: HotUpgradeStatus, plan: Plan) -> HistoryEntry | None:
+def rejected_entry(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> HistoryEntry | None:
     """The history entry of the plan's revision, if it is rejected."""
+    if _waits_for_first_pod(seen, plan):
+        return None  # the spec has changed since, and no pod is left to roll back
     if not is_rejected(after, after.rejected_revision, plan.generation):
         return None
     return entry(after, after.rejected_revision)
@@ -70,6 +73,18 @@ def step_waits(seen: Observation, after: HotUpgradeStatus) -> bool:
         return False
     pause = steps[index].pause
     return pause is not None and pause.duration_seconds is None
+
+
+def _waits_for_first_pod(seen: Observation, plan: Plan) -> bool:
+    """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
+    waits for the check may be the one that would create the pods."""
+    return plan.refusal is not None and plan.refusal.temporary and not seen.pods
+
+
+def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:
+    why = seen.workload.creation_failure
+    text = f"{progress}; the workload cannot create pods: {why}"
+    return false(Reason.POD_CREATION_FAILED, text) if why else None
 
 
 def _rolled_back(
@@ -111,11 +126,13 @@ def _in_progress(
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
+    return false(Reason.UPGRADING, progress) if plan.standings else _no_pods(seen)
+
+
+def _no_pods(seen: Observation) -> ConditionContent:
     if is_scaled_to_zero(seen):
         text = "the workload has no replicas; the upgrade begins with its next pods"
         return false(Reason.SCALED_TO_ZERO, text)
-    if not plan.standings:
-        ref, label = seen.spec.workload_ref, f"{LABEL_NAME}: {seen.name}"
-        text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
-        return false(Reason.NO_PODS, text)
-    return false(Reason.UPGRADING, progress)
+    ref, label = seen.spec.workload_ref, f"{LABEL_NAME}: {seen.name}"
+    text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
+    return false(Reason.NO_PODS, text)

@@ -49,7 +49,7 @@ def with_resolved_image(seen: Observation) -> Observation:
 
 def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource) -> Observation:
     if not check.path.startswith("/"):
-        return _refused(seen, Refusal(Reason.INVALID_SPEC, _path_problem(source, check.path)))
+        return _refused(seen, _without_path(seen, source))
     if any(pod.image_container_forbidden for pod in seen.pods):
         return _forbidden(seen, check)
     found = [
@@ -89,7 +89,8 @@ def _not_checked_yet(seen: Observation, check: ImageCheck) -> Refusal:
     if started and started <= without and not seen.followed_image:
         advice = "replace the pods (kubectl rollout restart)"
         return _unavailable(check, f"no pod has a launcher that could check it: {advice}")
-    text = f"a pod pulls the image {check.ref} and checks {check.path}"
+    pod = "a pod" if seen.pods else "the first pod"
+    text = f"{pod} pulls the image {check.ref} and checks {check.path}"
     return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
 
 
@@ -140,10 +141,17 @@ def _unavailable(check: ImageCheck, why: str) -> Refusal:
     return Refusal(Reason.IMAGE_UNAVAILABLE, f"cannot use the image {check.ref}: {why}")
 
 
-def _path_problem(source: OciSource, path: str) -> str:
+def _without_path(seen: Observation, source: OciSource) -> Refusal:
+    field = "spec.artifact.source.oci.path"
     if source.path:
-        return f"spec.artifact.source.oci.path is {path!r}: must be an absolute path in the image"
-    return (
-        "spec.artifact.source.oci.path is not set, and the container's command does not name the "
-        "program by an absolute path: must be the program's path in the image"
+        why = f"{field} is {source.path!r}: must be an absolute path in the image"
+        return Refusal(Reason.INVALID_SPEC, why)
+    problem = (
+        f"{field} is not set, and the container's command does not name the program by an "
+        "absolute path"
     )
+    if seen.pods or (seen.spec.artifact and seen.spec.artifact.replaces):
+        return Refusal(Reason.INVALID_SPEC, f"{problem}: must be the program's path in the image")
+    # The change of the template that brings the pods may also bring the command.
+    why = f"{problem}: one of them must name it when the first pod starts"
+    return Refusal(Reason.RESOLVING_IMAGE, why, temporary=True)
