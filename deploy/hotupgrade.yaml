@@ -12,10 +12,10 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -24,8 +24,8 @@ metadata:
 spec:
   podSelector:
     matchLabels:
-      app.kubernetes.io/name: hotupgrade
-      app.kubernetes.io/instance: hotupgrade
+      app.kubernetes.io/name: "hotupgrade"
+      app.kubernetes.io/instance: "hotupgrade"
   policyTypes: [Ingress, Egress]
   ingress:
   - ports:  # from the API server, which no selector matches
@@ -56,10 +56,10 @@ apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -70,8 +70,8 @@ spec:
   unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
-      app.kubernetes.io/name: hotupgrade
-      app.kubernetes.io/instance: hotupgrade
+      app.kubernetes.io/name: "hotupgrade"
+      app.kubernetes.io/instance: "hotupgrade"
       app.kubernetes.io/component: operator
 
 ---
@@ -79,11 +79,11 @@ spec:
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: hotupgrade-operator
-  namespace: hotupgrade-system
+  name: "hotupgrade-operator"
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1521,8 +1521,8 @@ kind: ClusterRole
 metadata:
   name: hotupgrade-operator
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1580,7 +1580,7 @@ rules:
   - create  # checks the token of an agent, which identifies its pod
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations]
-  resourceNames: [hotupgrade]
+  resourceNames: ["hotupgrade"]
   verbs:
   - get  # reads its caBundle
   - list  # at the start of each watch
@@ -1596,8 +1596,8 @@ kind: ClusterRole
 metadata:
   name: hotupgrade-edit
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1622,8 +1622,8 @@ kind: ClusterRole
 metadata:
   name: hotupgrade-view
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1647,8 +1647,8 @@ kind: ClusterRoleBinding
 metadata:
   name: hotupgrade-operator
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1660,8 +1660,8 @@ roleRef:
   name: hotupgrade-operator
 subjects:
 - kind: ServiceAccount
-  name: hotupgrade-operator
-  namespace: hotupgrade-system
+  name: "hotupgrade-operator"
+  namespace: "hotupgrade-system"
 
 ---
 # Source: hotupgrade/templates/rbac.yaml
@@ -1669,10 +1669,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1708,10 +1708,10 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1723,8 +1723,8 @@ roleRef:
   name: hotupgrade-operator
 subjects:
 - kind: ServiceAccount
-  name: hotupgrade-operator
-  namespace: hotupgrade-system
+  name: "hotupgrade-operator"
+  namespace: "hotupgrade-system"
 
 ---
 # Source: hotupgrade/templates/service.yaml
@@ -1732,10 +1732,10 @@ apiVersion: v1
 kind: Service
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1743,8 +1743,8 @@ metadata:
     helm.sh/chart: hotupgrade-0.1.0
 spec:
   selector:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
   ports:
   - name: webhook
@@ -1762,10 +1762,10 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: hotupgrade-operator
-  namespace: hotupgrade-system
+  namespace: "hotupgrade-system"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1776,8 +1776,8 @@ spec:
   revisionHistoryLimit: 3
   selector:
     matchLabels:
-      app.kubernetes.io/name: hotupgrade
-      app.kubernetes.io/instance: hotupgrade
+      app.kubernetes.io/name: "hotupgrade"
+      app.kubernetes.io/instance: "hotupgrade"
       app.kubernetes.io/component: operator
   strategy:
     type: RollingUpdate
@@ -1785,15 +1785,15 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: hotupgrade
-        app.kubernetes.io/instance: hotupgrade
+        app.kubernetes.io/name: "hotupgrade"
+        app.kubernetes.io/instance: "hotupgrade"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: hotupgrade
         app.kubernetes.io/version: "0.1.0"
         app.kubernetes.io/managed-by: Helm
         helm.sh/chart: hotupgrade-0.1.0
     spec:
-      serviceAccountName: hotupgrade-operator
+      serviceAccountName: "hotupgrade-operator"
       automountServiceAccountToken: true  # the operator calls the API server
       enableServiceLinks: false
       securityContext:
@@ -1808,8 +1808,8 @@ spec:
         whenUnsatisfiable: ScheduleAnyway  # allows a cluster with one node
         labelSelector:
           matchLabels:
-            app.kubernetes.io/name: hotupgrade
-            app.kubernetes.io/instance: hotupgrade
+            app.kubernetes.io/name: "hotupgrade"
+            app.kubernetes.io/instance: "hotupgrade"
             app.kubernetes.io/component: operator
         matchLabelKeys: [pod-template-hash]
       containers:
@@ -1865,7 +1865,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_WEBHOOK_SERVICE
           value: hotupgrade-operator
         - name: HOTUPGRADE_OPERATOR_WEBHOOK_CONFIGURATION
-          value: hotupgrade
+          value: "hotupgrade"
         resources:
           limits:
             memory: 512Mi
@@ -1908,10 +1908,10 @@ spec:
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
-  name: hotupgrade
+  name: "hotupgrade"
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -1924,7 +1924,7 @@ webhooks:
     # The operator sets caBundle to its own CA.
     service:
       name: hotupgrade-operator
-      namespace: hotupgrade-system
+      namespace: "hotupgrade-system"
       path: /inject
       port: 443
   rules:
@@ -1952,8 +1952,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-authors
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2063,8 +2063,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-horizontal-pod-autoscalers
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2128,8 +2128,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-scaled-objects
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2171,8 +2171,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-images
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2248,8 +2248,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-network-policies
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2303,8 +2303,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-pods
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2365,8 +2365,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-workloads
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2445,8 +2445,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-replica-sets
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2516,8 +2516,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-resize
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2568,8 +2568,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-virtual-services
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2631,8 +2631,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-destination-rules
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2702,8 +2702,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-http-routes
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2765,8 +2765,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-services
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2827,8 +2827,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-secrets
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2869,8 +2869,8 @@ kind: ValidatingAdmissionPolicy
 metadata:
   name: hotupgrade-operator-webhook
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2925,8 +2925,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-authors
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2943,8 +2943,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-horizontal-pod-autoscalers
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2961,8 +2961,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-scaled-objects
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2979,8 +2979,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-images
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -2997,8 +2997,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-network-policies
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3015,8 +3015,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-pods
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3033,8 +3033,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-workloads
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3051,8 +3051,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-replica-sets
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3069,8 +3069,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-resize
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3087,8 +3087,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-virtual-services
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3105,8 +3105,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-destination-rules
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3123,8 +3123,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-http-routes
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3141,8 +3141,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-services
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3159,8 +3159,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-secrets
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"
@@ -3177,8 +3177,8 @@ kind: ValidatingAdmissionPolicyBinding
 metadata:
   name: hotupgrade-operator-webhook
   labels:
-    app.kubernetes.io/name: hotupgrade
-    app.kubernetes.io/instance: hotupgrade
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
     app.kubernetes.io/version: "0.1.0"

@@ -32,12 +32,11 @@ def render(
     release: str = "hotupgrade",
     registry: str = REGISTRY,
     kubernetes: str = "",
-    hooks: bool = True,
+    options: Sequence[str] = (),
 ) -> str:
     """The output of `helm template`. Raises CalledProcessError with the reason in its stderr."""
-    options = [] if hooks else ["--no-hooks"]
     if kubernetes:
-        options += ["--kube-version", kubernetes]
+        options = [*options, "--kube-version", kubernetes]
     return _helm("template", release, (registry, *values), *options)
 
 
@@ -66,7 +65,7 @@ def one(kind: str, rendered: list[Object]) -> Object:
 
 def manifest() -> str:
     """Without hooks, because kubectl would apply them like other objects."""
-    return HEAD + render(hooks=False)
+    return HEAD + render(options=["--no-hooks"])
 
 
 if __name__ == "__main__":

@@ -1,7 +1,33 @@
 """TLS for operator and agent."""
 
 import os
+import re
 import ssl
+from base64 import b64decode
+
+# Only at the start of a line or after another block, so that one that is commented out stays out.
+# The chart has the same pattern in _certificates.tpl.
+CERTIFICATE = re.compile(
+    r"(?m)(?:^|-----)[ \t\r\ufeff]*-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)"
+)
+
+
+def certificates(pem: str) -> str:
+    """Only the certificates, in the strict form of RFC 7468; empty for an empty text. `cadata`
+    takes nothing but ASCII, while files have byte order marks and comments in any language. Raises
+    ValueError without the text, which may contain a key."""
+    if not pem.strip():
+        return ""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    try:
+        found = [b64decode("".join(b.split()), validate=True) for b in CERTIFICATE.findall(pem)]
+        for der in found:  # one by one: in a bundle, a damaged one may count as its end
+            context.load_verify_locations(cadata=der)
+    except (ValueError, ssl.SSLError) as error:
+        raise ValueError("must be PEM, but a certificate is damaged or cut off") from error
+    if not found:
+        raise ValueError("must be PEM, but holds no certificate")
+    return "".join(map(ssl.DER_cert_to_PEM_cert, found)).strip()
 
 
 def show(context: ssl.SSLContext, pem: bytes) -> None:

@@ -3,12 +3,12 @@
 import os
 import re
 import socket
-import ssl
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
 from hotupgrade_api import pod_layout as layout
+from hotupgrade_api import tls
 from hotupgrade_api.proxies import Proxies, proxy_url
 from hotupgrade_operator import agent_resources
 from hotupgrade_operator.agent_resources import AgentResources
@@ -17,12 +17,16 @@ from hotupgrade_operator.analysis.allowed_hosts import AllowedHosts
 PREFIX = "HOTUPGRADE_OPERATOR_"
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 LABEL = re.compile(r"[A-Za-z0-9._/-]+=[A-Za-z0-9._-]*")
+LOGIN_WITH_DELIMITER = re.compile(r"[^/?#]*[/?#].*@")  # me:12/34@proxy would name the host `me`
 # How long the operator waits until every proxy knows a changed route: none reports that. Cloud load
 # balancers need up to 20 s for new endpoints. istiod needs less than 1 s after it has collected
 # changes, for up to 10 s if there are many (PILOT_DEBOUNCE_MAX).
 PROPAGATION_SECONDS = 30
 ISTIO_PROPAGATION_SECONDS = 12
 MAX_SECONDS = 600
+# Linux starts no program with a variable of over 128 KiB, with its name (MAX_ARG_STRLEN in
+# execve(2)). The chart has the same limit in _certificates.tpl.
+MOST_CA_BYTES = 131_000
 T = TypeVar("T")
 
 
@@ -152,18 +156,21 @@ def _wrong(name: str, value: str, wanted: str) -> SettingsError:
 
 
 def _proxy(text: str) -> str:
+    if LOGIN_WITH_DELIMITER.match(text.split("://", 1)[-1]):
+        raise ValueError("the proxy's user or password has /, ? or #: must be %2F, %3F or %23")
     if text:
         proxy_url(text)
     return text
 
 
 def _certificates(pem: str) -> str:
-    try:
-        if pem.strip():
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(cadata=pem)
-    except ssl.SSLError as error:
-        raise ValueError(f"cannot read the certificates: {error}: must be PEM") from error
-    return pem.strip()
+    found = tls.certificates(pem)
+    if len(found) > MOST_CA_BYTES:
+        raise ValueError(
+            f"the certificates have {len(found)} bytes: must have at most {MOST_CA_BYTES}, "
+            "because agents get them in a variable"
+        )
+    return found
 
 
 def _pod_labels(text: str) -> str:

@@ -15,7 +15,7 @@ from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.admission.injection_reader import CALL_SECONDS
 from hotupgrade_operator.main import UNREADY_SECONDS
 from hotupgrade_operator.settings import PREFIX, Settings
-from tests.chart import CHART, NAMESPACE, ROOT, Object, manifest, notes, objects, one
+from tests.chart import CHART, NAMESPACE, ROOT, Object, manifest, notes, objects, one, render
 from tests.pod_security import violations
 
 
@@ -344,15 +344,38 @@ def test_agents_resources_and_pull_secrets_are_values() -> None:
     assert json.loads(given["AGENT_RESOURCES"])["limits"] == {"cpu": "500m", "memory": "96Mi"}
 
 
-def test_proxy_and_cas_of_artifact_servers_are_values() -> None:
-    certificate = "-----BEGIN CERTIFICATE-----"
+def test_proxy_of_artifact_servers_is_a_value() -> None:
     given = environment(
         objects(
             "agent.artifacts.httpsProxy=http://me:$(x)@proxy:3128",
             "agent.artifacts.noProxy={10.0.0.0/8,.svc}",
-            f"agent.artifacts.caBundle={certificate}",
         )
     )
     assert given["AGENT_HTTPS_PROXY"] == "http://me:$$(x)@proxy:3128", "a kubelet takes $$ for $"
     assert given["AGENT_NO_PROXY"] == "10.0.0.0/8,.svc"
-    assert given["AGENT_ARTIFACT_CA"] == certificate
+
+
+def scalars(node: object) -> list[object]:
+    if isinstance(node, dict):
+        node = list(node.values())
+    return [s for part in node for s in scalars(part)] if isinstance(node, list) else [node]
+
+
+@pytest.mark.parametrize("name", ["2024", "no"])
+def test_names_stay_text(name: str) -> None:
+    monitoring = ("serviceMonitor", "podMonitor", "prometheusRule", "dashboard")
+    optional = ("images", "autoscaling", "resize", "istio", "gatewayAPI")
+    enabled = [f"{p}.enabled=true" for p in (*optional, *(f"monitoring.{m}" for m in monitoring))]
+    names = (
+        "nameOverride",
+        "fullnameOverride",
+        "serviceAccount.name",
+        "operator.priorityClassName",
+    )
+
+    def types(name: str) -> list[type]:
+        options = ["--namespace", name, *(f"--set-string={key}={name}" for key in names)]
+        text = render(*enabled, "crds.enabled=false", release=name, options=options)
+        return [type(each) for each in scalars(list(yaml.safe_load_all(text)))]
+
+    assert types(name) == types("plain")

@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 import yaml
 
+from hotupgrade_operator.agent_resources import DEFAULT
 from tests.chart import CHART, render
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
@@ -91,6 +92,15 @@ def test_invalid_value_is_named(value: str) -> None:
         ("agent.resources.limits.memory=96MB", "must be a quantity"),
         ("agent.resources.requests.memory=1Gi", "at most limits.memory (96Mi)"),
         ("agent.resources.limits.memory=32Mi,agent.resources.requests.memory=32Mi", "64Mi or more"),
+        (
+            "agent.resources.limits=null,agent.resources.requests.cpu=300m",
+            f"({DEFAULT.limits.cpu})",
+        ),
+        (
+            "agent.resources.requests=null,agent.resources.limits.cpu=10m",
+            f"is {DEFAULT.requests.cpu}",
+        ),
+        ("analysis.prometheus.allowedHosts={prometheus:0}", "must be HOST[:PORT]"),
         ("agent.artifacts.caBundle=ca.pem", "must be PEM"),
         ("analysis.prometheus.allowedHosts={http://prometheus:9090}", "must be HOST[:PORT]"),
         ("networkPolicy.apiServer.cidrs={10.0.0.1}", "such as 10.0.0.0/24"),

@@ -5,7 +5,7 @@
 - name: HOTUPGRADE_OPERATOR_POD_NAME
   valueFrom: {fieldRef: {fieldPath: metadata.name}}
 - name: HOTUPGRADE_OPERATOR_POD_LABELS
-  value: {{ include "hotupgrade.selector" . | replace ": " "=" | replace "\n" "," }}
+  value: {{ include "hotupgrade.selector" . | replace "\"" "" | replace ": " "=" | replace "\n" "," }}
 - name: HOTUPGRADE_OPERATOR_AGENT_IMAGE
   value: {{ include "hotupgrade.image" (dict "root" . "image" .Values.image.agent) | quote }}
 - name: HOTUPGRADE_OPERATOR_AGENT_PULL_POLICY
@@ -26,7 +26,7 @@
 - name: HOTUPGRADE_OPERATOR_AGENT_NO_PROXY
   value: {{ join "," . | quote }}
 {{- end }}
-{{- with .Values.agent.artifacts.caBundle }}
+{{- with include "hotupgrade.certificates" (.Values.agent.artifacts.caBundle | default "") }}
 - name: HOTUPGRADE_OPERATOR_AGENT_ARTIFACT_CA
   value: {{ quote . }}
 {{- end }}
@@ -63,5 +63,5 @@
 - name: HOTUPGRADE_OPERATOR_WEBHOOK_SERVICE
   value: {{ include "hotupgrade.operator" . }}
 - name: HOTUPGRADE_OPERATOR_WEBHOOK_CONFIGURATION
-  value: {{ include "hotupgrade.fullname" . }}
+  value: {{ include "hotupgrade.fullname" . | quote }}
 {{- end }}

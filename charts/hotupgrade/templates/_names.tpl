@@ -1,4 +1,5 @@
-{{/* Names, labels and images that several templates use. */}}
+{{/* Names, labels and images that several templates use. Quote a name that stands alone: YAML
+takes 2024 for a number and `no` for a boolean. */}}
 
 {{- define "hotupgrade.name" -}}
 {{- .Values.nameOverride | default .Chart.Name | trunc 50 | trimSuffix "-" }}
@@ -29,8 +30,8 @@
 
 {{/* The labels of every pod of the release. */}}
 {{- define "hotupgrade.instance" -}}
-app.kubernetes.io/name: {{ include "hotupgrade.name" . }}
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/name: {{ include "hotupgrade.name" . | quote }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- define "hotupgrade.selector" -}}

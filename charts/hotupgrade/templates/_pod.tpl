@@ -1,6 +1,6 @@
 {{/* Common parts of the pods that run the operator's image, and of their containers. */}}
 {{- define "hotupgrade.pod" -}}
-serviceAccountName: {{ include "hotupgrade.serviceAccount" . }}
+serviceAccountName: {{ include "hotupgrade.serviceAccount" . | quote }}
 automountServiceAccountToken: true  # the operator calls the API server
 enableServiceLinks: false
 {{- with .Values.image.pullSecrets }}

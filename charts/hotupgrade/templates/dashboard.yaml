@@ -4,7 +4,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ include "hotupgrade.fullname" $ }}-dashboard
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" $ | nindent 4 }}
     {{- with .labels }}

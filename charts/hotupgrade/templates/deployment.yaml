@@ -2,7 +2,7 @@ apiVersion: apps/v1
 kind: Deployment
 metadata:
   name: {{ include "hotupgrade.operator" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
 spec:
@@ -37,7 +37,7 @@ spec:
       {{- end }}
       terminationGracePeriodSeconds: 40  # 10 s for preStop, 30 s to stop
       {{- with .Values.operator.priorityClassName }}
-      priorityClassName: {{ . }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       topologySpreadConstraints:
       - maxSkew: 1

@@ -4,7 +4,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
   name: {{ include "hotupgrade.fullname" $ }}-agents
-  namespace: {{ $.Release.Namespace }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" $ | nindent 4 }}
     {{- with .labels }}

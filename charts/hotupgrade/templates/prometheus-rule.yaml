@@ -11,8 +11,8 @@
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ include "hotupgrade.fullname" $ }}
-  namespace: {{ $.Release.Namespace }}
+  name: {{ include "hotupgrade.fullname" $ | quote }}
+  namespace: {{ $.Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" $ | nindent 4 }}
     {{- with .labels }}

@@ -126,7 +126,7 @@ rules:
   - create  # checks the token of an agent, which identifies its pod
 - apiGroups: [admissionregistration.k8s.io]
   resources: [mutatingwebhookconfigurations]
-  resourceNames: [{{ include "hotupgrade.fullname" . }}]
+  resourceNames: [{{ include "hotupgrade.fullname" . | quote }}]
   verbs:
   - get  # reads its caBundle
   - list  # at the start of each watch
@@ -145,14 +145,14 @@ roleRef:
   name: {{ include "hotupgrade.operator" . }}
 subjects:
 - kind: ServiceAccount
-  name: {{ include "hotupgrade.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "hotupgrade.serviceAccount" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
   name: {{ include "hotupgrade.operator" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
 rules:
@@ -183,7 +183,7 @@ apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
   name: {{ include "hotupgrade.operator" . }}
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
 roleRef:
@@ -192,5 +192,5 @@ roleRef:
   name: {{ include "hotupgrade.operator" . }}
 subjects:
 - kind: ServiceAccount
-  name: {{ include "hotupgrade.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "hotupgrade.serviceAccount" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}

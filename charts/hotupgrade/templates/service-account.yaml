@@ -1,8 +1,8 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ include "hotupgrade.serviceAccount" . }}
-  namespace: {{ .Release.Namespace }}
+  name: {{ include "hotupgrade.serviceAccount" . | quote }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}

@@ -4,7 +4,7 @@ apiVersion: batch/v1
 kind: Job
 metadata:
   name: {{ include "hotupgrade.fullname" . }}-uninstall
-  namespace: {{ .Release.Namespace }}
+  namespace: {{ .Release.Namespace | quote }}
   labels:
     {{- include "hotupgrade.instance" . | nindent 4 }}
   annotations:

@@ -1,7 +1,7 @@
 {{/* Refuses invalid values that values.schema.json cannot detect, or not with a clear message. */}}
 
 {{- $path := "[a-z0-9]+([._-]+[a-z0-9]+)*(/[a-z0-9]+([._-]+[a-z0-9]+)*)*" }}
-{{- $port := "([1-5]?[0-9]{1,4}|6([0-4][0-9]{3}|5([0-4][0-9]{2}|5([0-2][0-9]|3[0-5]))))" }}
+{{- $port := "([1-9][0-9]{0,3}|[1-5][0-9]{4}|6([0-4][0-9]{3}|5([0-4][0-9]{2}|5([0-2][0-9]|3[0-5]))))" }}
 {{- $host := printf "([A-Za-z0-9]([A-Za-z0-9.-]*[A-Za-z0-9])?|\\[[0-9A-Fa-f:]+\\])(:%s)?" $port }}
 {{- $registry := printf "^%s(/%s)?$" $host $path }}
 {{- with .Values.image.registry }}
@@ -20,6 +20,10 @@
 
 {{- range $part := list "agent" "operator" }}
 {{- $resources := (get $.Values $part).resources | default dict }}
+{{- if eq $part "agent" }}
+{{- /* For a part that is null, the operator uses the defaults of agent_resources.py. */}}
+{{- $resources = merge (deepCopy $resources) (fromYaml "{requests: {cpu: 20m, memory: 96Mi}, limits: {cpu: 200m, memory: 96Mi}}") }}
+{{- end }}
 {{- range $kind, $amounts := $resources }}
 {{- range $name, $amount := $amounts }}
 {{- if not (include "hotupgrade.quantity" $amount) }}
@@ -44,8 +48,12 @@
 {{- if eq (int .port) (int .metricsPort) }}
 {{- fail (printf "agent.port and agent.metricsPort are both %d: must be two different ports" (int .port)) }}
 {{- end }}
-{{- if and (trim .artifacts.caBundle) (not (contains "-----BEGIN CERTIFICATE-----" .artifacts.caBundle)) }}
-{{- fail "agent.artifacts.caBundle holds no certificate: must be PEM, as with --set-file agent.artifacts.caBundle=ca.pem" }}
+{{- /* Not in the schema, whose messages show the value and so the password. */}}
+{{- $proxy := printf "^(https?://([^/?#\\s]*@)?([A-Za-z0-9._-]+|\\[[0-9A-Fa-f:.]+\\])(:%s)?/?)?$" $port }}
+{{- range $name, $url := pick .artifacts "httpProxy" "httpsProxy" }}
+{{- if not (regexMatch $proxy ($url | default "")) }}
+{{- fail (printf "agent.artifacts.%s is not the URL of a proxy: must be http[s]://[USER:PASSWORD@]HOST[:PORT], with a port from 1 to 65535; in user and password, write / ? # and space as %%2F %%3F %%23 and %%20" $name) }}
+{{- end }}
 {{- end }}
 {{- end }}
 

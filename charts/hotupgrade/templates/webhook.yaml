@@ -1,7 +1,7 @@
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
-  name: {{ include "hotupgrade.fullname" . }}
+  name: {{ include "hotupgrade.fullname" . | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
 webhooks:
@@ -11,7 +11,7 @@ webhooks:
     # The operator sets caBundle to its own CA.
     service:
       name: {{ include "hotupgrade.operator" . }}
-      namespace: {{ .Release.Namespace }}
+      namespace: {{ .Release.Namespace | quote }}
       path: /inject
       port: 443
   rules:
@@ -34,7 +34,7 @@ webhooks:
   clientConfig:
     service:
       name: {{ include "hotupgrade.operator" . }}
-      namespace: {{ .Release.Namespace }}
+      namespace: {{ .Release.Namespace | quote }}
       path: /hold
       port: 443
   rules:

@@ -106,14 +106,8 @@ class Outbound:
         """Raises ValueError."""
         if not access.client_pem and not access.ca_bundle:
             return _trusting(self.ca_bundle)
-        context = ssl.create_default_context()
-        if self.ca_bundle:
-            context.load_verify_locations(cadata=self.ca_bundle)
-        try:
-            if access.ca_bundle:
-                context.load_verify_locations(cadata=access.ca_bundle)
-        except ssl.SSLError as error:
-            raise ValueError("cannot use the CA of secretRef: must be PEM") from error
+        context = _new_context(self.ca_bundle)
+        _trust(context, access.ca_bundle, "the CA of secretRef")
         try:
             if access.client_pem:
                 tls.show(context, access.client_pem)
@@ -142,7 +136,20 @@ def _replaced(headers: Mapping[str, str], by: Mapping[str, str]) -> dict[str, st
 @cache
 def _trusting(ca_bundle: str) -> ssl.SSLContext:
     """Cached: reading the system's CAs takes longer than a small download."""
+    return _new_context(ca_bundle)
+
+
+def _new_context(ca_bundle: str) -> ssl.SSLContext:
     context = ssl.create_default_context()
-    if ca_bundle:
-        context.load_verify_locations(cadata=ca_bundle)
+    _trust(context, ca_bundle, pod_layout.ENV_ARTIFACT_CA)
     return context
+
+
+def _trust(context: ssl.SSLContext, pem: str, name: str) -> None:
+    """Raises ValueError with the name."""
+    try:
+        found = tls.certificates(pem)
+    except ValueError as error:
+        raise ValueError(f"cannot use {name}: {error}") from error
+    if found:
+        context.load_verify_locations(cadata=found)

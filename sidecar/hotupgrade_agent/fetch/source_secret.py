@@ -6,6 +6,7 @@ Its keys are those of Secrets of the types kubernetes.io/basic-auth and kubernet
 
 import re
 from base64 import b64encode
+from codecs import BOM_UTF8
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -31,11 +32,12 @@ def access_with(folder: Path, source: HttpUrl) -> AccessTo:
 
 
 def read_secret(folder: Path) -> Values:
-    """The values that are not empty. Raises OSError if there is none: the kubelet mounts a Secret
-    soon after it is created."""
+    """The values that are not empty, without the byte order mark that some editors add. Raises
+    OSError if there is none: the kubelet mounts a Secret soon after it is created."""
     # The kubelet's own entries, such as ..data, begin with two dots.
     files = [file for file in folder.iterdir() if not file.name.startswith("..")]
-    found = {file.name: value for file in files if (value := file.read_bytes())}
+    values = {file.name: file.read_bytes().removeprefix(BOM_UTF8) for file in files}
+    found = {name: value for name, value in values.items() if value}
     if not found:
         raise FileNotFoundError(f"Secret {folder.name} does not exist, or is empty: create it")
     return found
@@ -60,7 +62,8 @@ def http_access(secret: Values) -> Access:
     if b"ENCRYPTED" in secret.get(KEY, b""):
         raise ValueError(f"{KEY} of the Secret has a passphrase: must have none")
     pem = b"\n".join(secret[name] for name in (KEY, CERTIFICATE) if name in secret)
-    return Access(headers, pem, text_of(secret, CA))
+    # Comments between the certificates may have any encoding.
+    return Access(headers, pem, secret.get(CA, b"").decode(errors="replace"))
 
 
 def text_of(secret: Values, key: str) -> str:

@@ -3,6 +3,7 @@
 import hashlib
 import os
 from base64 import b64encode
+from codecs import BOM_UTF8
 from pathlib import Path
 
 import pytest
@@ -79,6 +80,24 @@ async def test_client_certificate_and_private_ca_are_used(tmp_path: Path) -> Non
         secret(tmp_path, ca_crt=server.read_bytes())
         assert (await fetched(tmp_path, url)).startswith("FetchFailed")
         secret(tmp_path, tls_crt=b"-----BEGIN CERTIFICATE" + certificate, tls_key=key)
+        assert await fetched(tmp_path, url) == "staged"
+
+
+async def test_files_of_any_editor_are_read(tmp_path: Path) -> None:
+    file, server = tmp_path / "file", tmp_path / "server.pem"
+    file.write_bytes(FILE)
+    server.write_bytes(pem := server_pem())
+    saved = pem.replace(b"\n", b"\r\n")
+    key, begin, rest = saved.partition(b"-----BEGIN CERTIFICATE")
+    certificate = BOM_UTF8 + begin + rest
+    secret(
+        tmp_path,
+        ca_crt=certificate + "# Müller".encode("latin-1"),
+        tls_crt=certificate,
+        tls_key=BOM_UTF8 + key,
+        headers=BOM_UTF8 + b"X: y\r\n",
+    )
+    with served_by_tls(file, server, clients=server) as url:
         assert await fetched(tmp_path, url) == "staged"
 
 
