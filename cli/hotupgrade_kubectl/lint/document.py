@@ -103,6 +103,7 @@ def documents(file: str, text: str) -> tuple[list[Document], list[Finding]]:
         try:
             while loader.check_node():
                 node = loader.get_node()
+                assert node is not None
                 number += 1
                 place = Document(file, number, {}, node, lines_before)
                 if why := nodes.too_much(node):
@@ -123,6 +124,11 @@ def documents(file: str, text: str) -> tuple[list[Document], list[Finding]]:
         except yaml.YAMLError as error:
             findings.append(_unreadable(file, max(1, number), lines_before, part, error))
             break
+        except RecursionError:  # of the composer, so there is no node to check
+            number, line = number + 1, lines_before + 1
+            findings.append(
+                Finding(file=file, line=line, document=number, path="", message=nodes.TOO_DEEP)
+            )
         finally:
             loader.dispose()
     return found, findings

@@ -8,6 +8,7 @@ from itertools import pairwise
 from typing import Any
 
 import yaml
+from yaml.composer import Composer
 
 from hotupgrade_kubectl.lint import plain_scalars
 
@@ -18,11 +19,26 @@ _SEPARATOR = re.compile(r"^---", re.MULTILINE)
 _ESCAPE = re.compile(r"(\\u[dD][89abAB]..\\u[dD][c-fC-F]..)|\\.")
 
 
-class Loader(_Base):  # type: ignore[misc]  # chosen at run time
+class _Composer(Composer):
+    """Makes nodes of the parser's events. An alias means the last anchor with its name (YAML 1.1,
+    section 3.2.2.2), but both composers of PyYAML refuse a name that is used again."""
+
+    def compose_node(self: Any, parent: Any, index: Any) -> Any:
+        event = self.peek_event()
+        if not isinstance(event, yaml.AliasEvent):
+            self.anchors.pop(event.anchor, None)
+        return Composer.compose_node(self, parent, index)
+
+
+class Loader(_Composer, _Base):  # type: ignore[misc]  # chosen at run time
     """Keys are text, as in JSON. Values without quotes get the same type as in kubectl. Unknown
     tags are ignored."""
 
     yaml_constructors: dict[str | None, Any] = {}  # noqa: RUF012  # those of PyYAML make dates
+
+    def __init__(self, text: str) -> None:
+        _Base.__init__(self, text)
+        _Composer.__init__(self)
 
     def resolve(self, kind: type[yaml.Node], value: str, implicit: Any) -> str:
         if kind is yaml.ScalarNode and implicit[0]:
@@ -35,7 +51,9 @@ class Loader(_Base):  # type: ignore[misc]  # chosen at run time
             if isinstance(key, yaml.ScalarNode):
                 key.tag = plain_scalars.TEXT
 
-    def _plain(self, node: yaml.ScalarNode) -> plain_scalars.Value:
+    def _plain(self, node: yaml.Node) -> Any:
+        if not isinstance(node, yaml.ScalarNode):  # such as `!!int {}`: kubectl ignores the tag
+            return self._any(node)
         return plain_scalars.read(node.value)[1]
 
     def _any(self, node: yaml.Node) -> Any:

@@ -8,13 +8,14 @@ import yaml
 from hotupgrade_api.json_input import MOST_LEVELS
 from hotupgrade_kubectl.lint.finding import Path
 
+TOO_DEEP = f"is nested more than {MOST_LEVELS} levels deep"
 MOST_VALUES = 1_000_000  # aliases of aliases multiply: 30 short lines can exceed any memory
 
 
 def too_much(node: yaml.Node) -> str:
     """Why the document is too large: its depth or its aliases. Empty if it is not."""
     if _is_deep(node):
-        return f"is nested more than {MOST_LEVELS} levels deep"
+        return TOO_DEEP
     try:
         count = _values(node, {}, set())
     except _ContainsItself:

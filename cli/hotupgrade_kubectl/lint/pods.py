@@ -15,7 +15,8 @@ from hotupgrade_kubectl.lint import template as types
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_kubectl.lint.template import Object, Template, pod_of, without_nulls
+from hotupgrade_kubectl.lint.pod_fields import Template
+from hotupgrade_kubectl.lint.template import Object, pod_of, without_nulls
 from hotupgrade_operator.admission.eligibility import NotInjected, port_conflict
 from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.admission.injection import Injection
@@ -51,14 +52,15 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         template = msgspec.convert(raw, Template)
     except msgspec.ValidationError as error:
         return [workload.finding(TEMPLATE, f"cannot read the pod template: {error}")]
-    found = [*_label(hot_upgrade, workload, template), *_ports(workload, raw["spec"])]
+    before = pod_of(template)
+    found = [*_label(hot_upgrade, workload, template), *_ports(workload, before["spec"])]
     found += selector.checked(workload, whole.get("selector"), template)
     # Image, CA bundle and ports do not matter for the result.
     what = Injection(
         uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
     )
     try:
-        pod = inject(pod_of(raw), what)
+        pod = inject(before, what)
     except (NotInjected, ValueError) as error:
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]

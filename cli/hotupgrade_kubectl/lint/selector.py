@@ -7,7 +7,7 @@ import msgspec
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path
-from hotupgrade_kubectl.lint.template import Template
+from hotupgrade_kubectl.lint.pod_fields import Template
 from hotupgrade_operator.kube.label_selector import LabelSelector
 
 AT: Path = ("spec", "selector")

@@ -4,7 +4,8 @@ The schema is OpenAPI 3.0's dialect, whose exclusiveMinimum is a flag, as in JSO
 """
 
 import difflib
-from collections.abc import Callable, Iterable
+import re
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import jsonschema
@@ -25,6 +26,8 @@ TYPES = {
     "string": "text",
 }
 ALGORITHM = "sha256:"  # as container registries write a digest
+# A `$` of a pattern, or a part in which it is a character: an escape or a class.
+_DOLLAR = re.compile(r"\$|\\.|\[(?:\\.|[^]\\])*\]")
 BOUNDS = {
     "minimum": "must be {} or more",
     "maximum": "must be {} or less",
@@ -61,8 +64,19 @@ def names_only(schema: Schema) -> Schema:
     return kept
 
 
+def _pattern(_: Any, pattern: str, value: Any, __: Schema) -> Iterator[jsonschema.ValidationError]:
+    """As in Go, whose `$` matches only at the end. Python's also matches before a final newline."""
+    strict = _DOLLAR.sub(lambda found: r"\Z" if found[0] == "$" else found[0], pattern)
+    if isinstance(value, str) and not re.search(strict, value, re.ASCII):
+        yield jsonschema.ValidationError(f"does not match {pattern}")
+
+
+_Validator = jsonschema.validators.extend(jsonschema.Draft4Validator, {"pattern": _pattern})  # type: ignore[no-untyped-call]  # its stub has no types
+
+
 def validator(schema: Schema) -> jsonschema.Draft4Validator:
-    return jsonschema.Draft4Validator(closed(schema))
+    found: jsonschema.Draft4Validator = _Validator(closed(schema))
+    return found
 
 
 def wrong(

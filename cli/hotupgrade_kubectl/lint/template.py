@@ -1,7 +1,8 @@
-"""The parts of a pod template that the webhook reads or changes, with their types."""
+"""Pure: checks the types in a pod template, and makes a pod of it."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import cache
+from itertools import product
 from typing import Any
 
 import jsonschema
@@ -10,69 +11,11 @@ import msgspec
 from hotupgrade_api.structural_schema import structural
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
+from hotupgrade_kubectl.lint.pod_fields import Template
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.kube.env_expansion import Environment, Variable
-from hotupgrade_operator.kube.pod_template import Present
+from hotupgrade_operator.kube.quantity import parse_quantity
 
 Object = dict[str, Any]
-
-
-class _Named(msgspec.Struct, frozen=True):
-    name: str
-
-
-class _Resources(msgspec.Struct, frozen=True):
-    limits: dict[str, str | int | float] = {}
-    requests: dict[str, str | int | float] = {}
-
-
-class _Port(msgspec.Struct, frozen=True, rename="camel"):
-    container_port: int
-    name: str = ""
-
-
-class _Target(msgspec.Struct, frozen=True):
-    port: int | str
-
-
-class _Probe(msgspec.Struct, frozen=True, rename="camel"):
-    http_get: _Target | None = None
-    tcp_socket: _Target | None = None
-
-
-class Container(msgspec.Struct, frozen=True, rename="camel"):
-    name: str
-    image: str = ""
-    command: list[str] = []
-    args: list[str] = []
-    env: list[Variable] = []
-    env_from: list[Present] = []
-    ports: list[_Port] = []
-    volume_mounts: list[_Named] = []
-    resources: _Resources = _Resources()
-    readiness_probe: _Probe | None = None
-
-    def words(self, command: list[str]) -> list[str] | None:
-        """The command that it runs; None if unknown. command: the default, from the HotUpgrade."""
-        environment = Environment.read(self.env, self.env_from)
-        return environment.words([*(self.command or command), *self.args])
-
-
-class _Spec(msgspec.Struct, frozen=True, rename="camel"):
-    containers: list[Container]
-    init_containers: list[Container] = []
-    volumes: list[_Named] = []
-    host_network: bool = False
-
-
-class _Metadata(msgspec.Struct, frozen=True):
-    labels: dict[str, str] = {}
-    annotations: dict[str, str] = {}
-
-
-class Template(msgspec.Struct, frozen=True):
-    spec: _Spec
-    metadata: _Metadata = _Metadata()
 
 
 @cache
@@ -83,7 +26,20 @@ def _validator() -> jsonschema.Draft4Validator:
 
 def wrong(template: Object, written: Callable[[Path], str]) -> list[Wrong]:
     """Fields with a wrong type. written: a value of the template, as in the file."""
-    return structure.wrong(template, _validator(), written)
+    return structure.wrong(template, _validator(), written) or list(_quantities(template["spec"]))
+
+
+def _quantities(spec: Object) -> Iterator[Wrong]:
+    """Those that cannot be read. The schema has no type for them."""
+    owners: dict[Path, Object] = {("spec",): spec}
+    for field in ("containers", "initContainers"):
+        owners |= {("spec", field, at): each for at, each in enumerate(spec.get(field, []))}
+    for (path, owner), kind in product(owners.items(), ("limits", "requests")):
+        for name, value in owner.get("resources", {}).get(kind, {}).items():
+            try:
+                parse_quantity(value)
+            except ValueError as error:
+                yield (*path, "resources", kind, name), str(error), ""
 
 
 def without_nulls(value: Any) -> Any:
@@ -93,8 +49,7 @@ def without_nulls(value: Any) -> Any:
     return [without_nulls(part) for part in value] if isinstance(value, list) else value
 
 
-def pod_of(template: Object) -> Object:
-    """A pod of this template. The image may be missing: kustomize can add it."""
-    spec = dict(template["spec"])
-    spec["containers"] = [{"image": "", **container} for container in spec["containers"]]
-    return {"metadata": template.get("metadata", {}), "spec": spec}
+def pod_of(template: Template) -> Object:
+    """A pod of this template, with only the fields whose types were checked."""
+    pod: Object = without_nulls(msgspec.to_builtins(template))
+    return pod

@@ -5,6 +5,7 @@ import json
 import pytest
 import yaml
 
+from hotupgrade_kubectl.lint.document import documents
 from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_kubectl.lint.loader import decoded
 from hotupgrade_kubectl.lint.report import lines, summary
@@ -101,6 +102,31 @@ def test_aliases_are_followed() -> None:
     text = yaml.safe_dump_all([deployment(), hot_upgrade()])
     text = text.replace("apiVersion: apps/v1", "apiVersion: &apps apps/v1", 1)
     assert of_text(text) == []
+
+
+def test_alias_means_the_last_anchor_with_its_name() -> None:
+    (found,), wrong = documents("web.yaml", "a: &x 1\nb: *x\nc: &x [&x 2]\nd: *x\n")
+    assert (found.value, wrong) == ({"a": 1, "b": 1, "c": [2], "d": 2}, [])
+
+
+def test_tag_of_a_scalar_on_an_object_is_ignored() -> None:
+    assert of_text("kind: A\nmetadata: !!int {name: a}\n") == []
+
+
+@pytest.mark.parametrize("levels", [101, 600])
+def test_deep_document_is_an_error_and_the_next_one_is_read(levels: int) -> None:
+    deep, following = of_text(f"kind: A\n---\na: {'[' * levels}{']' * levels}\n---\nb: 1\n")
+    assert (deep.document, deep.message) == (2, "is nested more than 100 levels deep")
+    assert (following.document, following.path) == (3, "kind")
+
+
+@pytest.mark.parametrize(
+    ("field", "value"),
+    [("maxConcurrent", "50%\n"), ("steps", [{"setPods": "50%\n"}])],
+)
+def test_pattern_does_not_end_before_a_final_newline(field: str, value: object) -> None:
+    (found,) = findings(deployment(), changed(f"spec.strategy.{field}", value))
+    assert found.message == "'50%\\n' is invalid"
 
 
 def test_key_that_is_laid_over_a_merged_one_is_there_once() -> None:

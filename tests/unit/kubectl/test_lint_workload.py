@@ -41,7 +41,7 @@ def test_pods_without_the_label_do_not_take_part(labels: Object, shown: str) -> 
             [{"name": "web", "command": ["a"], "resources": {"limits": {"memory": "much"}}}],
             {},
             {},
-            "containers",
+            "containers[0].resources.limits.memory",
             "cannot read the quantity",
         ),
         (
