@@ -4,6 +4,7 @@ The Kubernetes client has a class for each kind, but importing them takes longer
 """
 
 from collections.abc import Mapping
+from http import HTTPStatus
 from typing import Any
 
 import aiohttp
@@ -15,11 +16,22 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 
 TIMEOUT_SECONDS = 30.0
 MERGE = {"Content-Type": "application/merge-patch+json"}
-NOT_FOUND = 404
 
 
 class CannotReach(CommandFailed):
     """The API server does not respond, or refuses the request."""
+
+
+class Busy(CannotReach):
+    """The API server cannot answer now; it may answer the same request later."""
+
+
+class Refused(CannotReach):
+    """The same request would fail again."""
+
+
+class Forbidden(Refused):
+    """The user lacks an RBAC right."""
 
 
 class NotFound(CommandFailed):
@@ -57,6 +69,15 @@ async def _answer(api: Any, what: str, call: tuple[str, str], **more: Any) -> by
         why = decode(raw, _Failure).message
     except msgspec.DecodeError:
         why = f"the API server answered {response.status}"
-    if response.status == NOT_FOUND:
-        raise NotFound(f"cannot {what}: {why}")
-    raise CannotReach(f"cannot {what}: {why}")
+    raise _failure(response.status)(f"cannot {what}: {why}")
+
+
+def _failure(status: int) -> type[CommandFailed]:
+    match status:
+        case HTTPStatus.NOT_FOUND:
+            return NotFound
+        case HTTPStatus.FORBIDDEN:
+            return Forbidden
+        case HTTPStatus.REQUEST_TIMEOUT | HTTPStatus.TOO_MANY_REQUESTS:
+            return Busy
+    return Busy if status >= HTTPStatus.INTERNAL_SERVER_ERROR else Refused

@@ -1,16 +1,17 @@
 """Finds the API server and the namespace, with kubectl's options and in the same order."""
 
 import os
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from kubernetes.aio import client, config
 
+from hotupgrade_kubectl.client.impersonation import impersonation
 from hotupgrade_kubectl.client.kubeconfig import merged
-from hotupgrade_kubectl.client.login_plugin import Loader
-from hotupgrade_kubectl.client.proxy import proxy_for
+from hotupgrade_kubectl.client.login import Loader
+from hotupgrade_kubectl.client.proxy import proxy_for, proxy_problem
 from hotupgrade_kubectl.command_failed import CommandFailed
 
 DEFAULT_NAMESPACE, DEFAULT_FILE = "default", "~/.kube/config"
@@ -43,6 +44,7 @@ async def connect(options: ConnectionOptions) -> tuple[client.ApiClient, str]:
     files = _files(options.kubeconfig or os.environ.get("KUBECONFIG") or DEFAULT_FILE)
     try:
         loader: Any = Loader(merged(files), options.context)  # the library has no types
+        headers = impersonation(loader.user)
         await loader.load_and_set(configuration)
         configuration.refresh_api_key_hook = loader.refresh
         context = loader.current_context["context"]
@@ -54,20 +56,25 @@ async def connect(options: ConnectionOptions) -> tuple[client.ApiClient, str]:
         except config.ConfigException:
             raise CannotConnect(f"cannot find the API server: {error}") from error
         return _client(configuration), options.namespace or default
-    return _client(configuration), str(options.namespace or context.get("namespace") or default)
+    namespace = str(options.namespace or context.get("namespace") or default)
+    return _client(configuration, headers), namespace
 
 
 def _files(names: str) -> list[Path]:
     return [Path(name).expanduser() for name in names.split(os.pathsep) if name]
 
 
-def _client(configuration: Any) -> client.ApiClient:
-    """Raises CannotConnect."""
+def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> client.ApiClient:
+    """headers: of every request. Raises CannotConnect."""
     # As kubectl: since Python 3.13 the default refuses the certificates of Amazon EKS.
     configuration.disable_strict_ssl_verification = True
     configuration.proxy = configuration.proxy or proxy_for(configuration.host)
-    # Otherwise aiohttp would read ~/.netrc, too, which kubectl does not.
-    configuration.client_session_kwargs = {"trust_env": False}
+    if configuration.proxy and (why := proxy_problem(str(configuration.proxy))):
+        raise CannotConnect(f"cannot use the proxy of proxy-url, HTTPS_PROXY or HTTP_PROXY: {why}")
+    configuration.client_session_kwargs = {
+        "trust_env": False,  # otherwise aiohttp would read ~/.netrc, too, which kubectl does not
+        "headers": headers,  # the library's own headers cannot repeat a name
+    }
     try:
         return client.ApiClient(configuration)
     except OSError as error:

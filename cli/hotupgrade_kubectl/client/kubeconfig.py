@@ -4,7 +4,7 @@ relative to their file. The Kubernetes client lets the last current-context win.
 https://kubernetes.io/docs/concepts/configuration/organize-cluster-access-kubeconfig/#merging-kubeconfig-files
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -29,13 +29,30 @@ def merged(files: Iterable[Path]) -> dict[str, Any]:
         if context := found.get("current-context"):
             whole.setdefault("current-context", context)
         for name, (content, paths) in LISTS.items():
-            for item in found.get(name) or ():
-                key = (name, item["name"])
-                if key not in known:
-                    known.add(key)
-                    _resolve(item.get(content) or {}, paths, file.parent)
-                    whole[name].append(item)
+            for item_name, fields in _items(file, found, name, content):
+                if (name, item_name) not in known:
+                    known.add((name, item_name))
+                    # Absolute: Path(".") / "./login" is "login", which would be searched in PATH.
+                    _resolve(fields, paths, file.absolute().parent)
+                    whole[name].append({"name": item_name, content: fields})
     return whole
+
+
+def _items(
+    file: Path, found: dict[str, Any], name: str, content: str
+) -> Iterator[tuple[str, dict[str, Any]]]:
+    """The name and the fields of each item of a list. For kubectl an empty field is not set; for
+    the library it is."""
+    try:
+        for item in found.get(name) or ():
+            fields = (item.get(content) or {}).items()
+            yield (
+                str(item["name"]),
+                {key: value for key, value in fields if value not in (None, "")},
+            )
+    except (AttributeError, KeyError, TypeError):
+        why = f"{name} of {file} must be a list of objects with name and {content}"
+        raise ConfigException(why) from None
 
 
 def _read(file: Path) -> dict[str, Any]:

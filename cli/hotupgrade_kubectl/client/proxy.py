@@ -23,6 +23,16 @@ def proxy_for(url: str) -> str | None:
     return f"http://{found}" if found and "://" not in found else found
 
 
+def proxy_problem(url: str) -> str:
+    """Empty if the proxy can be used. aiohttp would speak HTTP to a proxy of any kind. The text
+    omits the URL, which may have a password."""
+    scheme, separator, _ = url.lower().partition("://")
+    if separator and scheme in ("http", "https"):
+        return ""
+    found = f"{scheme}:// is not supported" if separator else "it has no scheme"
+    return f"{found}: must be http:// or https://"
+
+
 def _is_own(host: str) -> bool:
     try:
         return host == "localhost" or ipaddress.ip_address(host).is_loopback

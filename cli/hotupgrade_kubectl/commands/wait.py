@@ -1,20 +1,24 @@
 """The command `status --wait`, which ends with the upgrade, as `kubectl rollout status` does."""
 
 import asyncio
+from collections.abc import AsyncGenerator
+from contextlib import aclosing
 from dataclasses import dataclass
 
 import msgspec
 from rich.console import Console
 
-from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
+from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
+from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.validation.workload import APPS
 
 POLL_SECONDS = 0.5
 NOTICE_SECONDS = 10.0  # for the operator to notice a new image of a followed workload
@@ -26,64 +30,88 @@ class NotDone(CommandFailed):
 
 @dataclass(frozen=True)
 class _State:
+    """is_known: False if the text says why the state of the upgrade is not known yet."""
+
     text: str
-    done: bool
-    failed: bool
+    is_known: bool = False
+    done: bool = False
+    failed: bool = False
 
 
 async def wait(cluster: Cluster, console: Console, name: str, seconds: float) -> None:
-    """Until the upgrade is done; prints each change. Raises NotDone."""
-    clock = asyncio.get_running_loop().time
-    noticed = clock() + NOTICE_SECONDS
-    last = ""
+    """Until the upgrade is done; prints each change. Raises CommandFailed."""
+    last, why = "", "the API server has not answered"
     try:
-        async with asyncio.timeout(seconds):
-            while True:
-                try:
-                    state = await _state(cluster, name, clock() < noticed)
-                except CannotReach:
-                    if not last:
-                        raise
-                    state = None  # the API server may be restarting
-                if state is not None:
-                    if state.failed:
-                        raise NotDone(f"{name}: {state.text}")
-                    if state.text != last:
-                        show_line(console, f"{name}: {state.text}")
-                    if state.done:
-                        return
+        async with asyncio.timeout(seconds), aclosing(_states(cluster, name)) as states:
+            async for state in states:
+                why = state.text
+                if state.failed:
+                    raise NotDone(f"{name}: {state.text}")
+                if state.is_known and state.text != last:
+                    show_line(console, f"{name}: {state.text}")
                     last = state.text
-                await asyncio.sleep(POLL_SECONDS)
+                if state.done:
+                    return
     except TimeoutError:
-        why = last or "the operator has not seen it yet"
         raise NotDone(f"{name}: not done within {seconds:g} s: {why}") from None
 
 
-async def _state(cluster: Cluster, name: str, is_early: bool) -> _State | None:
-    """None if the status is not about the current spec. is_early: the operator may not have noticed
-    a new image yet."""
-    found = await cluster.hot_upgrade(name)
+async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
+    """One for each poll, without end."""
+    clock = asyncio.get_running_loop().time
+    has_answered, noticed = False, None
+    while True:
+        try:
+            found = await cluster.hot_upgrade(name)
+            has_answered = True
+            state = await _state(cluster, found, noticed is None or clock() < noticed)
+        except Refused:
+            raise
+        except CannotReach as error:
+            # A server that has answered before may be restarting; another may be the wrong one.
+            has_answered = has_answered or isinstance(error, Busy)
+            if not has_answered:
+                raise
+            state = _State(str(error))
+        # Not from the start: an API server that is too busy for us holds up the operator, too.
+        if state.is_known and noticed is None:
+            noticed = clock() + NOTICE_SECONDS
+        yield state
+        await asyncio.sleep(POLL_SECONDS)
+
+
+async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
+    """is_early: the operator may not have noticed a new image yet. Raises CannotReach."""
     if not found.is_observed:
-        return None
-    workload = await _followed(cluster, found)
-    rolls_out = workload is not None and (workload.held or workload.rolling)
-    is_old = workload is not None and is_early and _has_another_image(workload, found)
-    return _State(
-        progress(found),
-        done=found.is_true("Ready") and not rolls_out,
-        failed=found.is_true("Stalled") and not is_old,
-    )
+        return _State("the operator has not seen it yet")
+    if found.open_request:
+        return _State(f"the operator has not handled the request {found.open_request} yet")
+    done, failed = found.is_true("Ready"), found.is_true("Stalled")
+    try:
+        workload = await _followed(cluster, found)
+    except NotFound:  # a Ready is from before the workload was deleted
+        workload, done = None, False
+    if workload is not None:
+        done = done and not (workload.held or workload.rolling)
+        failed = failed and not (is_early and _has_another_image(workload, found))
+    return _State(progress(found), is_known=True, done=done, failed=failed)
 
 
 async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
-    """The workload whose image the HotUpgrade follows; None if there is none that can be read."""
+    """The workload whose image the HotUpgrade follows; None if it follows none. Only the workload
+    shows that the status is about an earlier image. Raises NotFound and CannotReach."""
     ref = found.spec.workload_ref
-    if not follows_workload(found.spec.artifact):
+    can_be_followed = ref.api_version == APPS and ref.kind in HOLD_FIELDS
+    if not (can_be_followed and follows_workload(found.spec.artifact)):
         return None
     try:
         return read_workload(await cluster.workload(ref), ref.kind)
-    except (NotFound, CannotReach, msgspec.DecodeError):
-        return None
+    except Forbidden as error:
+        raise Forbidden(
+            f"{error}; {found.name} follows its image, so --wait needs the right to get it"
+        ) from error
+    except msgspec.DecodeError as error:
+        raise Refused(f"cannot read {ref.kind} {ref.name}: {error}") from error
 
 
 def _has_another_image(workload: Workload, found: HotUpgrade) -> bool:

@@ -9,6 +9,7 @@ from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.model.revisions import wanted_artifact
 from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.rollout import requests
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.spec import decode_problem
 
@@ -42,6 +43,13 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     def is_observed(self) -> bool:
         """Whether the status is about the current spec."""
         return self.status.observed_generation >= self.metadata.generation
+
+    @property
+    def open_request(self) -> str:
+        """The request that the operator has not handled yet; empty if there is none. An annotation
+        does not change the generation, so is_observed does not tell."""
+        text = self.metadata.annotations.request[: requests.MOST_CHARACTERS]
+        return "" if text == self.status.handled_request else text
 
     @property
     def artifact(self) -> Artifact | None:

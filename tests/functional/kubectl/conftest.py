@@ -10,14 +10,19 @@ import pytest
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from tests.functional.kubectl.plugin import KUBECONFIG, SPEC, Object, Plugin
+from tests.functional.kubectl.plugin import KUBECONFIG, SPEC, Front, Object, Plugin
 from tests.functional.launcher_process import free_port
 from tests.functional.operator_parts import until
 
 
 @pytest.fixture
-async def plugin(tmp_path: Path) -> AsyncIterator[Plugin]:
-    server, port = ApiServer(), free_port()
+def front() -> Front:
+    return Front()
+
+
+@pytest.fixture
+async def plugin(front: Front, tmp_path: Path) -> AsyncIterator[Plugin]:
+    server, port = ApiServer(front.admit), free_port()
     await server.start("127.0.0.1", port)
     kubeconfig = tmp_path / "kubeconfig"
     kubeconfig.write_text(KUBECONFIG.format(port=port))

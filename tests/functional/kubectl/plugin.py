@@ -2,11 +2,14 @@
 
 import io
 import sys
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from hotupgrade_demo.api_server import ApiServer
+from aiohttp import web
+from aiohttp.typedefs import Handler
+
+from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_kubectl.main import parser, run
 
 Object = dict[str, Any]
@@ -35,6 +38,21 @@ class Answer:
     code: int
     output: str
     error: str
+
+
+@dataclass
+class Front:
+    """Sees each request before the API server. failures: the status code to answer, by plural."""
+
+    requests: list[web.Request] = field(default_factory=list)
+    failures: dict[str, int] = field(default_factory=dict)
+
+    @web.middleware
+    async def admit(self, request: web.Request, handler: Handler) -> web.StreamResponse:
+        self.requests.append(request)
+        if status := self.failures.get(request.match_info.get("plural", "")):
+            return failure(status, "", f"failure {status}")
+        return await handler(request)
 
 
 class Plugin:

@@ -9,9 +9,10 @@ from typing import Any
 
 import pytest
 
-from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
+from hotupgrade_kubectl.client.connection import CannotConnect, ConnectionOptions, connect
 from hotupgrade_kubectl.main import parser, run
 from tests.functional.kubectl.plugin import Plugin
+from tests.functional.launcher_process import free_port
 
 LOGIN = """\
 #!/bin/sh
@@ -42,12 +43,29 @@ async def test_first_of_several_kubeconfigs_names_the_context(
     assert await listed(other, here) == "no HotUpgrade found\n"
 
 
-@pytest.mark.parametrize("text", ["a: [", "- a", "", "\x00"])
+@pytest.mark.parametrize("text", ["a: [", "- a", "", "\x00", "users: a", "users: [{}]"])
 async def test_kubeconfig_that_is_none_is_reported_in_one_line(text: str, plugin: Plugin) -> None:
     plugin.kubeconfig.write_text(text)
     answer = await plugin.run("list")
     assert (answer.code, answer.error.count("\n")) == (1, 1)
     assert "cannot use the kubeconfig" in answer.error
+
+
+@pytest.mark.parametrize("source", ["proxy-url", "HTTP_PROXY"])
+async def test_socks_proxy_is_refused_by_name(
+    source: str, plugin: Plugin, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    proxy, text = f"socks5://me:secret@127.0.0.1:{free_port()}", plugin.kubeconfig.read_text()
+    if source == "proxy-url":
+        text = text.replace("{server:", f'{{proxy-url: "{proxy}", server:')
+    else:
+        monkeypatch.setenv("http_proxy", proxy)
+        monkeypatch.setenv("no_proxy", "")
+        text = text.replace("127.0.0.1", "api.invalid")  # no proxy is used for the own machine
+    plugin.kubeconfig.write_text(text)
+    with pytest.raises(CannotConnect, match=f"{source}.*socks5:// is not supported") as raised:
+        await connect(ConnectionOptions(str(plugin.kubeconfig)))
+    assert "secret" not in str(raised.value)
 
 
 async def test_paths_are_relative_to_the_kubeconfig(plugin: Plugin) -> None:

@@ -1,0 +1,162 @@
+"""`kubectl hotupgrade status --wait`."""
+
+import asyncio
+import os
+from urllib.parse import urlsplit
+
+import pytest
+import yaml
+
+from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.rollout.requests import MOST_CHARACTERS
+from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
+from tests.functional.operator_parts import until
+from tests.unit.test_hold import deployment
+
+WAIT = ("status", "web", "--wait", "--namespace", "default", "--timeout", "1")
+WAIT_LONG = (*WAIT[:-1], "60")
+
+
+async def follow(plugin: Plugin, condition: str, image: str) -> None:
+    """Makes a HotUpgrade that follows its workload's image, with a status about this one."""
+    conditions = [{"type": condition, "status": "True", "reason": "", "message": ""}]
+    status = {"conditions": conditions, "observedGeneration": 1, "image": {"ref": image}}
+    spec = {**SPEC, "artifact": {"source": {"oci": {}}}}
+    body = {"metadata": {"name": "web"}, "spec": spec, "status": status}
+    await plugin.server.put(kind_of("hotupgrades"), "default", body)
+
+
+@pytest.mark.parametrize(
+    ("condition", "expected", "words"),
+    [
+        (("Ready", "True", "Upgraded", ""), 0, "web: Stable"),
+        (("Stalled", "True", "ProbeFailed", "web-1: DOWN"), 1, "web: Stable"),
+        (("Ready", "False", "Upgrading", "1 of 3 pods"), 1, "not done within 1 s"),
+    ],
+    ids=["done", "rejected", "under way"],
+)
+async def test_wait_ends_with_the_upgrade(
+    plugin: Plugin, condition: tuple[str, ...], expected: int, words: str
+) -> None:
+    names = ("type", "status", "reason", "message")
+    conditions = [dict(zip(names, condition, strict=True))]
+    status = {"observedGeneration": 1, "phase": "Stable", "conditions": conditions}
+    found = plugin.server.get("hotupgrades", "shop", "web") or {}
+    await plugin.server.put(kind_of("hotupgrades"), "shop", {**found, "status": status})
+    answer = await plugin.run("status", "web", "--wait", "--timeout", "1")
+    assert answer.code == expected, answer
+    assert words in answer.output + answer.error
+
+
+@pytest.mark.parametrize("condition", ["Ready", "Stalled"])
+async def test_wait_does_not_take_the_status_from_before_a_new_image(
+    plugin: Plugin, condition: str
+) -> None:
+    await follow(plugin, condition, "web:1")
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2", held=True))
+    answer = await plugin.run(*WAIT)
+    assert (answer.code, "not done within" in answer.error) == (1, True)
+
+
+async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin) -> None:
+    await follow(plugin, "Ready", "web:2")
+    rolling = {**deployment("web:2"), "status": {"replicas": 4, "updatedReplicas": 1}}
+    await plugin.server.put(kind_of("deployments"), "default", rolling)
+    assert (await plugin.run(*WAIT)).code == 1
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
+    assert (await plugin.run(*WAIT)).code == 0
+
+
+async def test_wait_outlasts_a_restart_of_the_api_server(plugin: Plugin) -> None:
+    found = plugin.server.get("hotupgrades", "shop", "web") or {}
+
+    async def become(ready: str) -> None:
+        condition = {"type": "Ready", "status": ready, "reason": "Upgraded", "message": ""}
+        status = {"observedGeneration": 1, "conditions": [condition]}
+        await plugin.server.put(kind_of("hotupgrades"), "shop", {**found, "status": status})
+
+    await become("False")
+    environment = {**os.environ, "KUBECONFIG": str(plugin.kubeconfig), "PYTHONUNBUFFERED": "1"}
+    process = await asyncio.create_subprocess_exec(
+        *(PLUGIN, "status", "web", "--wait", "--timeout", "60"),
+        env=environment,
+        stdout=asyncio.subprocess.PIPE,
+    )
+    assert process.stdout is not None
+    assert await process.stdout.readline()
+    await plugin.server.stop()
+    server = yaml.safe_load(plugin.kubeconfig.read_text())["clusters"][0]["cluster"]["server"]
+    port = urlsplit(server).port or 0
+    asked = asyncio.Event()
+
+    def hang_up(_: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.close()
+        asked.set()
+
+    async with await asyncio.start_server(hang_up, "127.0.0.1", port), asyncio.timeout(30):
+        await asked.wait()
+    await plugin.server.start("127.0.0.1", port)
+    await become("True")
+    assert await process.wait() == 0
+
+
+@pytest.mark.parametrize(
+    ("plural", "status", "stale"),
+    [("deployments", 429, "Ready"), ("deployments", 503, "Stalled"), ("hotupgrades", 500, "Ready")],
+)
+async def test_wait_outlasts_a_busy_api_server(
+    plugin: Plugin, front: Front, plural: str, status: int, stale: str
+) -> None:
+    await follow(plugin, stale, "web:1")
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
+    front.failures[plural] = status
+    waiting = asyncio.create_task(plugin.run(*WAIT_LONG))
+    await until(lambda: waiting.done() or sum(plural in r.path for r in front.requests) > 1)
+    assert not waiting.done(), waiting.result()
+    await follow(plugin, "Ready", "web:2")
+    front.failures.clear()
+    assert (await waiting).code == 0
+
+
+@pytest.mark.parametrize(
+    ("status", "words"), [(403, "--wait needs the right to get it"), (401, "failure 401")]
+)
+async def test_wait_ends_if_it_may_not_read_the_followed_workload(
+    plugin: Plugin, front: Front, status: int, words: str
+) -> None:
+    await follow(plugin, "Ready", "web:1")
+    front.failures["deployments"] = status
+    answer = await plugin.run(*WAIT_LONG)
+    assert (answer.code, answer.output) == (1, "")
+    assert answer.error.startswith("kubectl hotupgrade: cannot read Deployment web")
+    assert words in answer.error
+
+
+async def test_wait_does_not_take_the_status_from_before_the_workload_was_deleted(
+    plugin: Plugin,
+) -> None:
+    await follow(plugin, "Ready", "web:1")
+    assert "not done within" in (await plugin.run(*WAIT)).error
+
+
+@pytest.mark.parametrize(
+    ("stale", "text"),
+    [("Stalled", "retry/1"), ("Ready", f"undo/{'1' * 300}")],
+    ids=["retry", "long"],
+)
+async def test_wait_does_not_take_the_status_from_before_a_request(
+    plugin: Plugin, front: Front, stale: str, text: str
+) -> None:
+    async def become(condition: str, handled: str) -> None:
+        conditions = [{"type": condition, "status": "True", "reason": "", "message": ""}]
+        status = {"conditions": conditions, "observedGeneration": 1, "handledRequest": handled}
+        metadata = {"name": "web", "annotations": {"hotupgrade.io/request": text}}
+        body = {"metadata": metadata, "spec": SPEC, "status": status}
+        await plugin.server.put(kind_of("hotupgrades"), "default", body)
+
+    await become(stale, "abort/0")
+    waiting = asyncio.create_task(plugin.run(*WAIT_LONG))
+    await until(lambda: waiting.done() or len(front.requests) > 1)
+    assert not waiting.done(), waiting.result()
+    await become("Ready", text[:MOST_CHARACTERS])
+    assert (await waiting).code == 0
