@@ -92,6 +92,19 @@ async def test_weights_are_not_settled_when_a_route_is_first_seen(routing: Traff
     assert (named.problem, named.settled_weights) == ("", False)
 
 
+async def test_wait_for_the_proxies_begins_when_the_controller_has_seen_the_route() -> None:
+    objects = gateway_objects()
+    route, accepted = objects["httproutes"]["web"], {"type": "Accepted", "observedGeneration": 1}
+    route["metadata"]["generation"] = 2
+    route["status"] = {"parents": [{"conditions": [accepted]}]}
+    async with served(objects) as (_, routes):
+        await until_settled(routes, seen())
+        accepted["observedGeneration"] = 2
+        named = (await routes.observe(seen())).traffic.named
+    assert named is not None
+    assert not named.settled_weights
+
+
 async def test_binding_is_not_settled_while_endpoints_are_outdated() -> None:
     objects = gateway_objects()
     async with served(objects) as (_, routes):

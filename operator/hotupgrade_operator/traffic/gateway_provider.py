@@ -61,7 +61,8 @@ class GatewayProvider:
             services = await self._services(namespace, tracks)
             selected = {track: revision_of(service) for track, service in services.items()}
             key = (HTTP_ROUTES, route.metadata.name)
-            unchanged = changes.seconds_unchanged(key, route.spec)
+            # The proxies get a change after the controller has seen it.
+            unchanged = changes.seconds_unchanged(key, (route.spec, route.is_observed))
             known = route.is_observed or unchanged >= OBSERVED_TIMEOUT_SECONDS
             bound = changes.seconds_unchanged((SERVICES, *key), selected)
             found_route = GatewayRoute(
