@@ -71,3 +71,18 @@ def test_pods_that_the_api_server_refuses_are_told_with_the_reason(status: str, 
     condition = {"type": "ReplicaFailure", "status": status, "message": "pods are forbidden"}
     found = read_workload(raw({}, {**COUNTS, "conditions": [condition]}), "Deployment")
     assert found.creation_failure == why
+
+
+@pytest.mark.parametrize(
+    ("status", "replicas"),
+    [
+        ({"observedGeneration": 2, "desiredNumberScheduled": 3}, 3),
+        ({"observedGeneration": 2, "desiredNumberScheduled": 0}, 0),
+        ({"observedGeneration": 1, "desiredNumberScheduled": 0}, None),
+        ({"desiredNumberScheduled": 0}, None),
+    ],
+)
+def test_daemon_set_has_a_replica_for_each_node(
+    status: dict[str, Any], replicas: int | None
+) -> None:
+    assert read_workload(raw({}, status), "DaemonSet").replicas == replicas

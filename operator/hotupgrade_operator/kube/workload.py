@@ -19,7 +19,7 @@ class Container:
 
 @dataclass(frozen=True)
 class Workload:
-    """replicas: of its spec; None if its kind has none, or is a custom one.
+    """replicas: of its spec, or the nodes of a DaemonSet; None if that is not known.
 
     rolling: a rolling update is under way, so pods of two templates exist. token: the value of the
     annotation hotupgrade.io/rolled-for on its pod template. unrollable: why a change of that

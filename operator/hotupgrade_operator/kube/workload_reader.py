@@ -107,6 +107,7 @@ class _Status(msgspec.Struct, rename="camel"):
     observed_generation: int | None = None
     replicas: int = 0
     updated_replicas: int = 0
+    desired_number_scheduled: int = 0
     current_number_scheduled: int = 0
     updated_number_scheduled: int = 0
     conditions: tuple[_Condition, ...] = ()
@@ -123,6 +124,12 @@ class _Object(msgspec.Struct):
     spec: _Spec
     status: _Status = msgspec.field(default_factory=_Status)
 
+    @property
+    def wanted_nodes(self) -> int | None:
+        """Of a DaemonSet. None until its controller has seen the spec."""
+        current = self.status.observed_generation == self.metadata.generation
+        return self.status.desired_number_scheduled if current else None
+
     def is_held(self, kind: str) -> bool:
         """Whether the webhook keeps its controller from replacing pods."""
         field = HOLD_FIELDS.get(kind)
@@ -137,7 +144,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
     held = found.is_held(kind)
     return Workload(
         generation=found.metadata.generation,
-        replicas=found.spec.replicas,
+        replicas=found.wanted_nodes if kind == "DaemonSet" else found.spec.replicas,
         held=held,
         rolling=not held and _rolling(found, kind),
         token=found.spec.template.metadata.annotations.token,
