@@ -25,6 +25,7 @@ from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.quantity import parse_quantity
 from hotupgrade_operator.precedence import Precedence
 from hotupgrade_operator.validation.accepted_spec import encode_spec
 from tests.functional.launcher_process import launcher_binary
@@ -212,6 +213,22 @@ async def test_pod_fits_the_limit_range_of_its_namespace() -> None:
         patched = values(await asked.review(pod(resources=of_app)))
         for container in patched["/spec/initContainers"]:
             assert container["resources"]["limits"] == {"ephemeral-storage": "1Gi"}
+
+
+async def test_pod_still_fits_after_another_webhook_has_added_a_container() -> None:
+    limits = [{"type": "Pod", "max": {"ephemeral-storage": "3Gi"}}]
+    one = {"limits": {"ephemeral-storage": "1Gi"}}
+    async with webhook() as asked:
+        body = {"metadata": {"name": "most"}, "spec": {"limits": limits}}
+        await asked.server.put(kind_of("limitranges"), "default", body)
+        made = pod(resources=one)
+        for path, value in values(await asked.review(made)).items():
+            _, part, field = path.split("/")
+            made[part][field] = value
+        assert "patch" not in await asked.review(made)
+        made["spec"]["containers"].append({"name": "proxy", "image": "proxy", "resources": one})
+        for container in values(await asked.review(made))["/spec/initContainers"]:
+            assert parse_quantity(container["resources"]["limits"]["ephemeral-storage"]) == 1 << 30
 
 
 async def test_settings_reach_the_pod() -> None:

@@ -13,7 +13,13 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_operator.admission.eligibility import NotInjected
-from hotupgrade_operator.admission.inject import inject, inject_again, is_injected, not_injected
+from hotupgrade_operator.admission.inject import (
+    inject,
+    inject_again,
+    is_injected,
+    not_injected,
+    without_injection,
+)
 from hotupgrade_operator.kube.service_mesh import EXCLUDED_PORTS
 from tests.unit.test_injection import Pod, pod, what
 
@@ -197,3 +203,12 @@ def test_container_that_another_webhook_added_does_not_make_the_pod_refused() ->
 def test_left_alone_the_first_time_only_the_note_is_new() -> None:
     before = pod()
     assert not_injected(before, ALONE)["spec"] == before["spec"]
+
+
+def test_pull_secret_without_a_name_stays() -> None:
+    """Helm charts make one from an empty value, and the API server takes it."""
+    before = pod()
+    before["spec"]["imagePullSecrets"] = [{}]
+    after = inject(before, dataclasses.replace(what(), pull_secrets=("ours",)))
+    assert after["spec"]["imagePullSecrets"] == [{}, {"name": "ours"}]
+    assert without_injection(after)["spec"]["imagePullSecrets"] == [{}]

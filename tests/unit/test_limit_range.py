@@ -79,7 +79,9 @@ def test_store_is_as_large_as_configured_where_no_range_bounds_it() -> None:
     assert allocate(spec, DEFAULT, STORE, []).store_limit_bytes == STORE
 
 
-@pytest.mark.parametrize(("resource", "most"), [("memory", "32Mi"), ("ephemeral-storage", "100Mi")])
+@pytest.mark.parametrize(
+    ("resource", "most"), [("memory", "32Mi"), ("ephemeral-storage", "100Mi"), ("cpu", "5m")]
+)
 def test_range_that_leaves_too_little_is_named(resource: str, most: str) -> None:
     spec = pod(resources={"limits": {resource: most}})["spec"]
     with pytest.raises(LimitRangeTooLow, match=f"{most} of {resource}; it must allow"):

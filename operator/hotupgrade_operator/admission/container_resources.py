@@ -15,7 +15,8 @@ from hotupgrade_operator.kube.quantity import add_quantities, parse_quantity
 
 Object = dict[str, Any]
 
-DISK, MEMORY = "ephemeral-storage", "memory"
+CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
+MIN_CPU = "50m"  # with less, the agent needs minutes to start
 DISK_REQUEST = "16Mi"
 LOG_BYTES = 64 << 20
 MIN_DISK_BYTES = LOG_BYTES + (64 << 20)
@@ -53,6 +54,9 @@ def allocate(
         raise LimitRangeTooLow(DISK, limits[DISK], "128Mi")
     if memory is not None and parse_quantity(memory) < MIN_MEMORY_BYTES:
         raise LimitRangeTooLow(MEMORY, memory, "64Mi")
+    reduced = limits.get(CPU) != wanted.get("limits", {}).get(CPU)
+    if reduced and parse_quantity(limits[CPU]) < parse_quantity(MIN_CPU):
+        raise LimitRangeTooLow(CPU, limits[CPU], MIN_CPU)
     return Allocation(
         resources=resources,
         store_limit_bytes=min(store_limit_bytes, int(disk) - LOG_BYTES),

@@ -5,6 +5,7 @@ everything that another webhook may add is checked both times.
 """
 
 import copy
+from collections.abc import Sequence
 from typing import Any
 
 from hotupgrade_api import pod_layout as layout
@@ -37,6 +38,7 @@ from hotupgrade_operator.admission.record import annotations_of, record_of, with
 from hotupgrade_operator.admission.source_secrets import mounted_secrets
 from hotupgrade_operator.kube import service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
+from hotupgrade_operator.kube.limit_range import Range, fit_resources
 
 Object = dict[str, Any]
 
@@ -53,9 +55,22 @@ def is_injected(pod: Object) -> bool:
 def trusts(pod: Object, ca_bundle: str) -> bool:
     """Whether the agent of an injected pod trusts this operator. It trusts another one if the pod
     comes from a backup or from another cluster."""
-    agent = next(c for c in pod["spec"]["initContainers"] if c["name"] == layout.AGENT_CONTAINER)
     trusted = {"name": layout.ENV_CA_BUNDLE, "value": ca_bundle}
-    return trusted in (agent.get("env") or [])
+    return trusted in (_agent(pod).get("env") or [])
+
+
+def fits(pod: Object, ranges: Sequence[Range]) -> bool:
+    """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
+    container."""
+    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
+    limits = (_agent(pod).get("resources") or {}).get("limits") or {}
+    fitting = fit_resources({"limits": limits}, {**pod["spec"], "initContainers": others}, ranges)
+    return fitting.get("limits", {}) == limits
+
+
+def _agent(pod: Object) -> Object:
+    found: list[Object] = pod["spec"]["initContainers"]
+    return next(c for c in found if c["name"] == layout.AGENT_CONTAINER)
 
 
 def inject(pod: Object, injection: Injection) -> Object:
@@ -146,5 +161,5 @@ def _placed(init: list[Object], own: list[Object]) -> list[Object]:
 
 
 def _missing_secrets(spec: Object, names: tuple[str, ...]) -> list[str]:
-    known = [secret["name"] for secret in spec.get("imagePullSecrets") or []]
+    known = [secret.get("name") for secret in spec.get("imagePullSecrets") or []]
     return [name for name in names if name not in known]

@@ -4,6 +4,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Coroutine
 from dataclasses import replace
+from functools import partial
 from typing import Any, TypeVar
 
 from hotupgrade_api.agent_messages import BootConfig
@@ -15,6 +16,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.shared_calls import SharedCalls
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.workload_reader import read_containers
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.settings import Settings
@@ -41,9 +43,9 @@ class InjectionReader:
         cluster, key = self._cluster, (namespace, hot_upgrade)
         resource, ranges = await asyncio.gather(
             self._read(("HotUpgrade", *key), lambda: cluster.hot_upgrades.read(key)),
-            self._read(("LimitRange", namespace), lambda: cluster.read_limit_ranges(namespace)),
+            self.limit_ranges(namespace),
         )
-        found = replace(self._injection(resource, pod, ca_bundle), limit_ranges=ranges or ())
+        found = replace(self._injection(resource, pod, ca_bundle), limit_ranges=ranges)
         ref = found.spec.workload_ref
         if replica_set := replica_set_to_look_up(pod, ref):
             adopted = await self._read(
@@ -52,6 +54,11 @@ class InjectionReader:
             )
             found = replace(found, adopted=adopted or frozenset())
         return found
+
+    async def limit_ranges(self, namespace: str) -> tuple[Range, ...]:
+        """Empty if the API server fails."""
+        call = partial(self._cluster.read_limit_ranges, namespace)
+        return await self._read(("LimitRange", namespace), call) or ()
 
     def _injection(
         self, resource: HotUpgradeObject | None, pod: dict[str, Any], ca_bundle: str

@@ -38,7 +38,7 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
         spec["resources"] = record.pod_resources
     if record.pull_secrets:
         secrets, added = spec.get("imagePullSecrets") or [], set(record.pull_secrets)
-        spec["imagePullSecrets"] = [s for s in secrets if s["name"] not in added]
+        spec["imagePullSecrets"] = [s for s in secrets if s.get("name") not in added]
     metadata = pod.get("metadata", {})
     annotations = scale_down.remove_volumes(annotations_of(pod), VOLUMES_ON_DISK)
     annotations = service_mesh.include_ports(annotations, agent_ports(init))

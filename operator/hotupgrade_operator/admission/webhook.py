@@ -114,7 +114,8 @@ class Webhook:
         pod = request.object
         name = pod["metadata"]["labels"][LABEL_NAME]
         try:
-            if inject.is_injected(pod) and inject.trusts(pod, self._ca_bundle):
+            ours = inject.is_injected(pod) and inject.trusts(pod, self._ca_bundle)
+            if ours and inject.fits(pod, await self._reader.limit_ranges(request.namespace)):
                 return inject.inject_again(pod), ""
             pod = inject.without_injection(pod)
             injection = await self._reader.read(request.namespace, name, pod, self._ca_bundle)
