@@ -63,9 +63,9 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
     """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
     container."""
     others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
-    limits = (_agent(pod).get("resources") or {}).get("limits") or {}
+    limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
     fitting = fit_resources({"limits": limits}, {**pod["spec"], "initContainers": others}, ranges)
-    return fitting.get("limits", {}) == limits
+    return limits == fitting.get("limits", {})
 
 
 def _agent(pod: Object) -> Object:
