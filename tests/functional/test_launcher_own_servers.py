@@ -19,7 +19,6 @@ from tests.functional.launcher_process import (
 from tests.functional.odd import QUICK, read, upgrade
 
 UNTRACED = ["setpriv", "--bounding-set", "-sys_ptrace", "--inh-caps", "-sys_ptrace"]
-BEHIND = pytest.mark.parametrize("behaviour", ["calls_a_port", "calls_a_path"])
 
 
 @pytest.fixture
@@ -46,7 +45,15 @@ def answers(port: int) -> str:
         connection.close()
 
 
-@BEHIND
+@pytest.mark.parametrize(
+    "behaviour",
+    [
+        "calls_a_port",
+        "calls_a_path",
+        "calls_a_link",
+        "calls_another_loopback_address",
+    ],
+)
 def test_each_version_connects_to_its_own_servers(
     behaviour: str, behind: Path, tmp_path: Path
 ) -> None:
@@ -62,7 +69,7 @@ def test_each_version_connects_to_its_own_servers(
         assert answers(port) == "v1 v1"
 
 
-@BEHIND
+@pytest.mark.parametrize("behaviour", ["calls_a_port", "calls_a_path"])
 def test_no_request_is_answered_by_two_versions(
     behaviour: str, behind: Path, tmp_path: Path
 ) -> None:
@@ -90,6 +97,17 @@ def test_probe_fails_when_a_server_that_the_new_version_calls_is_broken(
         assert answer.returncode != 0
         assert "502" in answer.stderr
         assert answers(port) == served
+
+
+def test_old_version_does_not_answer_the_probe_of_one_that_tried_its_port(tmp_path: Path) -> None:
+    port = free_pair()
+    with LauncherProcess(tmp_path, odd_server("tries_its_port_first", port)) as launcher:
+        until("both serve", lambda: answers(port) == "v1 v1")
+        probe = ["--probe", f"http://127.0.0.1:{port}/"]
+        refused = launcher.call("upgrade", *probe, "--env", "BROKEN=1", "--ready-timeout", "4s")
+        assert refused.returncode == 1, refused
+        launcher.must("upgrade", *probe, "--env", "VERSION=v2")
+        assert answers(port) == "v2 v2"
 
 
 @pytest.mark.parametrize(

@@ -133,6 +133,7 @@ def test_launcher_passes_signals_on_and_exits_with_the_apps_status(tmp_path: Pat
             "URG",
             "CHLD",
             "XFSZ",
+            "PROF",
             "RTMIN",
             "TERM",
         ):

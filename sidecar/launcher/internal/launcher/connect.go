@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -77,6 +78,9 @@ func (c call) destination() (sockaddr.Address, error) {
 	}
 	if to.IsUnix() && !to.Abstract() {
 		to.Path, err = procfs.WhereIs(c.n.PID, unix.AT_FDCWD, to.Path)
+		if real, failed := filepath.EvalSymlinks(to.Path); err == nil && failed == nil { // Debian's php-fpm.sock is a link
+			to.Path = real
+		}
 	}
 	return to, err
 }
@@ -127,6 +131,9 @@ func (c call) connectTo(r route, g *generation, inode uint64) error {
 // connectOwn connects the app's own socket, of which it owns this copy.
 func (c call) connectOwn(own int, r route, patience time.Duration) error {
 	if !r.to.IsUnix() {
+		if !r.early { // else the server may as well see the source that it knows
+			netfd.ComeFromLoopback(own, r.to)
+		}
 		return r.mark.ConnectShared(own, r.to, patience)
 	}
 	who, err := procfs.CredentialsOf(c.n.PID)

@@ -34,8 +34,8 @@
 //	Calls to itself      connect, own_servers, locals
 //	Launcher's sockets   sockets, group, lending, slot_index, descriptors, let_go
 //	Addresses            binder, late_options, picked, own_names, random_names, overlap, neighbour
-//	Weights              transport, streams, datagrams, client_sockets, client_connects, paths, abstract, resteer
-//	Closed by the app    look_closed, look_hangups, replaced, stand_in
+//	Weights              transport, streams, datagrams, client_sockets, client_connects, paths, path_mode, abstract, resteer
+//	Closed by the app    look_closed, look_hangups, replaced, stand_in, port_trial
 //	Queued connections   look_queues, look_listeners, orphans, splice
 //	Files of the app     pid_files, find_pid_files, ready_files, lost_paths
 //	Mode Activation      activation, listen, noticesocket, noticed, fdstore, reloading, watchdog

@@ -31,11 +31,12 @@ type slot struct {
 	waits     time.Time         // since when connections are queued, where a look found some
 	boundAt   time.Time         // zero but for a UDP socket that may be for one client; see client_sockets.go
 
-	listenedAt time.Time // by its owner; zero: before this launcher
-	replaced   bool      // its process opened another listener of the address, and may close this one soon
-	missedAt   time.Time // when no process was found that holds it; zero: one was
-	unseen     bool      // who holds it cannot be seen
-	closedAt   time.Time // by the app, which lived on; zero: not so
+	listenedAt time.Time   // by its owner; zero: before this launcher
+	replaced   bool        // its process opened another listener of the address, and may close this one soon
+	missedAt   time.Time   // when no process was found that holds it; zero: one was
+	unseen     bool        // who holds it cannot be seen
+	closedAt   time.Time   // by the app, which lived on; zero: not so
+	probed     *generation // its last owner, if that was dark: what is queued there are probes
 }
 
 // group is the slots of one address; of TCP and UDP, a reuseport group.

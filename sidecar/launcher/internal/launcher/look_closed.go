@@ -131,6 +131,7 @@ func (l *Launcher) foundHolders(slots []heldSlot, holders map[uint64]procfs.Desc
 			s.slot.place, s.missedAt = holder, time.Time{}
 		case !all: // it may be among what cannot be seen
 			s.unseen = true
+		case grp.keepsForProbes(s.slot):
 		case s.missedAt.IsZero():
 			s.missedAt, missed, changed = now, true, true
 		case now.Sub(s.missedAt) < missedFor:
@@ -171,6 +172,9 @@ func (s *slot) isClosed() bool { return !s.closedAt.IsZero() }
 func (s *slot) free() {
 	if s.marked {
 		s.closedAt = time.Now()
+	}
+	if s.probed = nil; s.owner != nil && s.owner.dark() {
+		s.probed = s.owner
 	}
 	s.owner, s.listening, s.unseen, s.replaced, s.missedAt = nil, false, false, false, time.Time{}
 }

@@ -98,6 +98,8 @@ func (l *Launcher) lookAtQueues(now time.Time) {
 				if s.waits.IsZero() {
 					s.waits = now
 				}
+			case abandoned && s.isClosed() && s.probed != nil && !a.Kind.Datagrams():
+				turnAway(s)
 			case grp.serves():
 				grp.transport.adopt(s)
 			case abandoned && (l.deserted() || s.isClosed()):
@@ -139,7 +141,7 @@ func (g *group) dropEmptied(now time.Time) (dropped bool) {
 		return false
 	}
 	for _, s := range slices.Backward(g.slots) { // so drop moves none that follows
-		if s.isClosed() && now.Sub(s.closedAt) > handshakeGrace && !g.crowded(s) {
+		if s.isClosed() && now.Sub(s.closedAt) > handshakeGrace && !g.crowded(s) && !s.catchesProbes(g.slots) {
 			g.notice()
 			g.standIn(s)
 			g.drop(s)

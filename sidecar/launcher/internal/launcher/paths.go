@@ -78,10 +78,11 @@ func (p *paths) open(number int, options map[sockopt.Option][]byte, at procfs.De
 		return -1, err
 	}
 	p.who = who
+	mode := procfs.SocketMode(at.PID, at.FD) &^ who.Umask
 	defer p.leave()
 	fd = -1
 	acted := who.Act(func() error {
-		fd, err = p.make(number, options)
+		fd, err = p.make(number, options, mode)
 		return nil
 	})
 	if acted != nil {
@@ -92,7 +93,7 @@ func (p *paths) open(number int, options map[sockopt.Option][]byte, at procfs.De
 
 // make binds a hidden name with the mode that the process' own file would have, and gives it the path
 // where that is free. A path that leads to something else is the kernel's to refuse.
-func (p *paths) make(number int, options map[sockopt.Option][]byte) (int, error) {
+func (p *paths) make(number int, options map[sockopt.Option][]byte, mode uint32) (int, error) {
 	if err := p.enter(); err != nil {
 		return -1, err
 	}
@@ -109,7 +110,7 @@ func (p *paths) make(number int, options map[sockopt.Option][]byte) (int, error)
 	if err != nil {
 		return -1, err
 	}
-	if f.inode, err = p.dress(f.name); err == nil && free && !p.lost() {
+	if f.inode, err = p.dress(f.name, mode); err == nil && free && !p.lost() {
 		if err = unix.Linkat(p.folder, f.name, p.folder, p.base, 0); err == nil {
 			p.named = f.inode
 		}
@@ -143,9 +144,9 @@ func (p *paths) bind(name string, options map[sockopt.Option][]byte) (int, error
 	return fd, nil
 }
 
-// dress gives the file the mode and the group that the process would have given it; umask(2).
-func (p *paths) dress(name string) (uint64, error) {
-	if err := p.chmod(name, 0o777&^p.who.Umask); err != nil {
+// dress gives the file the mode and the group that the process would have given it.
+func (p *paths) dress(name string, mode uint32) (uint64, error) {
+	if err := p.chmod(name, mode&modeOfNewFile(p.folder)); err != nil {
 		return 0, err
 	}
 	made, free, err := p.stat(name)

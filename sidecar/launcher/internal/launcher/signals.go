@@ -40,8 +40,8 @@ func hear() (signals, children chan os.Signal) {
 }
 
 // ambiguous are those that the kernel or Go's runtime sends for what the launcher itself does (a log file at its limit),
-// and others to tell the app something; and the first real-time signal, which the runtime keeps.
-var ambiguous = []unix.Signal{unix.SIGCHLD, unix.SIGPIPE, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG, unix.SIGXCPU, unix.SIGXFSZ, 34}
+// and others to tell the app something; and SIGPROF and the first real-time signal, which the runtime keeps.
+var ambiguous = []unix.Signal{unix.SIGCHLD, unix.SIGPIPE, unix.SIGTTIN, unix.SIGTTOU, unix.SIGURG, unix.SIGXCPU, unix.SIGXFSZ, unix.SIGPROF, 34}
 
 // hearOthers hears those that others sent.
 func hearOthers(signals chan<- os.Signal) error {

@@ -36,7 +36,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		{drainage{}, []string{"as", "began", "quiet", "told"}, nil},
 		{watchdog{}, []string{"interval", "due", "killAt"}, []string{"timer", "bark"}},
 		{slot{}, []string{"number", "fd", "inode", "owner", "place", "listening", "member", "picked", "binder", "turn", "closedAt", "own", "marked"},
-			[]string{"waits", "boundAt", "listenedAt", "replaced", "missedAt", "unseen"}},
+			[]string{"waits", "boundAt", "listenedAt", "replaced", "missedAt", "unseen", "probed"}},
 		{group{}, []string{"address", "transport", "slots", "order", "spills"}, []string{"opened", "unsteered", "connects"}},
 		{
 			upgrade{},

@@ -39,7 +39,8 @@ func (*streams) leaveGroup(s *slot) error {
 
 // steer attaches the program for the weights. A slot that does not listen gets nobody.
 func (*streams) steer(order []*slot) error {
-	return steer.Attach(order[0].fd, steer.Program(picks(order)))
+	shares, probes := picks(order)
+	return steer.Attach(order[0].fd, steer.Program(shares, append(probes, caughtProbes(order)...)))
 }
 
 // holding is the slots on which one process generation listens, by their places in the kernel's order.

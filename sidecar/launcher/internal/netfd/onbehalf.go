@@ -46,14 +46,16 @@ func ConnectOnBehalf(client, fd int) error {
 	return nil
 }
 
-func isLoopback(a unix.Sockaddr) bool {
+func isLoopback(a unix.Sockaddr) bool { return ipOf(a).IsLoopback() }
+
+func ipOf(a unix.Sockaddr) netip.Addr {
 	switch a := a.(type) {
 	case *unix.SockaddrInet4:
-		return netip.AddrFrom4(a.Addr).IsLoopback()
+		return netip.AddrFrom4(a.Addr)
 	case *unix.SockaddrInet6:
-		return netip.AddrFrom16(a.Addr).Unmap().IsLoopback()
+		return netip.AddrFrom16(a.Addr).Unmap()
 	}
-	return false
+	return netip.Addr{}
 }
 
 func anyPort(a unix.Sockaddr) unix.Sockaddr {

@@ -39,16 +39,20 @@ func Connect(to sockaddr.Address, mark *Mark, timeout time.Duration) (*os.File, 
 }
 
 // put marks what a socket will send, and has it come from the destination's own address. An IPv6 socket may
-// speak IPv4, so it gets both marks. Its port is picked by connect: bind would want one that nobody has.
+// speak IPv4, so it gets both marks.
 func (m Mark) put(fd int, to sockaddr.Address) error {
-	err := errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1),
-		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, m.TOS), unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, m.TTL))
+	err := errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TOS, m.TOS), unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, m.TTL))
 	if to.Family() == unix.AF_INET6 {
 		err = errors.Join(err, unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_TCLASS, m.TOS),
 			unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_UNICAST_HOPS, m.TTL))
 	}
-	to.Port = 0
-	return errors.Join(err, unix.Bind(fd, to.Sockaddr()))
+	return errors.Join(err, comeFrom(fd, to))
+}
+
+// comeFrom gives a socket its source address. Its port is picked by connect: bind would want one that nobody has.
+func comeFrom(fd int, a sockaddr.Address) error {
+	a.Port = 0
+	return errors.Join(unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_BIND_ADDRESS_NO_PORT, 1), unix.Bind(fd, a.Sockaddr()))
 }
 
 // ConnectMarked is Connect for a connection that others go on with: nothing of the mark is left on it.

@@ -63,17 +63,26 @@ func PermittedBy(file string) (capabilities uint64, err error) {
 }
 
 // SocketUser is who made the socket behind a descriptor; -1 where that cannot be seen.
-func SocketUser(pid uint32, fd int) (user int) {
-	user = -1
-	_ = asOwner(pid, func() error {
-		var there unix.Stat_t
-		err := unix.Stat(fmt.Sprintf("/proc/%d/fd/%d", pid, fd), &there)
-		if err == nil {
-			user = int(there.Uid)
-		}
-		return err
-	})
-	return user
+func SocketUser(pid uint32, fd int) int {
+	there, err := statSocket(pid, fd)
+	if err != nil {
+		return -1
+	}
+	return int(there.Uid)
+}
+
+// SocketMode is the permissions of a socket, as fchmod(2) sets them; those of a new one where they are not known.
+func SocketMode(pid uint32, fd int) uint32 {
+	there, err := statSocket(pid, fd)
+	if err != nil {
+		return 0o777
+	}
+	return there.Mode & 0o777
+}
+
+func statSocket(pid uint32, fd int) (there unix.Stat_t, err error) {
+	err = asOwner(pid, func() error { return unix.Stat(fmt.Sprintf("/proc/%d/fd/%d", pid, fd), &there) })
+	return there, err
 }
 
 // firstFreePort is the default of ip_unprivileged_port_start; ip(7).

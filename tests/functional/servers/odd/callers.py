@@ -7,6 +7,7 @@ import signal
 import socket
 import sys
 import threading
+import time
 from pathlib import Path
 
 from serving import HOST, VERSION, accept, answer, behaviour, bound, report
@@ -82,6 +83,22 @@ def calls_a_port(port: int, _: Path) -> None:
     two_servers(port, bound(port + 1), (HOST, port + 1))
 
 
+@behaviour
+def calls_another_loopback_address(port: int, _: Path) -> None:
+    """The kernel gives such a connection 127.0.0.1 as its source."""
+    two_servers(port, bound(port + 1, "127.0.1.1"), ("127.0.1.1", port + 1))
+
+
+@behaviour
+def tries_its_port_first(port: int, file: Path) -> None:
+    """Listens for a moment to see whether its ports are free, as Node's portfinder does."""
+    for own in (port, port + 1):
+        with bound(own) as trial:
+            trial.listen()
+    time.sleep(1)
+    calls_a_port(port, file)
+
+
 def become_nobody() -> None:
     """Like nginx's workers, which other processes may inspect."""
     os.setgroups([])
@@ -91,7 +108,7 @@ def become_nobody() -> None:
 
 
 @behaviour
-def calls_a_path(port: int, file: Path) -> None:
+def calls_a_path(port: int, file: Path, called: Path | None = None) -> None:
     """Only the first server's user may use the path, as with PHP-FPM."""
     file.unlink(missing_ok=True)
     behind = socket.socket(socket.AF_UNIX)
@@ -99,7 +116,16 @@ def calls_a_path(port: int, file: Path) -> None:
     if os.getuid() == 0:
         os.chown(file, NOBODY, NOBODY)
     file.chmod(0o600)
-    two_servers(port, behind, str(file))
+    two_servers(port, behind, str(called or file))
+
+
+@behaviour
+def calls_a_link(port: int, file: Path) -> None:
+    """As Debian's php-fpm.sock is one."""
+    link = file.with_name("link")
+    if not link.is_symlink():
+        link.symlink_to(file)
+    calls_a_path(port, file, link)
 
 
 @behaviour

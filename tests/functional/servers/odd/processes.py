@@ -82,6 +82,7 @@ def reports_start_and_signals(port: int, file: Path) -> None:
         "URG",
         "CHLD",
         "XFSZ",
+        "PROF",
         "RTMIN",
         "TERM",
     ):
