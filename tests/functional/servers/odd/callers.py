@@ -108,7 +108,11 @@ def become_nobody() -> None:
 
 
 @behaviour
-def calls_a_path(port: int, file: Path, called: Path | None = None) -> None:
+def calls_a_path(port: int, file: Path) -> None:
+    two_servers(port, bound_path(file), str(file))
+
+
+def bound_path(file: Path) -> socket.socket:
     """Only the first server's user may use the path, as with PHP-FPM."""
     file.unlink(missing_ok=True)
     behind = socket.socket(socket.AF_UNIX)
@@ -116,7 +120,7 @@ def calls_a_path(port: int, file: Path, called: Path | None = None) -> None:
     if os.getuid() == 0:
         os.chown(file, NOBODY, NOBODY)
     file.chmod(0o600)
-    two_servers(port, behind, str(called or file))
+    return behind
 
 
 @behaviour
@@ -125,7 +129,7 @@ def calls_a_link(port: int, file: Path) -> None:
     link = file.with_name("link")
     if not link.is_symlink():
         link.symlink_to(file)
-    calls_a_path(port, file, link)
+    two_servers(port, bound_path(file), str(link))
 
 
 @behaviour
