@@ -76,6 +76,7 @@ class SocketStatus(Wire, frozen=True, kw_only=True):
     probe_path: str = ""  # for a Unix path: a path that leads to this process alone
     steering: Steering = Steering.WEIGHT
     queued: int = 0  # accept queues; 1 for each Unix or UDP socket where anything is queued
+    unix_datagram: bool = False  # a Unix socket of type SOCK_DGRAM
 
     @property
     def is_tcp(self) -> bool:
@@ -87,8 +88,14 @@ class SocketStatus(Wire, frozen=True, kw_only=True):
         return self.address.startswith("udp:")
 
     @property
-    def is_loopback(self) -> bool:
-        return self.address.removeprefix("udp:").startswith(("127.", "[::1]:", "[::ffff:127."))
+    def takes_datagrams(self) -> bool:
+        return self.is_udp or self.unix_datagram
+
+    @property
+    def is_local(self) -> bool:
+        """Whether only processes of the pod can reach it."""
+        local = ("unix:", "127.", "[::1]:", "[::ffff:127.")
+        return self.address.removeprefix("udp:").startswith(local)
 
     def has_port(self, port: int) -> bool:
         """Whether a TCP connection to that port can reach it."""

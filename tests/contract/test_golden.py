@@ -38,6 +38,7 @@ GENERATION = m.ProcessGeneration(
             probe_path="/run/.app.sock.hotupgrade-1",
             steering=m.Steering.NAME,
             queued=3,
+            unix_datagram=True,
         )
     ],
     probe=m.ProbeMark(tos=172, ttl=2),

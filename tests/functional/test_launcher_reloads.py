@@ -102,6 +102,9 @@ def test_files_of_the_serving_process_are_kept(verb: str, tmp_path: Path) -> Non
         until("it listens", lambda: listens("127.0.0.1", port))
         launcher.must("upgrade", "--hold", "--env", "VERSION=v2")
         assert reaches("v1")
+        sockets = launcher.status()["generations"][0]["sockets"]
+        named = [each["address"] for each in sockets if each.get("unixDatagram")]
+        assert named == [f"unix:{tmp_path}/log.sock"]
         if verb == "promote":
             launcher.must("weight", "100")
         launcher.must(verb)

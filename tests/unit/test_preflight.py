@@ -262,13 +262,15 @@ TWO = ["0.0.0.0:80", "127.0.0.1:9000"]
         (Mode.TRANSPARENT, True, 0, [*TWO, "udp:127.0.0.1:53"], "Warn", "udp:127.0.0.1:53"),
         (Mode.TRANSPARENT, True, 0, [*TWO, "udp:[::1]:53"], "Warn", "udp:[::1]:53"),
         (Mode.TRANSPARENT, True, 0, [*TWO, "udp:0.0.0.0:443"], "Pass", "udp:0.0.0.0:443"),
+        (Mode.TRANSPARENT, True, 0, [*TWO, "unix:/run/app.sock"], "Pass", "no server of the old"),
+        (Mode.TRANSPARENT, True, 0, [*TWO, "unix:/run/log.dgram"], "Warn", "unix:/run/log.dgram"),
     ],
 )
 def test_calls_that_may_reach_the_old_version_are_named(
     mode: Mode, calls_itself: bool, hidden: int, addresses: list[str], level: str, words: str
 ) -> None:
     w = world(GOOD, handoff=Handoff(calls_itself=calls_itself))
-    sockets = [SocketStatus(address=address) for address in addresses]
+    sockets = [SocketStatus(address=each, unix_datagram="dgram" in each) for each in addresses]
     process = ProcessGeneration(
         number=1, state=ProcessState.SERVING, sockets=sockets, hidden=hidden
     )

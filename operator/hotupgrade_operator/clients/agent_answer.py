@@ -38,9 +38,9 @@ def _shortened(answer: AgentStatus) -> AgentStatus:
 def _with_few_sockets(launcher: LauncherStatus) -> LauncherStatus:
     processes = []
     for process in launcher.generations:
-        servers = [each for each in process.sockets if not each.is_udp]
-        udp = [each for each in process.sockets if each.is_udp]
-        udp.sort(key=lambda each: not each.is_loopback)
-        kept = servers[:MAX_SERVERS] + udp[:MAX_SERVERS]
+        servers = [each for each in process.sockets if not each.takes_datagrams]
+        datagrams = [each for each in process.sockets if each.takes_datagrams]
+        datagrams.sort(key=lambda each: not each.is_local)
+        kept = servers[:MAX_SERVERS] + datagrams[:MAX_SERVERS]
         processes.append(msgspec.structs.replace(process, sockets=kept))
     return msgspec.structs.replace(launcher, generations=processes)

@@ -17,20 +17,20 @@ def old_version_may_answer(
     if not serving or launcher.mode is Mode.PLAIN:
         return None
     sockets = serving[-1].sockets
-    udp = [socket.address for socket in sockets if socket.is_udp]
+    datagrams = [socket for socket in sockets if socket.takes_datagrams]
     why = _why_not_separated(launcher.mode, serving[-1], handoff)
-    if not why and not udp:
+    if not why and not datagrams:
         return None
-    if why and len(sockets) - len(udp) > 1:
+    if why and len(sockets) - len(datagrams) > 1:
         calls = "if one server of the program calls another"
         return PreflightLevel.WARN, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
-    local = [socket.address for socket in sockets if socket.is_udp and socket.is_loopback]
+    local = [socket.address for socket in datagrams if socket.is_local]
     if local and len(sockets) > 1:
         return PreflightLevel.WARN, _datagrams(local[0])
     if why:
         calls = "if the program calls itself"
         return PreflightLevel.PASSED, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
-    return PreflightLevel.PASSED, _datagrams(udp[0])
+    return PreflightLevel.PASSED, _datagrams(datagrams[0].address)
 
 
 def _why_not_separated(mode: Mode, process: ProcessGeneration, handoff: Handoff) -> str:

@@ -10,6 +10,7 @@ import (
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/steer"
 )
 
@@ -126,6 +127,7 @@ func (l *Launcher) describe(g *generation, table []procfs.Stat) protocol.Process
 // describe is the slots on which a process generation listens.
 func (g *group) describe(owner *generation) protocol.SocketStatus {
 	d := protocol.SocketStatus{Address: g.address.String(), Steering: g.transport.steering()}
+	d.UnixDatagram = g.address.Kind == sockaddr.UnixDatagram
 	for _, s := range g.slots {
 		if s.owner != owner || !s.listening {
 			continue

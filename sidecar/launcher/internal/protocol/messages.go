@@ -133,6 +133,8 @@ type SocketStatus struct {
 	ProbePath string   `json:"probePath,omitempty"`
 	Steering  Steering `json:"steering,omitempty"`
 	Queued    int      `json:"queued,omitempty"`
+	// UnixDatagram: the address does not tell it from a stream socket.
+	UnixDatagram bool `json:"unixDatagram,omitempty"`
 }
 
 type ProbeMark struct {
