@@ -21,7 +21,8 @@ class Trouble:
     webhook of others refuses. absent: those whose CRD is missing. silent: those whose requests are
     never answered. garbled: those whose next watch is answered by something in between. throttled:
     those that are to come again after so many seconds. failing: the statuses with which the next
-    requests for each are answered. asked: how often each was asked for, watches left out."""
+    requests for each are answered (200: with HTML). asked: how often each was asked for, watches
+    left out."""
 
     denied: set[str] = field(default_factory=set)
     absent: set[str] = field(default_factory=set)
@@ -38,7 +39,12 @@ class Trouble:
         if plural in self.absent:
             return failure(404, "NotFound", "the server could not find the requested resource")
         if self.failing.get(plural):
-            return failure(self.failing[plural].pop(0), "Failing", "not now")
+            status = self.failing[plural].pop(0)
+            return (
+                web.Response(text="<html>")
+                if status == 200
+                else failure(status, "Failing", "not now")
+            )
         if plural in self.silent:
             await asyncio.sleep(60)  # longer than anybody may wait
         if plural in self.garbled and "watch" in request.query:

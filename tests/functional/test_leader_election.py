@@ -54,6 +54,19 @@ async def test_work_that_fails_ends_the_leader_and_releases_the_lease() -> None:
         assert not lease["spec"].get("holderIdentity")
 
 
+async def test_leader_outlasts_an_answer_that_is_no_lease() -> None:
+    """A load balancer may send its own page with status 200."""
+    trouble = Trouble()
+    async with embedded_api(trouble) as (_, api):
+        replica = Replica(api, "a")
+        await until(replica.leads.is_set)
+        trouble.failing["leases"], before = [200], trouble.asked["leases"]
+        await until(lambda: replica.task.done() or trouble.asked["leases"] > before + 2)
+        assert replica.leads.is_set()
+        replica.task.cancel()
+        await asyncio.gather(replica.task, return_exceptions=True)
+
+
 async def test_leader_whose_renewals_hang_ends_although_each_request_times_out() -> None:
     """Otherwise it would try for ever, while another replica takes over."""
     trouble = Trouble()

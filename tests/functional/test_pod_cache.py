@@ -9,10 +9,12 @@ import msgspec
 import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
+from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.list_watch import (
     FIRST_PAUSE_SECONDS,
     MAX_PAUSE_SECONDS,
@@ -21,9 +23,10 @@ from hotupgrade_operator.clients.list_watch import (
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.object_list import ObjectList
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.clients.watch import Event, WatchTimeout, events
+from hotupgrade_operator.clients.watch import Event, WatchExpired, WatchTimeout, events
 from hotupgrade_operator.kube import resource
 from tests.functional.operator_parts import Trouble, embedded_api, until
+from tests.functional.raw_server import answer, serving
 
 PODS = kind_of("pods")
 
@@ -203,3 +206,15 @@ def test_watch_that_failed_begins_again_after_longer_and_longer_pauses() -> None
     assert next_pause(pause, worked_seconds=60, retry_after_seconds=0) == FIRST_PAUSE_SECONDS
     assert next_pause(0, worked_seconds=0, retry_after_seconds=7) == 7
     assert next_pause(0, worked_seconds=0, retry_after_seconds=3600) == MAX_PAUSE_SECONDS
+
+
+@pytest.mark.parametrize("code", [410, 429, 500])
+async def test_only_an_error_event_with_410_means_that_the_watch_has_expired(code: int) -> None:
+    status = {"code": code, "message": "why", "details": {"retryAfterSeconds": 5}}
+    body = msgspec.json.encode({"type": "ERROR", "object": status}) + b"\n"
+    async with serving(lambda _: answer(body)) as server:
+        async with client.ApiClient(client.Configuration(host=server.url)) as api:
+            with pytest.raises(ApiError, match="why") as caught:
+                await anext(events(ObjectList(ObjectClient(api, resource.PODS)), "1"))
+    expired = isinstance(caught.value, WatchExpired)
+    assert (expired, caught.value.retry_after_seconds) == ((True, 0) if code == 410 else (False, 5))

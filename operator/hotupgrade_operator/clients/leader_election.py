@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 # client-go's defaults: another replica takes over after 15 s, the leader stops after 10 s.
 LEASE_SECONDS, RENEW_SECONDS, RETRY_SECONDS = 15, 10, 2
 CALL_SECONDS = 5.0
+FAILURES = (ApiError, ValueError)  # the library raises ValueError for an answer that is no Lease
 Found = tuple[bool, LeaderElectionRecord] | tuple[bool, Exception] | tuple[bool, None]
 
 
@@ -34,7 +35,7 @@ class _Lock(LeaseLock):
         try:
             async with api_call(CALL_SECONDS):
                 return await super().get(name, namespace)
-        except ApiError as error:
+        except FAILURES as error:
             return False, client.ApiException(status=0, reason=str(error))
 
     async def create(
@@ -67,7 +68,7 @@ class _Lock(LeaseLock):
         try:
             async with api_call(CALL_SECONDS):
                 return await call
-        except ApiError:
+        except FAILURES:
             return False
 
     async def release(self, namespace: str) -> None:

@@ -51,9 +51,19 @@ class Event(msgspec.Struct):
         return decode(self.object, _Versioned).metadata.resource_version
 
 
+class _Details(msgspec.Struct, rename="camel"):
+    retry_after_seconds: float = 0.0
+
+
 class _Failure(msgspec.Struct):
     code: int = 0
     message: str = ""
+    details: _Details | None = None
+
+    def error(self) -> ApiError:
+        if self.code == HTTPStatus.GONE:
+            return WatchExpired(self.message)
+        return ApiError(self.message, self.code, (self.details or _Details()).retry_after_seconds)
 
 
 async def events(
@@ -72,7 +82,7 @@ async def events(
             async for line in _lines(response, idle_seconds):
                 event = await decode_answer(line, Event)
                 if event.type == "ERROR":
-                    raise WatchExpired(decode(event.object, _Failure).message)
+                    raise decode(event.object, _Failure).error()
                 yield event
 
 
