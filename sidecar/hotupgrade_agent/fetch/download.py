@@ -69,6 +69,9 @@ class Download:
 
     async def _next_part(self) -> None:
         async with self._response() as response:
+            if self.file.is_at_end(response.head):
+                self.file = replace(self.file, total=self.file.size)
+                return
             try:
                 self._accept(response.head)
             except DownloadError as error:

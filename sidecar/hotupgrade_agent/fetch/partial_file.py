@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from hotupgrade_agent.http.head import Head
 
 CONTENT_RANGE = re.compile(r"bytes\s+([0-9]{1,18})-[0-9]{1,18}/([0-9]{1,18}|\*)", re.IGNORECASE)
-WHOLE = (200, 203)
+WHOLE, NO_SUCH_RANGE = (200, 203), 416
 
 
 @dataclass(frozen=True)
@@ -21,7 +21,12 @@ class PartialFile:
         return self.size > 0 and (self.in_parts or bool(self.etag))
 
     def is_whole(self) -> bool:
-        return self.total is None or self.size >= self.total
+        """Parts without a total length end when the server has no further one."""
+        return not self.in_parts if self.total is None else self.size >= self.total
+
+    def is_at_end(self, head: Head) -> bool:
+        """Whether the response says that the parts of a file of unknown length are complete."""
+        return head.status == NO_SUCH_RANGE and self.total is None and self.can_resume()
 
     def headers(self) -> dict[str, str]:
         """The headers of a request for the rest; none if the file must be fetched from the
@@ -36,11 +41,12 @@ class PartialFile:
         it."""
         named = head.get("etag")
         etag = named if named.startswith('"') else ""  # a weak one begins with W/
-        if head.status in WHOLE:
+        found = CONTENT_RANGE.match(head.get("content-range"))
+        is_tail = found is not None and int(found[1]) > 0  # some proxies send it with 200
+        if head.status in WHOLE and not is_tail:
             has_end = head.chunked or head.length is not None
             return PartialFile(total=head.length, etag=etag, has_end=has_end)
-        found = CONTENT_RANGE.match(head.get("content-range"))
-        if head.status != 206 or found is None:
+        if head.status not in (*WHOLE, 206) or found is None:
             return None
         known = self if self.can_resume() else PartialFile()
         total = known.total if found[2] == "*" else int(found[2])

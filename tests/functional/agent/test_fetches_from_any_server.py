@@ -63,6 +63,12 @@ def rest(head: bytes) -> bytes:
     return part(head, len(FILE))
 
 
+def part_without_total(head: bytes) -> bytes:
+    if start_of(head) >= len(FILE):
+        return answer(b"no such range", status="416 Range Not Satisfiable")
+    return part(head, 70_000).replace(b"/%d\r\n" % len(FILE), b"/*\r\n", 1)
+
+
 def cut(*headers: str) -> bytes:
     """The whole file, as its length says, and a third of it."""
     return answer(FILE, *headers)[:-200_000]
@@ -77,6 +83,11 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 OTHER = answer(b"another file".ljust(len(FILE)))
 SERVERS: dict[str, list[Answering]] = {  # one answer after the other; the last one again and again
     "parts, asked for or not": [lambda head: part(head, 70_000)],
+    "parts of an unknown length": [part_without_total],
+    "the rest with status 200": [
+        always(cut(ETAG)),
+        lambda head: rest(head).replace(b"206 Partial Content", b"200 OK", 1),
+    ],
     "parts with an ETag": [lambda head: part(head, 70_000, ETAG)],
     "parts of what broke off": [always(cut(ETAG)), lambda head: part(head, 70_000)],
     "all, asked for the rest": [always(cut(ETAG)), ALL],
