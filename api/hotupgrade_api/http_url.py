@@ -69,13 +69,11 @@ class HttpUrl:
         """The URL after a redirect with this Location (RFC 9110, section 10.2.2). Raises
         ValueError."""
         if re.match(r"[a-z][a-z0-9+.-]*:", location, re.IGNORECASE):
-            return HttpUrl.parse(location)
+            return HttpUrl.parse(location)  # as written: the key of a signed S3 URL may contain ..
         if location.startswith("//"):
             return HttpUrl.parse(f"{self.scheme}:{location}")
-        root = f"{self.scheme}://{self.authority}"
-        if not location.startswith("/"):
-            location = _resolved(self.target, location.partition("#")[0])
-        return HttpUrl.parse(root + location)
+        target = _resolved(self.target, location.partition("#")[0])
+        return HttpUrl.parse(f"{self.scheme}://{self.authority}{target}")
 
 
 def without_secrets(text: str, url: str = "") -> str:
@@ -90,7 +88,8 @@ def has_user_info(url: str) -> bool:
     """Also if a password contains / or #."""
     rest = url.partition("://")[2]
     authority = END_OF_HOST.split(rest, maxsplit=1)[0]
-    return "@" in authority or ("@" in rest and not HOST_AND_PORT.fullmatch(authority))
+    is_host = HOST_AND_PORT.fullmatch(authority) and not authority.endswith(":")
+    return "@" in authority or ("@" in rest and not is_host)
 
 
 def _resolved(target: str, relative: str) -> str:
@@ -98,7 +97,8 @@ def _resolved(target: str, relative: str) -> str:
     path = target.partition("?")[0]
     if not relative.partition("?")[0]:
         return path + relative if relative else target
-    merged, mark, query = (path[: path.rindex("/") + 1] + relative).partition("?")
+    folder = "" if relative.startswith("/") else path[: path.rindex("/") + 1]
+    merged, mark, query = (folder + relative).partition("?")
     kept: list[str] = []
     segments = merged.split("/")[1:]
     for segment in segments:

@@ -59,7 +59,7 @@ ALIVE = Health(http_get=HttpGet(port=8080, path="/live"))
 @pytest.mark.parametrize("wanted", [Health(), Health(tcp_socket=TCP)])
 def test_liveness_is_asked_beside_whatever_the_upgrade_asks(wanted: Health) -> None:
     default = HealthDefault(health=Health(http_get=GET), liveness=ALIVE)
-    own, alive = checks(wanted, default, listening("[::]:8080"))
+    own, alive = checks(wanted, default, listening("[::]:8080", "[::]:80"))
     assert own.health == resolved(wanted, default.health)
     assert alive.health == ALIVE
 
@@ -75,3 +75,11 @@ def test_probes_that_cannot_be_read_fail_what_relies_on_them() -> None:
     with pytest.raises(Failed, match=r"no JSON; set spec\.health"):
         checks(Health(), default, status)
     assert len(checks(Health(tcp_socket=TCP), default, status)) == 1
+
+
+def test_readiness_probe_of_a_port_that_no_version_has_is_not_blamed_on_the_new_one() -> None:
+    default, status = HealthDefault(health=Health(http_get=GET)), listening("[::]:8080")
+    with pytest.raises(Failed, match=r"calls port 80, .*; set spec\.health"):
+        checks(Health(), default, status)
+    assert len(checks(Health(tcp_socket=TCP), default, status)) == 1
+    assert len(checks(Health(), default, listening())) == 1  # the old process may have crashed

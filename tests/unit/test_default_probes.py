@@ -20,6 +20,10 @@ def of(probe: dict[str, Any] | None) -> Health | None:
     [
         ({"httpGet": {"path": "/health", "port": "http"}}, HttpGet(path="/health", port=8080)),
         ({"httpGet": {"path": "health", "port": 8080}}, HttpGet(path="/health", port=8080)),
+        ({"httpGet": {"path": "http://a:1/up?b", "port": 1}}, HttpGet(path="/up?b", port=1)),
+        ({"httpGet": {"path": "//context/up", "port": 1}}, HttpGet(path="/up", port=1)),
+        ({"httpGet": {"path": "//up", "port": 1}}, HttpGet(path="/", port=1)),
+        ({"httpGet": {"path": "///up", "port": 1}}, HttpGet(path="///up", port=1)),
         ({"httpGet": {"port": "8080"}}, HttpGet(path="/", port=8080)),
         (
             {"httpGet": {"port": 1, "httpHeaders": [{"name": "Host", "value": "a"}]}},
@@ -35,6 +39,14 @@ def test_http_probe_is_asked_of_the_new_process(probe: dict[str, Any], expected:
     found = of(probe)
     assert found is not None
     assert found.http_get == expected
+
+
+def test_probe_of_a_sidecars_port_is_not_sent_to_the_new_process() -> None:
+    proxy = {"name": "proxy", "ports": [{"containerPort": 4180}]}
+    app = {"name": "web", "readinessProbe": {"tcpSocket": {"port": 4180}}, "ports": PORTS}
+    found = readiness(app, [app, proxy])
+    assert found.health is None
+    assert "calls the container proxy" in found.note
 
 
 def test_tcp_probe_is_a_connection_to_its_port() -> None:

@@ -18,7 +18,7 @@ from hotupgrade_api.http_url import HttpUrl, has_user_info, without_secrets
 def test_path_and_query_are_sent_as_they_are_written(target: str) -> None:
     url = HttpUrl.parse(f"https://cdn.example.com{target}#fragment")
     assert url.target == target
-    assert url.redirected(target).target == target
+    assert url.redirected(f"https://other{target}").target == target
     assert url.redirected(f"HTTPS://cdn.example.com{target}").target == target
 
 
@@ -92,6 +92,7 @@ def test_location_is_followed(location: str, to: str) -> None:
         ("./g/.", "/b/c/g/"),
         ("..", "/b/"),
         ("../../../g", "/g"),
+        ("/x/../g?a/../b", "/g?a/../b"),
         ("..g", "/b/c/..g"),
         ("a//b%2F", "/b/c/a//b%2F"),
     ],
@@ -109,6 +110,7 @@ def test_relative_location_is_followed_as_the_rfc_says(location: str, target: st
         ("https://secret@h", "https://h"),
         ("https://h/@scope/pkg?sig=secret", "https://h/@scope/pkg"),
         ("http://me:secret@h/a b?token=secret", "http://h/a b"),
+        ("http://me:/secret@h/x", "http://..."),
         ("http://me:p/secret@h/x", "http://..."),
         ("http://me:p@ss/secret@h/x", "http://..."),
         ("http://me:secret@h/x?mail=a@b&token=secret", "http://..."),

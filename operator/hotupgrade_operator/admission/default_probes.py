@@ -5,6 +5,8 @@ The startup probe is ignored: the kubelet stops it after its first success. For 
 handoff.readyTimeoutSeconds limits the time to start.
 """
 
+import re
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any, cast
 
@@ -20,6 +22,8 @@ PORTS_INSTEAD = "instead, each port must accept a connection. Set spec.health of
 NOT_PROBED = "the kubelet may restart the container before a bad version is rolled back"
 # Istio rewrites probes to its proxy, with a path of this form.
 ISTIO_PATH = "/app-health/"
+# The kubelet parses a probe's path as a URL, and replaces its scheme and host.
+SCHEME_AND_HOST = re.compile(r"^(?:[a-z][a-z0-9+.-]*://|//(?!/))[^/?#]*", re.IGNORECASE)
 MAX_SECONDS = 60
 MIN_PERIOD_SECONDS = 0.1
 
@@ -32,15 +36,26 @@ class DarkProbe:
     note: str = ""
 
 
-def readiness(container: Object) -> DarkProbe:
-    """If health is None, the agent only connects to each port."""
+def readiness(container: Object, of_pod: Iterable[Object] = ()) -> DarkProbe:
+    """of_pod: all containers. If health is None, the agent only connects to each
+    port."""
     probe = container.get("readinessProbe")
     if not probe:
         return DarkProbe(note=f"the container has no readiness probe: {PORTS_INSTEAD}")
     found = _dark_probe("readiness", probe, container)
     if not isinstance(found, Health):
         return DarkProbe(note=f"{found}: {PORTS_INSTEAD}")
+    action = found.http_get or found.tcp_socket
+    if action is not None and not _declares(container, action.port):
+        for other in of_pod:
+            if _declares(other, action.port):
+                why = f"the readiness probe calls the container {other['name']}"
+                return DarkProbe(note=f"{why}: {PORTS_INSTEAD}")
     return DarkProbe(found)
+
+
+def _declares(container: Object, port: int) -> bool:
+    return any(each.get("containerPort") == port for each in container.get("ports") or [])
 
 
 def liveness(container: Object) -> DarkProbe:
@@ -102,7 +117,7 @@ def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
 
 
 def _http_get(action: Object, port: int) -> HttpGet:
-    path = action.get("path") or "/"
+    path = SCHEME_AND_HOST.sub("", action.get("path") or "")
     values: dict[str, list[str]] = {}
     for each in action.get("httpHeaders") or []:
         values.setdefault(each["name"], []).append(each["value"])

@@ -65,7 +65,7 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
     others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
     limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
     fitting = fit_resources({"limits": limits}, {**pod["spec"], "initContainers": others}, ranges)
-    return limits == fitting.get("limits", {})
+    return bool(limits == fitting.get("limits", {}))
 
 
 def _agent(pod: Object) -> Object:
@@ -79,7 +79,8 @@ def inject(pod: Object, injection: Injection) -> Object:
     check_pod(pod, ports)
     check_workload(pod, injection.spec.workload_ref, injection.adopted)
     app, command = app_and_command(before, injection.spec)
-    ready, alive = default_probes.readiness(app), default_probes.liveness(app)
+    containers = [*before["containers"], *(before.get("initContainers") or [])]
+    ready, alive = default_probes.readiness(app, containers), default_probes.liveness(app)
     health = HealthDefault(health=ready.health, liveness=alive.health)
     try:
         allocation = container_resources.allocate(

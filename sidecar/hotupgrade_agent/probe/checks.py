@@ -22,12 +22,13 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
     Then the template's liveness probe: after the flip the kubelet sends it to the new process, and
     a failure would restart the container with both processes. Only on a port that is handed over:
     on others, such as that of a proxy, the flip changes nothing. Raises Failed if the template's
-    readiness probe is needed, and cannot be read.
+    readiness probe is needed, and cannot be used.
     """
-    if default.error and not (wanted.http_get or wanted.tcp_socket):
+    problem = default.error or _foreign_port(default.health, status)
+    if problem and not (wanted.http_get or wanted.tcp_socket):
         raise Failed(
             FailureReason.UNSUPPORTED,
-            f"cannot use the template's readiness probe: {default.error}; "
+            f"cannot use the template's readiness probe: {problem}; "
             "set spec.health.httpGet or spec.health.tcpSocket",
         )
     own = Check(resolved(wanted, default.health))
@@ -48,6 +49,18 @@ def resolved(wanted: Health, default: Health | None) -> Health:
         tcp_socket=default.tcp_socket,
         timeout_seconds=wanted.timeout_seconds if is_set else default.timeout_seconds,
     )
+
+
+def _foreign_port(health: Health | None, status: LauncherStatus) -> str:
+    """Says so if the old process listens on other ports only. Then a sidecar may answer there."""
+    probe = health and (health.http_get or health.tcp_socket)
+    new = status.upgrade.generation if status.upgrade else 0
+    old = [
+        socket for found in status.generations if found.number != new for socket in found.sockets
+    ]
+    if not (health and probe and any(s.is_tcp for s in old)) or _handed_over(health, status):
+        return ""
+    return f"it calls port {probe.port}, on which neither the old nor the new process listens"
 
 
 def _handed_over(health: Health, status: LauncherStatus) -> bool:

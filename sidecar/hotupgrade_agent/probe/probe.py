@@ -47,7 +47,7 @@ async def probe(health: Health, generation: ProcessGeneration, pod_ip: str = "")
                 (await connected(*address_of(target), generation.probe)).close()
             return ProbeResult()
     except TimeoutError:
-        return ProbeResult(f"no answer within {health.timeout_seconds:g} s")
+        return ProbeResult(f"gave no answer within {health.timeout_seconds:g} s")
     except (OSError, BadResponse, ValueError) as error:  # ValueError: an invalid Location
         return ProbeResult(str(error) or type(error).__name__)
 
@@ -82,4 +82,4 @@ def _socket_on(port: int, generation: ProcessGeneration) -> SocketStatus:
     for candidate in generation.sockets:
         if candidate.has_port(port):
             return candidate
-    raise OSError(f"the new process does not listen on port {port}")
+    raise OSError(f"does not listen on port {port}")

@@ -208,7 +208,7 @@ def test_worker_that_hangs_is_found_though_the_others_answer(tmp_path: Path) -> 
         until("three listen", lambda: len(newest(launcher).sockets[0].slots) == 3)
         asked = Health(http_get=HttpGet(port=port), timeout_seconds=1)
         os.kill(json.loads(workers.read_text())[-1], signal.SIGSTOP)
-        assert ProbeResult("no answer within 1 s") in (
+        assert ProbeResult("gave no answer within 1 s") in (
             asyncio.run(probe.probe(asked, newest(launcher))) for _ in range(60)
         )
 
