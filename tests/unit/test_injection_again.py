@@ -212,3 +212,11 @@ def test_pull_secret_without_a_name_stays() -> None:
     after = inject(before, dataclasses.replace(what(), pull_secrets=("ours",)))
     assert after["spec"]["imagePullSecrets"] == [{}, {"name": "ours"}]
     assert without_injection(after)["spec"]["imagePullSecrets"] == [{}]
+
+
+def test_command_of_the_hot_upgrade_is_removed_with_the_injection() -> None:
+    before = pod()
+    del before["spec"]["containers"][0]["command"]
+    spec = msgspec.structs.replace(what().spec, command=["/app/server"])
+    after = inject(before, dataclasses.replace(what(), spec=spec))
+    assert "command" not in without_injection(after)["spec"]["containers"][0]

@@ -30,7 +30,7 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
     """record: of the pod's injection."""
     spec = {**pod["spec"]}
     init = spec.get("initContainers") or []
-    spec["containers"] = [_app(container) for container in spec["containers"]]
+    spec["containers"] = [_with_own_command(_app(each), record) for each in spec["containers"]]
     others = [_app(c) for c in init if c["name"] not in CONTAINERS]
     spec["initContainers"] = service_mesh.include_ports_of_init(others, agent_ports(init))
     spec["volumes"] = [v for v in spec.get("volumes") or [] if v["name"] not in VOLUMES]
@@ -57,6 +57,12 @@ def _app(container: Object) -> Object:
         if container.get(part):
             after[part] = freed
     return after
+
+
+def _with_own_command(container: Object, record: InjectionRecord) -> Object:
+    """Removes the command that came from the HotUpgrade, unless another webhook has changed it."""
+    ours = container["name"] == record.container and container.get("command") == record.command
+    return {key: value for key, value in container.items() if not (ours and key == "command")}
 
 
 def _without_launcher(command: list[str], args: list[str]) -> tuple[list[str], list[str]]:
