@@ -22,6 +22,7 @@ from hotupgrade_operator.validation.workload import APPS
 
 POLL_SECONDS = 0.5
 NOTICE_SECONDS = 10.0  # for the operator to notice a new image of a followed workload
+REFUSED_SECONDS = 30.0  # an API server that starts refuses requests until it has read the roles
 
 
 class NotDone(CommandFailed):
@@ -59,14 +60,18 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
     """One for each poll, without end."""
     clock = asyncio.get_running_loop().time
-    has_answered, noticed = False, None
+    has_answered, noticed, refused_at = False, None, None
     while True:
         try:
             found = await cluster.hot_upgrade(name)
             has_answered = True
             state = await _state(cluster, found, noticed is None or clock() < noticed)
-        except Refused:
-            raise
+            refused_at = None
+        except Refused as error:
+            refused_at = refused_at or clock()
+            if noticed is None or clock() - refused_at > REFUSED_SECONDS:
+                raise
+            state = _State(str(error))
         except CannotReach as error:
             # A server that has answered before may be restarting; another may be the wrong one.
             has_answered = has_answered or isinstance(error, Busy)

@@ -132,6 +132,21 @@ async def test_wait_ends_if_it_may_not_read_the_followed_workload(
     assert words in answer.error
 
 
+async def test_wait_outlasts_a_short_refusal_after_an_answer(plugin: Plugin, front: Front) -> None:
+    def reads() -> int:
+        return sum("deployments" in each.path for each in front.requests)
+
+    await follow(plugin, "Reconciling", "web:2")
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
+    waiting = asyncio.create_task(plugin.run(*WAIT_LONG))
+    await until(lambda: reads() > 1)
+    front.failures["deployments"], before = 403, reads()
+    await until(lambda: waiting.done() or reads() > before + 1)
+    await follow(plugin, "Ready", "web:2")
+    front.failures.clear()
+    assert (await waiting).code == 0
+
+
 async def test_wait_does_not_take_the_status_from_before_the_workload_was_deleted(
     plugin: Plugin,
 ) -> None:
