@@ -5,10 +5,11 @@ import "strings"
 // Nothing but its look tells a random name from one that users know. All functions here are pure.
 
 const (
-	leastRandom = 6                                      // characters; mkstemp(3)
-	uuidShape   = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" // RFC 9562
-	separators  = "/.:@+ "                               // and the hyphen, which base64url has among its digits, too
-	blank       = "\x00"                                 // no name has it
+	leastRandom     = 6                                      // characters; mkstemp(3)
+	leastHyphenated = 16                                     // characters of a random word with a hyphen; Nano ID has 21
+	uuidShape       = "xxxxxxxx-xxxx-xxxx-xxxx-xxxxxxxxxxxx" // RFC 9562
+	separators      = "/.:@+ "                               // and the hyphen, which base64url has among its digits, too
+	blank           = "\x00"                                 // no name has it
 )
 
 // differInRandomParts says whether two names may come from one template. Random numbers differ in length, as those of
@@ -29,7 +30,11 @@ func differInRandomWords(a, b string) bool {
 			continue
 		}
 		one, other := a[start:end], b[start:end]
-		if one != other && (len(one) < leastRandom || strings.ContainsAny(one+other, separators+blank) || isPlainWord(one) && isPlainWord(other)) {
+		least := leastRandom
+		if strings.Contains(one+other, "-") {
+			least = leastHyphenated
+		}
+		if one != other && (len(one) < least || strings.ContainsAny(one+other, separators+blank) || isPlainWord(one) && isPlainWord(other)) {
 			return false
 		}
 		start = end + 1

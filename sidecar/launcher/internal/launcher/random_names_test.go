@@ -20,6 +20,7 @@ func TestNamesThatDifferInRandomPartsAlone(t *testing.T) {
 		{"/tmp/3f2b8c1e-9d4a-4e7b-a1c5-0b6d2e8f7a39.sock", "/tmp/a.sock", false},
 		{"/tmp/3f2b8c1e-9d4a-4e7b-a1c5-0b6d", "/tmp/c07e55aa-beef-41d2-8e90-7123", false},
 		{"/tmp/plugin4029183746", "/tmp/plugin1", false},
+		{"/run/http-80.sock", "/run/tls-443.sock", false},
 		{"/run/worker9.sock", "/run/worker10.sock", false},
 		{"/run/web-admin.sock", "/run/admin-web.sock", false},
 		{"/run/app1/web.sock", "/run/app1-web.sock", false},
