@@ -6,9 +6,12 @@ aiohttp may still hold any of it: pipelined requests, the last request, an answe
 
 import asyncio
 import gc
+import logging
 from typing import Any
 
-# Measured with aiohttp and msgspec, with a margin.
+log = logging.getLogger("hotupgrade")
+
+# Approximate sizes with aiohttp and msgspec.
 BYTES_PER_BYTE = 3  # kept as bytes and as text
 BYTES_PER_LINE = 400  # a header or a chunk
 BYTES_PER_VALUE = 100  # of JSON
@@ -22,11 +25,12 @@ def estimate(data: bytes) -> int:
 
 
 class MemoryBudget:
-    """Beyond the limit, the connection that counts most is aborted. Connections of ordinary clients
-    end before that, with `Connection: close`."""
+    """Beyond the limit, the connection that counts most is aborted. So is one with more than a
+    third of it. Connections of ordinary clients end earlier, with `Connection: close`."""
 
     def __init__(self, most_bytes: int) -> None:
         self._most = most_bytes
+        self._most_of_one = most_bytes // 3
         self._used: dict[asyncio.Transport, int] = {}
         self._total = 0
         self._garbage = 0  # of the connections that ended since the last collection
@@ -38,7 +42,7 @@ class MemoryBudget:
     async def count_response(self, request: Any, response: Any) -> None:
         """For on_response_prepare of aiohttp's application."""
         self._add(request.transport, response.content_length or 0)
-        if self._total > self._most // 4:
+        if self._total > self._most // 16:
             response.force_close()
             response.headers["Connection"] = "close"  # aiohttp has set its headers by now
 
@@ -48,19 +52,25 @@ class MemoryBudget:
     def received(self, transport: asyncio.Transport, data: bytes) -> bool:
         """Returns whether the connection stays open."""
         self._add(transport, estimate(data))
+        if self._used.get(transport, 0) > self._most_of_one:
+            self._abort(transport)
         while self._total > self._most:
-            largest = max(self._used, key=self._used.__getitem__)
-            self.closed(largest)
-            largest.abort()
+            self._abort(max(self._used, key=self._used.__getitem__))
         return transport in self._used
 
     def closed(self, transport: asyncio.Transport) -> None:
         used = self._used.pop(transport, 0)
         self._total -= used
         self._garbage += used
-        if self._garbage > self._most:  # a request that fails leaves reference cycles
+        if self._garbage > self._most_of_one:  # a request that fails leaves reference cycles
             self._garbage = 0
             asyncio.get_running_loop().call_soon(gc.collect)
+
+    def _abort(self, transport: asyncio.Transport) -> None:
+        peer, used = transport.get_extra_info("peername"), self._used[transport]
+        log.warning("closes the connection of %s: it may need %d KiB of memory", peer, used >> 10)
+        self.closed(transport)
+        transport.abort()
 
     def _add(self, transport: asyncio.Transport, count: int) -> None:
         if transport in self._used:

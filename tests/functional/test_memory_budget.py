@@ -12,7 +12,8 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from hotupgrade_operator.admission.webhook import MAX_BODY_BYTES, PATH
+from hotupgrade_api.memory_budget import estimate
+from hotupgrade_operator.admission.webhook import MAX_BODY_BYTES, MAX_MEMORY_BYTES, PATH
 from hotupgrade_operator.http_server import Limits, start_server
 from tests.functional.agent.test_idle_connections import is_open
 from tests.functional.agent_process import Pod
@@ -62,15 +63,16 @@ async def test_ordinary_client_gets_every_answer_beyond_the_budget() -> None:
             async with session.post("/healthz", data=bytes(10_000)) as answer:
                 assert await answer.read() == b"ok"
                 closes += answer.headers.get("Connection") == "close"
-    assert 3 <= closes <= 20
+    assert 10 <= closes <= 50
 
 
 async def test_connection_that_counts_most_makes_room() -> None:
     async with serving() as port:
-        with send(port, LARGE_HEAD[:50_000]) as small:
-            with await asyncio.to_thread(send, port, LARGE_HEAD[:330_000]) as large:
-                await asyncio.to_thread(keeps, [small, large], 1)
-                assert is_open(small)
+        with ExitStack() as stack:
+            sizes = (1_000, *[100_000] * 4)
+            held = [stack.enter_context(send(port, LARGE_HEAD[:size])) for size in sizes]
+            await asyncio.to_thread(keeps, held, 4)
+            assert is_open(held[0])
 
 
 async def test_answer_that_nobody_reads_counts() -> None:
@@ -96,10 +98,16 @@ async def test_webhook_keeps_few_unfinished_bodies() -> None:
                 stack.enter_context(
                     await asyncio.to_thread(send, asked.port, unfinished, client_context())
                 )
-                for _ in range(4)
+                for _ in range(9)
             ]
-            await asyncio.to_thread(keeps, held, 2)
+            await asyncio.to_thread(keeps, held, 8)
             assert "patch" in await asked.review(pod())
+
+
+def test_two_hundred_reviews_of_a_large_pod_fit() -> None:
+    source = {"secretKeyRef": {"name": "settings", "key": "a-key"}}
+    large = pod(env=[{"name": f"A{number}", "valueFrom": source} for number in range(1000)])
+    assert 200 * estimate(review(large)) < MAX_MEMORY_BYTES
 
 
 async def test_webhook_takes_the_largest_pod_but_not_a_million_values() -> None:
@@ -116,7 +124,7 @@ def test_agent_keeps_few_large_heads_and_scrapes_leave_its_launcher_free(tmp_pat
         until("the agent reaches the launcher", lambda: "launcher" in running.status())
         with ExitStack() as stack:
             held = [stack.enter_context(send(running.metrics_port, LARGE_HEAD)) for _ in range(4)]
-            keeps(held, 1)
+            keeps(held, 0)
             scrapes = b"GET /metrics HTTP/1.1\r\nHost: test\r\n\r\n" * 10
             for _ in range(32):
                 stack.enter_context(send(running.metrics_port, scrapes))

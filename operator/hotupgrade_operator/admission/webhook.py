@@ -36,7 +36,7 @@ log = logging.getLogger("hotupgrade.operator")
 PATH, HOLD_PATH = "/inject", "/hold"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
-MAX_MEMORY_BYTES = 64 << 20  # the review of a usual pod counts with 100 kB
+MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
 SHUTDOWN_SECONDS = 5.0  # for requests that are being handled
 
 
