@@ -6,6 +6,7 @@ import math
 import statistics
 import subprocess
 import time
+from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -114,21 +115,21 @@ def _measure_slice(binaries: Binaries, port: int, process: subprocess.Popen[byte
 
 
 def throughput(binaries: Binaries, directory: Path) -> Throughput:
-    """Short loads in alternating order; each set has new processes."""
+    """Short loads in alternating order; each set has new processes, in another order."""
     measured = Throughput([], [], [])
     for number in range(SETS):
         ports = free_port(), free_port(), free_port()
-        alone = [[str(binaries.server["v1"]), f"127.0.0.1:{port}"] for port in ports]
-        under = _under_launcher(binaries, directory / f"throughput-{number}.sock", ports[1])
-        with (
-            started(alone[0], ports[0]) as plain,
-            started(under, ports[1]) as launcher,
-            started(alone[2], ports[2]) as again,
-        ):
+        server, sock = str(binaries.server["v1"]), directory / f"throughput-{number}.sock"
+        servers = [
+            ([server, f"127.0.0.1:{ports[0]}"], ports[0], measured.plain),
+            (_under_launcher(binaries, sock, ports[1]), ports[1], measured.launcher),
+            ([server, f"127.0.0.1:{ports[2]}"], ports[2], measured.again),
+        ]
+        first = number % len(servers)  # so that no server always has the same place in the order
+        with ExitStack() as stack:
             turns = [
-                (ports[0], plain, measured.plain),
-                (ports[1], launcher, measured.launcher),
-                (ports[2], again, measured.again),
+                (port, stack.enter_context(started(command, port)), slices)
+                for command, port, slices in servers[first:] + servers[:first]
             ]
             for _ in range(ROUNDS):
                 for port, process, slices in turns:
