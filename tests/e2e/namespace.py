@@ -38,11 +38,14 @@ class Namespace:
 
     def refusal_of_text(self, text: str, verb: str, *options: str) -> str:
         """Why kubectl or the API server refuses the manifests, or empty. Changes nothing."""
+        done = self.dry_run(text, verb, *options)
+        return done.stderr if done.returncode else ""
+
+    def dry_run(self, text: str, verb: str, *options: str) -> subprocess.CompletedProcess[str]:
         command = ["kubectl", "--namespace", self.name, verb, "--dry-run=server", "-f", "-"]
-        done = subprocess.run(
+        return subprocess.run(
             [*command, *options], input=text, capture_output=True, text=True, check=False
         )
-        return done.stderr if done.returncode else ""
 
     def kubectl(self, *arguments: str) -> str:
         return self.cluster.kubectl("--namespace", self.name, *arguments)

@@ -1,5 +1,6 @@
 """Pods that cannot be upgraded hot get one rolling update."""
 
+import json
 from functools import partial
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
@@ -17,6 +18,14 @@ FALLS_BACK: Object = {"requires": "Restart"}
 
 def has_event(namespace: Namespace, reason: str) -> bool:
     return reason in [found for found, _ in namespace.events("web")]
+
+
+def injects(namespace: Namespace) -> bool:
+    """kube-proxy learns of a ready operator later than the API server."""
+    template = manifests.deployment("trial", GO, Options())["spec"]["template"]
+    metadata = {**template["metadata"], "name": "trial"}
+    pod = {**template, "apiVersion": "v1", "kind": "Pod", "metadata": metadata}
+    return AGENT_CONTAINER in namespace.dry_run(json.dumps(pod), "create", "-o", "json").stdout
 
 
 def test_artifact_that_requires_a_restart_gets_a_rolling_update_and_the_next_one_a_hot_upgrade(
@@ -66,6 +75,7 @@ def test_pods_created_without_a_running_operator_get_a_rolling_update(
     old = {kind: one_ready(namespace, kind) for kind in KINDS}
     operator.kubectl("scale", OPERATOR, "--replicas=2")
     operator.kubectl("rollout", "status", OPERATOR, "--timeout=120s")
+    namespace.until("the API server reaches the webhook", partial(injects, namespace))
     spec = artifacts.spec("v2", "v2")
     for kind in KINDS:
         namespace.apply(manifests.hot_upgrade(kind.lower(), GO, options, spec, kind))
