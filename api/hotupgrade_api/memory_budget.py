@@ -42,7 +42,7 @@ class MemoryBudget:
     async def count_response(self, request: Any, response: Any) -> None:
         """For on_response_prepare of aiohttp's application."""
         self._add(request.transport, response.content_length or 0)
-        if self._total > self._most // 16:
+        if self._total > self._most // 16:  # early, so that a large request still has room
             response.force_close()
             response.headers["Connection"] = "close"  # aiohttp has set its headers by now
 

@@ -16,7 +16,7 @@ from hotupgrade_operator.kube.quantity import add_quantities, parse_quantity
 Object = dict[str, Any]
 
 CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
-MIN_CPU = "50m"  # with less, the agent needs minutes to start
+MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
 DISK_REQUEST = "16Mi"
 LOG_BYTES = 64 << 20
 MIN_DISK_BYTES = LOG_BYTES + (64 << 20)

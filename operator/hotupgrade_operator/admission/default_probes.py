@@ -37,8 +37,7 @@ class DarkProbe:
 
 
 def readiness(container: Object, of_pod: Iterable[Object] = ()) -> DarkProbe:
-    """of_pod: all containers. If health is None, the agent only connects to each
-    port."""
+    """of_pod: all containers. If health is None, the agent only connects to each port."""
     probe = container.get("readinessProbe")
     if not probe:
         return DarkProbe(note=f"the container has no readiness probe: {PORTS_INSTEAD}")

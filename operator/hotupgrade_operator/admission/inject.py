@@ -62,10 +62,15 @@ def trusts(pod: Object, ca_bundle: str) -> bool:
 def fits(pod: Object, ranges: Sequence[Range]) -> bool:
     """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
     container."""
-    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
     limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
-    fitting = fit_resources({"limits": limits}, {**pod["spec"], "initContainers": others}, ranges)
+    fitting = fit_resources({"limits": limits}, _spec_of_others(pod), ranges)
     return bool(limits == fitting.get("limits", {}))
+
+
+def _spec_of_others(pod: Object) -> Object:
+    """The pod's spec without our containers."""
+    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
+    return {**pod["spec"], "initContainers": others}
 
 
 def _agent(pod: Object) -> Object:
@@ -133,11 +138,10 @@ def inject_again(pod: Object) -> Object:
     after = copy.deepcopy(pod)
     init = after["spec"]["initContainers"]
     own = [c for c in init if c["name"] in CONTAINERS]
-    others = [c for c in init if c["name"] not in CONTAINERS]
     before_boot = [c["name"] for c in init[: init.index(own[0])]]
-    rest = {**pod, "spec": {**pod["spec"], "initContainers": others}}
+    rest = {**pod, "spec": _spec_of_others(after)}
     check_pod(rest, removal.agent_ports(init), before_boot)
-    after["spec"]["initContainers"] = _placed(others, own)
+    after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)
     return after
 
 

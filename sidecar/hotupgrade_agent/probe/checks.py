@@ -32,7 +32,7 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
             "set spec.health.httpGet or spec.health.tcpSocket",
         )
     own = Check(resolved(wanted, default.health))
-    if default.liveness is None or not _handed_over(default.liveness, status):
+    if default.liveness is None or not _handed_over(_port_of(default.liveness), status):
         return (own,)
     return own, Check(default.liveness, " (the container's liveness probe)")
 
@@ -53,17 +53,21 @@ def resolved(wanted: Health, default: Health | None) -> Health:
 
 def _foreign_port(health: Health | None, status: LauncherStatus) -> str:
     """Says so if the old process listens on other ports only. Then a sidecar may answer there."""
-    probe = health and (health.http_get or health.tcp_socket)
-    new = status.upgrade.generation if status.upgrade else 0
-    old = [
-        socket for found in status.generations if found.number != new for socket in found.sockets
-    ]
-    if not (health and probe and any(s.is_tcp for s in old)) or _handed_over(health, status):
+    port = _port_of(health)
+    if port is None or _handed_over(port, status):
         return ""
-    return f"it calls port {probe.port}, on which neither the old nor the new process listens"
+    new = status.upgrade.generation if status.upgrade else 0
+    old = [found for found in status.generations if found.number != new]
+    if not any(socket.is_tcp for found in old for socket in found.sockets):
+        return ""
+    return f"it calls port {port}, on which neither the old nor the new process listens"
 
 
-def _handed_over(health: Health, status: LauncherStatus) -> bool:
-    probe = health.http_get or health.tcp_socket
+def _port_of(health: Health | None) -> int | None:
+    probe = None if health is None else health.http_get or health.tcp_socket
+    return None if probe is None else probe.port
+
+
+def _handed_over(port: int | None, status: LauncherStatus) -> bool:
     sockets = [socket for found in status.generations for socket in found.sockets]
-    return probe is not None and any(socket.has_port(probe.port) for socket in sockets)
+    return port is not None and any(socket.has_port(port) for socket in sockets)
