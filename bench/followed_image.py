@@ -120,6 +120,10 @@ Kubernetes, registry and clients shared the machine, and all pods were on one no
 
 Both ways change 25 % of the pods at a time. The HotUpgrade has a rollback window of 3 seconds for
 each wave. The clients opened 200 new connections a second.
+
+Neither row shows the usual settings. This Deployment has no `preStop` sleep. With one, a rolling
+update failed 0 of 2,196 requests and took 3.9 s. With the default window of 60 seconds, the
+HotUpgrade took 126 s.
 """)
     print(PAGE.read_text())
     return 0

@@ -29,7 +29,10 @@ rows.
 
 Each pair of rows compares the same server, configuration and load. "An upgrade" is the median time
 from the command to the end of the old process. For hotupgrade, it ends when the upgrade is
-promoted; the old process then has one more second for unread requests.
+promoted; the old process then has one more second for unread requests. The two times end at
+different events, so they do not show which way is faster.
+
+The rows of hotupgrade are of the launcher alone. In a pod, [the agent](performance.md) adds its memory.
 
 ## How it is measured
 

@@ -106,7 +106,7 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/how-to/mo
     enabled: false
     app: false  # alerts about the app's errors and latency; see monitoring/app-alerts.yaml
     labels: {}
-    runbooks: https://hotupgrade.io/docs/runbooks  # the URL of docs/runbooks
+    runbooks: https://hotupgrade.io/docs/runbooks  # a placeholder: set the URL of your copy of docs/runbooks
   dashboard:  # a ConfigMap for the sidecar of Grafana, which selects it by label
     enabled: false
     labels: {grafana_dashboard: "1"}

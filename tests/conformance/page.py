@@ -34,7 +34,11 @@ A server is upgraded **as promised** if all of this is true:
   same app also ends such connections when it is stopped without hotupgrade.
 - No connection failed that ended within the lame duck time.
 
-An answer with an error status on an older connection is the app's own decision.
+An answer with an error status on an older connection is the app's own decision. So "as promised"
+does not mean that no request failed: a server that cuts requests at a normal stop cuts them here.
+
+The launcher runs alone, without agent, operator and Kubernetes. It stops the old process 50 ms
+after the flip; the default in a cluster is 60 s.
 """
 
 UPGRADES = """\

@@ -20,6 +20,8 @@ metadata:
     {{- end }}
 spec:
   groups:
-    {{- toYaml $groups | replace "https://hotupgrade.io/docs/runbooks" .runbooks | nindent 4 }}
+    {{- /* Nothing is published at the default URL, so the alerts then name the file in the repository. */}}
+    {{- $runbooks := .runbooks | replace "https://hotupgrade.io/docs/runbooks" "docs/runbooks" }}
+    {{- toYaml $groups | replace "runbook_url: docs/runbooks" (print "runbook_url: " $runbooks) | nindent 4 }}
 {{- end }}
 {{- end }}
