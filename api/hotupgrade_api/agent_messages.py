@@ -117,6 +117,7 @@ class UpgradeCommand(TargetedCommand, frozen=True, kw_only=True):
 
     hold: after the dark probe, wait at weight 0 or at the requested weight until the upgrade is
     promoted; the old process is kept. expected_base: fail (Superseded) if the pod has another.
+    dark_probe_seconds: the time between two dark probes; None: that of `health`.
     """
 
     artifact: Artifact | None = None
@@ -125,6 +126,7 @@ class UpgradeCommand(TargetedCommand, frozen=True, kw_only=True):
     health: Health = Health()
     hold: bool = False
     expected_base: Base | None = None
+    dark_probe_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] | None = None
 
 
 class WeightRequest(TargetedCommand, frozen=True, kw_only=True):

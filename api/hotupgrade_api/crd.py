@@ -40,6 +40,7 @@ COLUMNS = [
     ("Version", "string", ".status.stableName"),
     ("Wanted", "string", ".status.wantedName"),
     ("Reason", "string", '.status.conditions[?(@.type=="Ready")].reason'),
+    ("Remaining", "integer", ".status.remainingSeconds"),
     ("Age", "date", ".metadata.creationTimestamp"),
 ]
 WIDE = ("Stable", "Target")  # digests, which only `kubectl get --output wide` shows

@@ -17,12 +17,18 @@ class Verb(StrEnum):
     ABORT = "abort"  # rolls the current upgrade back
     RETRY = "retry"  # tries a rejected revision again
     UNDO = "undo"  # returns to the previous stable revision without a change of the spec
+    UNDO_TO = "undo-to"  # the same for any version that was stable; its token is VERSION/TOKEN
 
 
 @dataclass(frozen=True)
 class Request:
     verb: Verb
     token: str
+
+    @property
+    def version(self) -> str:
+        """The version or revision that `undo-to` names."""
+        return self.token.rpartition("/")[0] or self.token
 
     def __str__(self) -> str:
         """The value of the annotation."""

@@ -129,6 +129,15 @@ class ResolvedImage(Wire, frozen=True, kw_only=True):
     """Why no container may be added to running pods: a rolling update replaces them."""
 
 
+class StableImage(Wire, frozen=True, kw_only=True):
+    """A followed image that every pod ran."""
+
+    ref: str
+    """As the pod template named it."""
+    digest: str = ""
+    """sha256:DIGEST, if a node reported it."""
+
+
 class HistoryEntry(Wire, frozen=True, kw_only=True):
     """A revision that was tried. artifact and base are needed by new pods and by `undo`. image: the
     followed image that it is the program of; pods with this image need no artifact."""
@@ -189,7 +198,13 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     preflight: list[PreflightFinding] = []
     """The most severe first; at most 20."""
     weights: Weights = Weights()
-    """Shares of new connections in percent, over all pods or on the route."""
+    """Shares of new connections in percent, over all pods or on the route. After a rollback,
+    `update` is the share of the rejected version."""
+    wait_ends_at: str = ""
+    """When the present wait ends: a timed pause, the first wave, or the rollback window.
+    RFC 3339."""
+    remaining_seconds: int = 0
+    """The time until waitEndsAt, rounded up to 10 seconds."""
     image: ResolvedImage = ResolvedImage()
     rejected_revision: str = ""
     """The revision that failed. Applying the same spec again does not retry it."""
@@ -209,6 +224,10 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     step_started_at: str = ""
     progressed_at: str = ""
     """The last progress: progressDeadlineSeconds counts from here. Empty: no upgrade."""
+    first_wave_at: str = ""
+    """With spec.strategy.earlyStart: since when the first wave serves."""
+    going_back: bool = False
+    """Whether the update revision was stable before: steps, analysis and waves are skipped."""
     window_started_at: str = ""
     """When the last pod was updated: the rollback window starts."""
     paused: bool = False
@@ -217,4 +236,6 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     """One for each metric of spec.analysis."""
     history: list[HistoryEntry] = []
     """The revisions that were tried, the newest last."""
+    stable_images: list[StableImage] = []
+    """If the workload's image is followed: the images that were stable, the newest last."""
     conditions: list[Condition] = []

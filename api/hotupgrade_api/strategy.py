@@ -40,6 +40,13 @@ class Step(Wire, frozen=True, kw_only=True):
     """Waits for metrics."""
 
 
+class EarlyStart(Wire, frozen=True, kw_only=True):
+    first_wave_seconds: Seconds = 1
+    """How long only the first wave serves the new version. Not used with steps."""
+    probe_period_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] = 0.1
+    """The time between two dark probes, in place of health.periodSeconds."""
+
+
 class Strategy(Wire, frozen=True, kw_only=True):
     type: StrategyType = StrategyType.HOT_IF_POSSIBLE
     """HotIfPossible: a rolling update replaces pods in which a hot upgrade is impossible. HotOnly:
@@ -47,8 +54,17 @@ class Strategy(Wire, frozen=True, kw_only=True):
     max_concurrent: IntOrPercent = "25%"
     """How many pods are upgraded at the same time: a number, or a percentage of all pods, rounded
     up. At least one."""
+    early_start: EarlyStart | None = None
+    """If set, all pods start and probe the new process at once. They flip maxConcurrent at a time,
+    and no wave waits for a rollback window: one window follows the last flip, and every old process
+    is kept until it ends. With steps, the pods of a step start and flip at once."""
     steps: Annotated[list[Step], msgspec.Meta(max_length=100)] = []
     """The steps, in their order. Default: all pods, maxConcurrent at a time."""
     fallback_after: Annotated[int, msgspec.Meta(ge=1, le=1000)] = 3
     """After failed hand-overs in this many pods, although the new version itself is healthy, a
     rolling update replaces the pods."""
+
+    @property
+    def flips_in_waves(self) -> bool:
+        """Whether a healthy new process waits for its wave before it gets connections of users."""
+        return self.early_start is not None and not self.steps

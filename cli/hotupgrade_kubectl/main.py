@@ -22,7 +22,8 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.commands import show
-from hotupgrade_kubectl.commands.request import request
+from hotupgrade_kubectl.commands.request import new_request, request
+from hotupgrade_kubectl.commands.undo import undo
 from hotupgrade_kubectl.commands.wait import wait
 from hotupgrade_kubectl.output.console import console_for
 
@@ -37,7 +38,7 @@ VERBS = {
     Verb.RESUME: "continue after pause",
     Verb.ABORT: "roll the current upgrade back in every pod",
     Verb.RETRY: "try a rejected revision again",
-    Verb.UNDO: "go back to the previous stable revision",
+    Verb.UNDO: "go back to a version that was stable",
 }
 
 
@@ -109,6 +110,9 @@ def parser() -> argparse.ArgumentParser:
         command = verbs.add_parser(verb.value, parents=[name, options], help=what, description=what)
         if verb is Verb.PROMOTE:
             command.add_argument("--full", action="store_true", help="skip all remaining steps")
+        if verb is Verb.UNDO:
+            which = "a version, revision or image that was stable; default: the one before"
+            command.add_argument("--to", default="", metavar="VERSION", help=which)
         command.add_argument("--timeout", type=_seconds, default=TIMEOUT_SECONDS, metavar="SECONDS")
         command.add_argument("--no-wait", action="store_true", help="do not wait for the operator")
     linter = verbs.add_parser(
@@ -183,12 +187,15 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
             await show.list_all(cluster, console, arguments.all_namespaces, as_json)
         case "history":
             await show.history(cluster, console, arguments.name, as_json)
+        case "undo":
+            seconds = 0.0 if arguments.no_wait else arguments.timeout
+            await undo(cluster, console, arguments.name, arguments.to, seconds)
         case _:
             verb = Verb(arguments.verb)
             if verb is Verb.PROMOTE and arguments.full:
                 verb = Verb.PROMOTE_FULL
             seconds = 0.0 if arguments.no_wait else arguments.timeout
-            await request(cluster, console, arguments.name, verb, seconds)
+            await request(cluster, console, arguments.name, new_request(verb), seconds)
 
 
 def main() -> None:

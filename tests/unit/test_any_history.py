@@ -22,6 +22,7 @@ from hotupgrade_api.request import Verb
 from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import EarlyStart
 from hotupgrade_operator.model.actions import StartUpgrade
 from hotupgrade_operator.model.revisions import is_rejected
 from hotupgrade_operator.rollout import plan
@@ -40,6 +41,7 @@ STRATEGIES = (
     Strategy(),
     Strategy(max_concurrent="100%", steps=CANARY),
     Strategy(steps=TIMED),
+    Strategy(early_start=EarlyStart()),
     Strategy(steps=NO_SUCH_METRIC),  # refused
     Strategy(type=StrategyType.HOT_ONLY),
     Strategy(type=StrategyType.ROLLING_UPDATE),

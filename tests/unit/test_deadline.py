@@ -47,12 +47,14 @@ def test_deadline_passes_without_writes_of_the_status(
         w.settle()
         w.apply(spec(msgspec.structs.replace(GOOD, sha256="4" * 64)))
     run(w)
+    w.wait(60)  # the status counts the rollback window down
+    run(w)
     written = w.writes
     for _ in range(100):
         w.wait(5)
         w.reconcile()
     assert w.writes == written
-    assert w.seen.status.weights == Weights()
+    assert w.seen.status.weights == Weights(stable=75, update=25)
     w.wait(200)
     w.reconcile()
     assert w.condition("Stalled") == ("True", "ProgressDeadlineExceeded")

@@ -61,6 +61,9 @@ spec:
     - name: Reason
       type: string
       jsonPath: .status.conditions[?(@.type=="Ready")].reason
+    - name: Remaining
+      type: integer
+      jsonPath: .status.remainingSeconds
     - name: Age
       type: date
       jsonPath: .metadata.creationTimestamp
@@ -660,6 +663,21 @@ spec:
                     - type: string
                     pattern: ^(100|[1-9]?[0-9])%$
                     description: 'How many pods are upgraded at the same time: a number, or a percentage of all pods, rounded up. At least one.'
+                  earlyStart:
+                    type: object
+                    properties:
+                      firstWaveSeconds:
+                        type: integer
+                        minimum: 0
+                        maximum: 86400
+                        description: How long only the first wave serves the new version. Not used with steps.
+                      probePeriodSeconds:
+                        type: number
+                        maximum: 60
+                        description: The time between two dark probes, in place of health.periodSeconds.
+                        minimum: 0
+                        exclusiveMinimum: true
+                    description: 'If set, all pods start and probe the new process at once. They flip maxConcurrent at a time, and no wave waits for a rollback window: one window follows the last flip, and every old process is kept until it ends. With steps, the pods of a step start and flip at once.'
                   steps:
                     type: array
                     maxItems: 100
@@ -1109,7 +1127,13 @@ spec:
                     type: integer
                   update:
                     type: integer
-                description: Shares of new connections in percent, over all pods or on the route.
+                description: Shares of new connections in percent, over all pods or on the route. After a rollback, `update` is the share of the rejected version.
+              waitEndsAt:
+                type: string
+                description: 'When the present wait ends: a timed pause, the first wave, or the rollback window. RFC 3339.'
+              remainingSeconds:
+                type: integer
+                description: The time until waitEndsAt, rounded up to 10 seconds.
               image:
                 description: What spec.artifact.source.oci names. Every pod gets this image, also if the tag moves.
                 type: object
@@ -1152,6 +1176,12 @@ spec:
               progressedAt:
                 type: string
                 description: 'The last progress: progressDeadlineSeconds counts from here. Empty: no upgrade.'
+              firstWaveAt:
+                type: string
+                description: 'With spec.strategy.earlyStart: since when the first wave serves.'
+              goingBack:
+                type: boolean
+                description: 'Whether the update revision was stable before: steps, analysis and waves are skipped.'
               windowStartedAt:
                 type: string
                 description: 'When the last pod was updated: the rollback window starts.'
@@ -1396,6 +1426,21 @@ spec:
                           maxLength: 64
                   required:
                   - revision
+              stableImages:
+                type: array
+                description: 'If the workload''s image is followed: the images that were stable, the newest last.'
+                items:
+                  description: A followed image that every pod ran.
+                  type: object
+                  properties:
+                    ref:
+                      type: string
+                      description: As the pod template named it.
+                    digest:
+                      type: string
+                      description: sha256:DIGEST, if a node reported it.
+                  required:
+                  - ref
               conditions:
                 type: array
                 items:

@@ -15,7 +15,8 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.command_failed import CommandFailed
 
 TIMEOUT_SECONDS = 30.0
-MERGE = {"Content-Type": "application/merge-patch+json"}
+MERGE = "application/merge-patch+json"
+STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
 
 class CannotReach(CommandFailed):
@@ -50,9 +51,11 @@ async def get(
     return await _answer(api, what, ("GET", path), query_params=list((query or {}).items()))
 
 
-async def merge(api: client.ApiClient, what: str, path: str, patch: Mapping[str, Any]) -> None:
-    """A JSON merge patch. Raises as get does."""
-    await _answer(api, what, ("PATCH", path), header_params=dict(MERGE), body=patch)
+async def merge(
+    api: client.ApiClient, what: str, path: str, patch: Mapping[str, Any], kind: str = MERGE
+) -> None:
+    """kind: the patch's media type. Raises as get does."""
+    await _answer(api, what, ("PATCH", path), header_params={"Content-Type": kind}, body=patch)
 
 
 async def _answer(api: Any, what: str, call: tuple[str, str], **more: Any) -> bytes:

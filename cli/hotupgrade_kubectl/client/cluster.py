@@ -1,8 +1,8 @@
 """Reads HotUpgrades, pods and Events from the API server, and writes the request annotation."""
 
 import asyncio
-from collections.abc import Sequence
-from typing import TypeVar
+from collections.abc import Mapping, Sequence
+from typing import Any, TypeVar
 
 import msgspec
 from kubernetes.aio import client
@@ -15,12 +15,21 @@ from hotupgrade_api.resource import (
     LABEL_NAME,
     WorkloadRef,
 )
-from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, get, merge
+from hotupgrade_kubectl.client.api_request import (
+    STRATEGIC_MERGE,
+    CannotReach,
+    NotFound,
+    Refused,
+    get,
+    merge,
+)
 from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
 from hotupgrade_operator.kube.resource import EVENTS, HOT_UPGRADES, PODS, Resource, workloads
+from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.kube.workload_reader import read_workload
 
 T = TypeVar("T")
 
@@ -104,6 +113,18 @@ class Cluster:
         what = f"read {ref.kind} {ref.name} in namespace {self._namespace}"
         resource = workloads(ref.kind)
         return await get(self._api, what, resource.path(self._namespace, ref.name))
+
+    async def read_workload(self, ref: WorkloadRef) -> Workload:
+        try:
+            return read_workload(await self.workload(ref), ref.kind)
+        except msgspec.DecodeError as error:
+            raise Refused(f"cannot read {ref.kind} {ref.name}: {error}") from error
+
+    async def patch_template(self, ref: WorkloadRef, template: Mapping[str, Any]) -> None:
+        """Changes the pod template of a workload of apps/v1. Containers are merged by name."""
+        what = f"patch {ref.kind} {ref.name} in namespace {self._namespace}"
+        path = workloads(ref.kind).path(self._namespace, ref.name)
+        await merge(self._api, what, path, {"spec": {"template": template}}, STRATEGIC_MERGE)
 
     async def route_object(self, resource: Resource, name: str) -> bytes:
         """A route, or an object that it refers to, as the API server returns it."""

@@ -22,11 +22,17 @@ class RequestFailed(CommandFailed):
     """The request is impossible now, was refused, or no operator handled it."""
 
 
+def new_request(verb: Verb, revision: str = "") -> Request:
+    """revision: for `undo-to`."""
+    token = secrets.token_hex(8)
+    return Request(verb, f"{revision}/{token}" if revision else token)
+
+
 async def request(
-    cluster: Cluster, console: Console, name: str, verb: Verb, seconds: float
+    cluster: Cluster, console: Console, name: str, wanted: Request, seconds: float
 ) -> None:
     """seconds: the timeout for the operator; 0: does not wait for it. Raises RequestFailed."""
-    wanted, is_sent = Request(verb, secrets.token_hex(8)), False
+    verb, is_sent = wanted.verb, False
     try:
         async with asyncio.timeout(seconds or None):
             before = await _current(cluster, name, seconds > 0)

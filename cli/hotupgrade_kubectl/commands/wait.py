@@ -5,7 +5,6 @@ from collections.abc import AsyncGenerator
 from contextlib import aclosing
 from dataclasses import dataclass
 
-import msgspec
 from rich.console import Console
 
 from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
@@ -16,7 +15,6 @@ from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
 from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.validation.workload import APPS
 
@@ -110,13 +108,11 @@ async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
     if not (can_be_followed and follows_workload(found.spec.artifact)):
         return None
     try:
-        return read_workload(await cluster.workload(ref), ref.kind)
+        return await cluster.read_workload(ref)
     except Forbidden as error:
         raise Forbidden(
             f"{error}; {found.name} follows its image, so --wait needs the right to get it"
         ) from error
-    except msgspec.DecodeError as error:
-        raise Refused(f"cannot read {ref.kind} {ref.name}: {error}") from error
 
 
 def _has_another_image(workload: Workload, found: HotUpgrade) -> bool:

@@ -7,10 +7,14 @@ from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 def progress(hot_upgrade: HotUpgrade) -> str:
     status, steps = hot_upgrade.status, hot_upgrade.spec.strategy.steps
     parts = [str(status.phase)]
-    if hot_upgrade.is_under_way and steps:
+    if hot_upgrade.is_under_way and steps and not status.going_back:
         at = status.current_step_index
         parts.append(f"step {at + 1} of {len(steps)}" if at < len(steps) else "every step is done")
     parts.append(f"{status.updated_pods} of {status.pods} pods updated")
+    if hot_upgrade.is_under_way:
+        parts.append(f"{status.weights.update} % of new connections")
+    if status.remaining_seconds:
+        parts.append(f"waits up to {status.remaining_seconds} s")
     parts.append(f"stable is {hot_upgrade.stable}")
     ready = next((c for c in status.conditions if c.type == "Ready"), None)
     if ready is not None and ready.status != "True":

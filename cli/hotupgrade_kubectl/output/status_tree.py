@@ -1,5 +1,6 @@
 """Pure: the output of `status`, as a tree."""
 
+import math
 from collections.abc import Iterable
 from datetime import datetime
 
@@ -15,6 +16,7 @@ from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
 from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.age import age
+from hotupgrade_operator.kube.timestamps import seconds_since
 
 MOST_PODS = 30  # so that the tree fits on a screen
 MOST_EVENTS = 8
@@ -41,8 +43,10 @@ def render(seen: Snapshot, now: datetime, most_pods: int = MOST_PODS) -> Tree:
     if hot_upgrade.is_under_way:
         weights = hot_upgrade.status.weights
         tree.add(f"new connections: {weights.stable} % stable, {weights.update} % target")
-        if hot_upgrade.spec.strategy.steps:
+        if hot_upgrade.spec.strategy.steps and not hot_upgrade.status.going_back:
             _steps(tree, hot_upgrade, now)
+    if (left := -seconds_since(hot_upgrade.status.wait_ends_at, now)) > 0:
+        tree.add(f"the present wait ends in {math.ceil(left)} s")
     _branch(tree, "analysis", (_metric(m) for m in hot_upgrade.status.analysis))
     _branch(tree, "pods", _pods(seen, most_pods))
     problems = [f for f in hot_upgrade.status.preflight if f.level != PreflightLevel.PASSED]

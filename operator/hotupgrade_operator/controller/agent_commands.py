@@ -26,7 +26,7 @@ from hotupgrade_operator.model.observation import Observation
 
 
 def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
-    target = action.target
+    target, early = action.target, seen.spec.strategy.early_start
     return UpgradeCommand(
         pod_uid=action.pod.uid,
         hot_upgrade_uid=seen.uid,
@@ -38,6 +38,7 @@ def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
         health=seen.spec.health,
         hold=action.hold,
         expected_base=target.base if target.artifact else None,
+        dark_probe_seconds=early.probe_period_seconds if early else None,
     )
 
 

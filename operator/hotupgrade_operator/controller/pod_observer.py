@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import HotUpgradeSpec, OnFetchFailure
 from hotupgrade_operator.admission import drift
@@ -162,6 +163,7 @@ def _with_spec(observed: _Observed, spec: HotUpgradeSpec, found: drift.Drift) ->
         outdated_settings=found.settings,
         boot_revision=record.revision if waits else "",
         crash_looping=record.container in pod.crashing,
+        image_digest=image_digest(pod.image_id(record.container)),
         probe_note=record.health,
         liveness_note=record.liveness,
         agent_error=pod.boot_problem,

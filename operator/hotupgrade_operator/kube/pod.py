@@ -95,6 +95,7 @@ class _ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     name: str
     state: _ContainerState = _ContainerState()
     restart_count: int = 0
+    image_id: str = msgspec.field(default="", name="imageID")
 
 
 class _Status(msgspec.Struct, frozen=True, rename="camel", gc=False):
@@ -233,6 +234,10 @@ class Pod(ObjectName, frozen=True, gc=False):
             if part and part.security_context and part.security_context.run_as_user is not None:
                 return part.security_context.run_as_user
         return None
+
+    def image_id(self, container: str) -> str:
+        """Its image as the node reports it; empty if it has not started."""
+        return next((c.image_id for c in self.status.container_statuses if c.name == container), "")
 
     def has_init_container(self, name: str) -> bool:
         return any(c.name == name for c in self.spec.init_containers)

@@ -9,6 +9,11 @@ def format_time(now: datetime) -> str:
     return now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
+def format_exact_time(now: datetime) -> str:
+    """With microseconds, as metav1.MicroTime: for waits of about a second."""
+    return now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
 def seconds_since(text: str, now: datetime) -> float:
     """0 if the text is not a timestamp with a time zone, so that what waits for a duration goes on
     waiting."""

@@ -38,8 +38,13 @@ def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | N
 def version_of(artifact: Artifact | None) -> str:
     """Its version, or else the tag of its image; empty if it has neither."""
     source = image_source(artifact)
-    tag = TAG.search(source.ref.partition("@")[0]) if source else None
-    return (artifact.version if artifact else "") or (tag.group()[1:] if tag else "")
+    return (artifact.version if artifact else "") or (tag_of(source.ref) if source else "")
+
+
+def tag_of(ref: str) -> str:
+    """Empty if the image's name has none."""
+    tag = TAG.search(ref.partition("@")[0])
+    return tag.group()[1:] if tag else ""
 
 
 def is_resolved(source: OciSource, image: ResolvedImage) -> bool:

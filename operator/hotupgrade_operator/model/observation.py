@@ -49,6 +49,7 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     probe_note: str = ""  # why its readiness probe cannot be the dark probe
     liveness_note: str = ""  # the same for its liveness probe
     boot_revision: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
+    image_digest: str = ""  # of the app's container, as the node reports it
     revision_label: str = ""
     version_annotation: str = ""
     agent: AgentStatus | None = None

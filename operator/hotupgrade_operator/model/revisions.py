@@ -58,10 +58,10 @@ def desired_revision(seen: Observation, status: HotUpgradeStatus) -> Desired:
 def last_accepted(status: HotUpgradeStatus) -> Target:
     """What the last accepted spec asks for, also where it was rejected since."""
     if status.rejected_revision and status.rejected_generation == status.accepted_generation:
-        return _from_history(status, status.rejected_revision, "")
+        return from_history(status, status.rejected_revision, "")
     if not status.update_revision:
         return stable(status)
-    return _from_history(status, status.update_revision, status.update_version)
+    return from_history(status, status.update_revision, status.update_version)
 
 
 def wanted_artifact(artifact: Artifact | None, status: HotUpgradeStatus) -> Artifact | None:
@@ -73,7 +73,7 @@ def wanted_artifact(artifact: Artifact | None, status: HotUpgradeStatus) -> Arti
 
 def stable(status: HotUpgradeStatus) -> Target:
     """What a rollback goes back to."""
-    return _from_history(status, status.stable_revision, status.stable_version)
+    return from_history(status, status.stable_revision, status.stable_version)
 
 
 def previous_stable(status: HotUpgradeStatus) -> HistoryEntry:
@@ -114,7 +114,7 @@ def _of_spec(seen: Observation, status: HotUpgradeStatus) -> Target:
     return Target(revision, artifact.version if artifact else "", artifact, base)
 
 
-def _from_history(status: HotUpgradeStatus, revision: str, version: str) -> Target:
+def from_history(status: HotUpgradeStatus, revision: str, version: str) -> Target:
     known = entry(status, revision)
     if known is None:
         return Target(revision, version)

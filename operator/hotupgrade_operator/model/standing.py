@@ -114,6 +114,11 @@ def runs_its_image(pod: PodObservation, image: str) -> bool:
     return agent.revision == agent.committed_revision == IMAGE_REVISION
 
 
+def holds(pod: PodObservation) -> bool:
+    """Whether its new process is healthy, and waits for a weight or to be promoted."""
+    return bool(pod.agent and pod.agent.progress and pod.agent.progress.state is PodState.HOLDING)
+
+
 def reported(pod: PodObservation, standing: Standing) -> Standing:
     """For status and metrics: a pod that is done but does not respond is reported unreachable."""
     unresponsive = not pod.responds and standing is Standing.DONE

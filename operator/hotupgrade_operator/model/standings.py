@@ -14,6 +14,8 @@ def find_standings(seen: Observation, status: HotUpgradeStatus, target: Target) 
     """The way forward: every pod goes to the same target."""
     this = attempt(seen, status, target)
     found = tuple((pod, _standing(pod, target, this)) for pod in seen.pods)
+    if seen.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
+        found = tuple((pod, Standing.RUNNING if _is_dark(pod, s) else s) for pod, s in found)
     if target.revision != status.stable_revision:
         return found
     # A pod that booted the stable revision is done, ready or not.
@@ -51,6 +53,11 @@ def _standing(pod: PodObservation, target: Target, this: Attempt) -> Standing:
         return found
     # Without its artifact, only pods that ran the revision before can go back to it.
     return found if _ran_before(pod, target.revision) else Standing.ABSENT
+
+
+def _is_dark(pod: PodObservation, standing: Standing) -> bool:
+    progress = pod.agent.progress if pod.agent else None
+    return standing is Standing.HELD and progress is not None and not progress.weight
 
 
 def _ran_before(pod: PodObservation, revision: str) -> bool:

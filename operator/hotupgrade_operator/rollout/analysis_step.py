@@ -21,7 +21,7 @@ def record(
     now: datetime,
 ) -> HotUpgradeStatus:
     """The analysis starts when the first pod serves the new revision."""
-    if desired.refusal is not None or not _has_begun(status, desired):
+    if desired.refusal is not None or status.going_back or not _has_begun(status, desired):
         return status
     if not status.analysis and not any(standing in SERVING for _, standing in standings):
         return status

@@ -7,6 +7,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.standing import Standings
 from hotupgrade_operator.rollout.pod_counts import updated
+from hotupgrade_operator.rollout.waves import first_wave_left
 
 
 def is_overdue(
@@ -24,6 +25,7 @@ def is_overdue(
         return False
     index, steps = status.current_step_index, spec.strategy.steps
     waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)
+    waits = waits or first_wave_left(spec, status, now) > 0
     if not status.progressed_at or (not rollback and (waits or status.window_started_at)):
         return False
     return seconds_since(status.progressed_at, now) > spec.progress_deadline_seconds

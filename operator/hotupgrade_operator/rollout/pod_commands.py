@@ -3,16 +3,16 @@
 from datetime import datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_api.scalars import IntOrPercent
 from hotupgrade_operator.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
-from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.standing import Standing, Standings, holds
 from hotupgrade_operator.model.standings import stable_target
+from hotupgrade_operator.rollout import waves
 from hotupgrade_operator.rollout.blockers import find_blockers
 from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, weight_of
 from hotupgrade_operator.rollout.resizes import start_with_room
-from hotupgrade_operator.rollout.stage import Stage, current_stage, share_of
+from hotupgrade_operator.rollout.stage import Stage, current_stage, wave_size
 from hotupgrade_operator.rollout.start_upgrade import may_start
 from hotupgrade_operator.rollout.steps import window_is_over
 
@@ -28,15 +28,20 @@ def upgrade(
     standings: Standings,
     now: datetime,
 ) -> list[PodAction]:
-    """As many pods as the current step asks for, at most maxConcurrent at a time."""
+    """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
+    with earlyStart how many flip. Going back has no limit."""
     stage = current_stage(seen.spec, status, target, standings)
     promotes = window_is_over(seen.spec, status, now) or not stage.held
     blockers = find_blockers(seen.spec, standings)
     pods = counted(standings) - len(blockers)
-    free = _free_places(status, stage, standings, seen.spec.strategy.max_concurrent, pods)
+    at_once = status.going_back or seen.spec.strategy.early_start is not None
+    free = _free_places(status, stage, standings, pods if at_once else wave_size(seen.spec, pods))
+    dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
+    wave = dark if promotes else waves.next_flips(seen.spec, status, standings, dark, now)
+    flips = {pod.name for pod in wave}
     actions: list[PodAction] = []
     for pod, standing in standings:
-        if standing is Standing.HELD:
+        if standing is Standing.HELD or pod.name in flips:
             actions += _change_held(pod, target, stage, promotes)
         elif not may_start(seen, status, pod, standing, target, now):
             continue
@@ -78,23 +83,13 @@ def stop_other_upgrades(
     return actions
 
 
-def _free_places(
-    status: HotUpgradeStatus,
-    stage: Stage,
-    standings: Standings,
-    max_concurrent: IntOrPercent,
-    pods: int,
-) -> int:
+def _free_places(status: HotUpgradeStatus, stage: Stage, standings: Standings, most: int) -> int:
     """How many more pods may start now. One that stopped responding during its upgrade counts as
-    started: the upgrade may still go on. pods: how many can be upgraded hot."""
+    started: the upgrade may still go on. most: at the same time."""
     lost = sum(lost_in_flight(status, pod, standing) for pod, standing in standings)
     started = sum(standing in STARTED for _, standing in standings) + lost
     busy = sum(standing in BUSY for _, standing in standings) + lost
-    return min(_concurrency(max_concurrent, pods) - busy, stage.pods - started)
-
-
-def _concurrency(value: IntOrPercent, pods: int) -> int:
-    return max(1, value if isinstance(value, int) else share_of(value, pods))
+    return min(most - busy, stage.pods - started)
 
 
 def _change_held(

@@ -4,16 +4,22 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.history import rejected
+from hotupgrade_operator.model.history import became_stable, rejected
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired, Target, previous_stable
+from hotupgrade_operator.model.revisions import (
+    Desired,
+    Target,
+    current_base,
+    from_history,
+    previous_stable,
+)
 from hotupgrade_operator.model.version_name import version_name
-from hotupgrade_operator.rollout import steps
+from hotupgrade_operator.rollout import steps, waves
+from hotupgrade_operator.rollout.stable_versions import named, stable_revisions
 
 
 class CannotDo(Exception):
@@ -36,19 +42,22 @@ def resume(status: HotUpgradeStatus, desired: Desired, now: datetime) -> HotUpgr
 
 
 def promote(
-    spec: HotUpgradeSpec, status: HotUpgradeStatus, desired: Desired, full: bool, now: datetime
+    seen: Observation, status: HotUpgradeStatus, desired: Desired, full: bool, now: datetime
 ) -> HotUpgradeStatus:
-    """Goes past what the upgrade waits for: a metric, the current step, or the rollback window.
-    full: past all steps."""
+    """Goes past what the upgrade waits for: a metric, the current step, the first wave, or the
+    rollback window. full: past all steps."""
+    spec = seen.spec
     if not desired.is_under_way(status):
         raise CannotDo("cannot promote: no upgrade is under way")
-    status = msgspec.structs.replace(steps.begin(spec, status, desired.target, now), paused=False)
+    status = msgspec.structs.replace(steps.begin(seen, status, desired.target, now), paused=False)
     pausing = metric_status.pausing(status.analysis)
     status = msgspec.structs.replace(status, analysis=metric_status.waived(status.analysis))
     index, count = status.current_step_index, len(spec.strategy.steps)
     if index >= count:
         if status.window_started_at:
             return steps.end_window(status)
+        if waves.first_wave_left(spec, status, now):
+            return waves.end_first_wave(status)
         if pausing:
             return status
         raise CannotDo("cannot promote: no step is left, and not every pod serves it yet")
@@ -96,19 +105,52 @@ def undo(
     if nothing := _no_undo(seen, status, desired):
         raise CannotDo(f"cannot undo: {nothing}")
     before = previous_stable(status)
-    name = version_name(before.revision, before.version, status)
-    why = _reason(Reason.UNDONE, f"undone by request, back to version {name}", now)
-    status = rejected(status, desired.target.revision, desired.generation, why)
+    status = _undone(status, desired, from_history(status, before.revision, before.version), now)
     return msgspec.structs.replace(
         status, stable_revision=before.revision, stable_version=before.version
     )
+
+
+def undo_to(
+    seen: Observation, status: HotUpgradeStatus, desired: Desired, name: str, now: datetime
+) -> HotUpgradeStatus:
+    """Makes the version with this name the stable one again. An upgrade in progress ends."""
+    if seen.follows_workload:
+        raise CannotDo(f"cannot undo: {_no_undo(seen, status, desired)}")
+    try:
+        target = from_history(status, named(stable_revisions(status), name).key, "")
+    except LookupError as error:
+        raise CannotDo(f"cannot undo: {error}") from None
+    settled = not desired.is_under_way(status) and target.revision == status.stable_revision
+    if settled or target.revision == desired.target.revision:
+        raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
+    base = current_base(seen)
+    if target.artifact and base and target.base_image not in ("", base.image):
+        raise CannotDo(
+            f"cannot undo: version {name} ran with the image {target.base_image}, and the pods "
+            f"have {base.image}; roll out that image, or put the version into spec.artifact"
+        )
+    if not desired.is_rejected(status):
+        status = _undone(status, desired, target, now)
+    return became_stable(status, target, format_time(now), seen.spec.revision_history_limit)
+
+
+def _undone(
+    status: HotUpgradeStatus, desired: Desired, back_to: Target, now: datetime
+) -> HotUpgradeStatus:
+    name = version_name(back_to.revision, back_to.version, status)
+    why = _reason(Reason.UNDONE, f"undone by request, back to version {name}", now)
+    return rejected(status, desired.target.revision, desired.generation, why)
 
 
 def _no_undo(seen: Observation, status: HotUpgradeStatus, desired: Desired) -> str:
     """Why `undo` has nothing to restore while no upgrade is under way; empty if it has."""
     if seen.follows_workload:
         workload = f"{seen.spec.workload_ref.kind.lower()}/{seen.spec.workload_ref.name}"
-        return f"the pods follow the image of their workload; run `kubectl rollout undo {workload}`"
+        return (
+            f"the pods follow the image of their workload; `kubectl hotupgrade undo {seen.name}` "
+            f"or `kubectl rollout undo {workload}` sets the one before"
+        )
     if previous_stable(status).revision == desired.target.revision:
         return "there is no revision before it"
     return ""

@@ -8,7 +8,7 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.request import Verb, parse
+from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Desired
@@ -34,14 +34,14 @@ def handle(seen: Observation, status: HotUpgradeStatus, desired: Desired, now: d
     if not status.observed_generation:
         return Handled(status)  # the HotUpgrade was restored from a copy, with an old request
     try:
-        verb = _verb(text, desired)
-        return Handled(_change(verb, seen, status, desired, now), done=verb.value)
+        request = _read(text, desired)
+        return Handled(_change(request, seen, status, desired, now), done=request.verb.value)
     except CannotDo as error:
         refused = str(error)
         return Handled(msgspec.structs.replace(status, request_refused=refused), refused)
 
 
-def _verb(text: str, desired: Desired) -> Verb:
+def _read(text: str, desired: Desired) -> Request:
     request = parse(text)
     if request is None:
         raise CannotDo(
@@ -50,23 +50,25 @@ def _verb(text: str, desired: Desired) -> Verb:
         )
     if desired.refusal is not None and request.verb in NEEDS_VALID_SPEC:
         raise CannotDo(f"cannot {request.verb}: {desired.refusal.message}")
-    return request.verb
+    return request
 
 
 def _change(
-    verb: Verb, seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime
+    request: Request, seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime
 ) -> HotUpgradeStatus:
-    match verb:
+    match request.verb:
         case Verb.PAUSE:
             return request_verbs.pause(status, desired)
         case Verb.RESUME:
             return request_verbs.resume(status, desired, now)
         case Verb.PROMOTE | Verb.PROMOTE_FULL:
-            full = verb is Verb.PROMOTE_FULL
-            return request_verbs.promote(seen.spec, status, desired, full, now)
+            full = request.verb is Verb.PROMOTE_FULL
+            return request_verbs.promote(seen, status, desired, full, now)
         case Verb.ABORT:
             return request_verbs.abort(seen, status, desired, now)
         case Verb.RETRY:
             return request_verbs.retry(status, desired)
         case Verb.UNDO:
             return request_verbs.undo(seen, status, desired, now)
+        case Verb.UNDO_TO:
+            return request_verbs.undo_to(seen, status, desired, request.version, now)

@@ -42,9 +42,9 @@ def is_stepwise(
     spec: HotUpgradeSpec, status: HotUpgradeStatus, target: Target, standings: Standings
 ) -> bool:
     """Whether the old processes stay until the whole upgrade ends."""
-    if status.stable_revision == target.revision:
+    if status.stable_revision == target.revision or status.going_back:
         return False
-    if spec.strategy.steps or spec.analysis is not None:
+    if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
         return True
     # Pods may be held although the steps were removed from the spec since.
     return Standing.HELD in (standing for _, standing in standings)
@@ -63,6 +63,11 @@ def share_of(value: IntOrPercent, pods: int) -> int:
     if isinstance(value, int):
         return min(value, pods)
     return math.ceil(int(value.rstrip("%")) * pods / 100)
+
+
+def wave_size(spec: HotUpgradeSpec, pods: int) -> int:
+    """pods: how many can be upgraded hot."""
+    return max(1, share_of(spec.strategy.max_concurrent, pods))
 
 
 def _routed(counts: list[IntOrPercent], weight: int, pods: int) -> Stage:

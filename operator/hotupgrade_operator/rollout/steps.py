@@ -1,9 +1,9 @@
 """The steps of an upgrade. The status holds the current step and when it started, so a restarted
 operator goes on from there.
 
-With steps or an analysis, upgraded pods are held: the old process stays, and the new one serves
-with the weight of the current step. After the last step and the rollback window all pods are
-promoted. A pod that only has to reach the stable revision skips the steps.
+With steps, an analysis or earlyStart, upgraded pods are held: the old process stays, and the new
+one serves with the weight of the current step. After the last step and the rollback window all pods
+are promoted. The way to a revision that is or was stable skips the steps.
 """
 
 import hashlib
@@ -18,29 +18,37 @@ from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.kube.timestamps import EPOCH, format_time, seconds_since
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
-from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.standing import Standing, Standings, lacked_resources
+from hotupgrade_operator.rollout import waves
 from hotupgrade_operator.rollout.pod_counts import SERVING, upgradable, weight_of
 from hotupgrade_operator.rollout.stability import is_young
+from hotupgrade_operator.rollout.stable_versions import was_stable
 from hotupgrade_operator.rollout.stage import Stage, current_stage, is_stepwise
 from hotupgrade_operator.traffic import weights
 
 
 def begin(
-    spec: HotUpgradeSpec, status: HotUpgradeStatus, target: Target, now: datetime
+    seen: Observation, status: HotUpgradeStatus, target: Target, now: datetime
 ) -> HotUpgradeStatus:
     """A new target is a new attempt, from the first step. Changed steps also start from the first,
     and pods that are further stay as they are."""
-    steps, time = _digest(spec.strategy.steps), format_time(now)
+    steps, time = _digest(seen.spec.strategy.steps), format_time(now)
     if status.update_revision == target.revision and status.steps_digest == steps:
         return status
+    same = status.update_revision == target.revision
+    is_first = not status.update_revision
+    back = status.going_back if same else not is_first and was_stable(seen, status, target)
+    skips = back and target.revision != status.stable_revision
     first = msgspec.structs.replace(
         status,
         steps_digest=steps,
-        current_step_index=0,
+        current_step_index=len(seen.spec.strategy.steps) if skips else 0,
         step_started_at=time,
+        first_wave_at="",
         window_started_at="",
+        going_back=back,
     )
-    if status.update_revision == target.revision:
+    if same:
         return first
     return msgspec.structs.replace(
         first,
@@ -64,6 +72,7 @@ def advance(
     steps = seen.spec.strategy.steps
     if not is_stepwise(seen.spec, status, target, standings):
         return status
+    status = waves.with_first_wave(seen.spec, status, standings, now)
     while True:
         stage = current_stage(seen.spec, status, target, standings)
         if status.current_step_index >= len(steps):
@@ -146,7 +155,9 @@ def _with_window(
     serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)
     if status.window_started_at:
         return status if serves else msgspec.structs.replace(status, window_started_at="")
-    reached = stage.pods and _is_reached(seen.spec, status, stage, standings)
+    # A pod that lacks resources may never start. The rolling update for it follows the window.
+    able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
+    reached = stage.pods and _is_reached(seen.spec, status, stage, able)
     if reached and weights.has_weight(seen, stage.route):
         return msgspec.structs.replace(status, window_started_at=format_time(now))
     return status

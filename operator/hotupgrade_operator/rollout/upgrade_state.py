@@ -30,7 +30,7 @@ def advance_upgrade(
     goal, target = decision.goal, decision.target
     rollback = goal is Goal.ROLL_BACK
     if goal is not Goal.REFUSE and not decision.waits_for_rollout:
-        status = steps.begin(seen.spec, status, target, now)
+        status = steps.begin(seen, status, target, now)
     # In a new attempt, pods that failed in the last one can start again.
     if rollback:
         standings = find_rollback_standings(seen, status)

@@ -28,7 +28,7 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
         found.append(Event(EventReason.REQUEST_REFUSED, plan.request.refused, warning=True))
     elif plan.request is not None and plan.request.done:
         found.append(Event(EventReason.REQUEST_CARRIED_OUT, plan.request.done))
-    if after.current_step_index > before.current_step_index:
+    if after.current_step_index > before.current_step_index and not after.going_back:
         found.append(Event(EventReason.STEP_DONE, f"{after.current_step_index} steps are done"))
     old = {c.type: (c.status, c.reason) for c in before.conditions}
     for condition in after.conditions:

@@ -19,8 +19,10 @@ def progress_text(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> str
 
 def _step(seen: Observation, after: HotUpgradeStatus) -> str:
     steps, index = seen.spec.strategy.steps, after.current_step_index
+    if after.going_back:
+        return "; it was stable before, so all pods get it at once"
     if not steps:
-        return ""
+        return "; rollback window" if after.window_started_at else ""
     if index >= len(steps):
         return "; all steps are done" + (", rollback window" if after.window_started_at else "")
     text = msgspec.json.encode(steps[index]).decode()

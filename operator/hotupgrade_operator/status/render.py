@@ -12,7 +12,6 @@ from hotupgrade_api.resource_status import (
     HistoryEntry,
     HotUpgradeStatus,
     Rollout,
-    Weights,
 )
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.kube.timestamps import format_time
@@ -25,14 +24,16 @@ from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.rollout import repeated_rollout
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.rollout.pod_counts import pods_in_flight, updated, weight_of
+from hotupgrade_operator.rollout.pod_counts import pods_in_flight, updated
 from hotupgrade_operator.rollout.stability import is_stable
+from hotupgrade_operator.rollout.stable_versions import with_stable_image
 from hotupgrade_operator.status.completion import is_complete
 from hotupgrade_operator.status.condition_content import ConditionContent
 from hotupgrade_operator.status.conditions import conditions, phase
 from hotupgrade_operator.status.plain_messages import with_plain_messages
 from hotupgrade_operator.status.pod_problems import failed_pods
 from hotupgrade_operator.status.preflight import preflight
+from hotupgrade_operator.status.shares import weights, with_wait
 from hotupgrade_operator.validation.accepted_spec import encode_spec
 
 MAX_FAILED_PODS = 20
@@ -53,7 +54,7 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
         image=seen.image,
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
         preflight=preflight(seen, plan),
-        weights=_weights(plan),
+        weights=weights(plan),
         fallback_revision=_fallback_revision(seen, plan),
         rolled_token=plan.fallback.token if plan.fallback and plan.fallback.rolled else "",
         rollout=_rollout(seen, plan, now),
@@ -80,6 +81,7 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
         target = _with_base_digest(plan)
         after = history.became_stable(after, target, time, seen.spec.revision_history_limit)
         after = msgspec.structs.replace(after, fallback_revision="")  # new pods boot the stable one
+    after = with_wait(seen, _settled(seen, after, plan) if complete else after, plan, now)
     contents = conditions(seen, after, plan, complete)
     after = msgspec.structs.replace(
         after,
@@ -89,6 +91,15 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
         wanted_name=_wanted_name(seen, after),
     )
     return with_plain_messages(after)
+
+
+def _settled(seen: Observation, status: HotUpgradeStatus, plan: Plan) -> HotUpgradeStatus:
+    """Every pod runs the target."""
+    if status.stable_revision != plan.target.revision:
+        return status
+    status = msgspec.structs.replace(status, going_back=False)
+    runs_image = seen.follows_workload and plan.goal is Goal.UPGRADE
+    return with_stable_image(seen, status) if runs_image else status
 
 
 def _wanted_name(seen: Observation, status: HotUpgradeStatus) -> str:
@@ -160,16 +171,6 @@ def _rollout(seen: Observation, plan: Plan, now: datetime) -> Rollout:
         if isinstance(action, StartRollingUpdate):
             return repeated_rollout.started(seen.workload, seen.status.rollout, action.token, now)
     return repeated_rollout.current(seen.workload, seen.status.rollout, seen.status.rollout.token)
-
-
-def _weights(plan: Plan) -> Weights:
-    """The weights of the route, if the operator controls one; otherwise the average of the pods."""
-    if plan.route is not None:
-        return Weights(stable=100 - plan.route, update=plan.route)
-    serving = plan.present
-    held = sum(weight_of(pod) for pod, found in plan.standings if found is Standing.HELD)
-    update = (100 * plan.count(Standing.DONE) + held) // serving if serving else 0
-    return Weights(stable=100 - update, update=update)
 
 
 def _with_base_digest(plan: Plan) -> Target:

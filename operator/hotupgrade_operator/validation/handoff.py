@@ -20,6 +20,11 @@ def activation_problem(activation: Activation | None) -> str:
 
 def signal_problem(spec: HotUpgradeSpec) -> str:
     """In mode Signal the program hands over all its connections at once."""
+    if spec.handoff.signal is not None and spec.strategy.early_start is not None:
+        return (
+            "spec.strategy.earlyStart is set: must not be set in mode Signal, where a new process "
+            "gets users as soon as it runs"
+        )
     if spec.handoff.signal is None or spec.traffic_routing is not None:
         return ""
     for index, step in enumerate(spec.strategy.steps):

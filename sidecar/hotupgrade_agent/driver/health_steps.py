@@ -30,6 +30,7 @@ class HealthSteps:
     async def dark_probe(self, journal: Journal, status: LauncherStatus) -> Journal:
         """Passes after `successThreshold` successful probes in a row, within the ready timeout."""
         health, successes = journal.command.health, 0
+        period = journal.command.dark_probe_seconds or health.period_seconds
         deadline = time.monotonic() + journal.command.handoff.ready_timeout_seconds
         while True:
             problem = await self._health.probe_once(journal, status)
@@ -40,7 +41,7 @@ class HealthSteps:
                 wanted = health.success_threshold
                 problem = problem or f"was healthy {successes} times in a row, not {wanted}"
                 raise Failed(FailureReason.PROBE_FAILED, f"the new process {problem}")
-            if await self._upgrade.changes_within(health.period_seconds, journal):
+            if await self._upgrade.changes_within(period, journal):
                 return self._upgrade.journal or journal
             status = await self._launcher.status()
 

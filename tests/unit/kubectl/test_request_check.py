@@ -118,7 +118,9 @@ def test_what_a_refused_spec_left_as_it_was_can_be_aborted_and_not_promoted() ->
 
 def test_outcome_tells_phase_step_pods_and_what_is_not_ready() -> None:
     condition = {"type": "Ready", "status": "False", "reason": "Upgrading", "message": "1 of 3"}
-    seen = hot_upgrade({"conditions": [condition], "updatedPods": 1}, strategy=STEPS)
+    shares = {"weights": {"stable": 67, "update": 33}, "remainingSeconds": 20}
+    seen = hot_upgrade({"conditions": [condition], "updatedPods": 1, **shares}, strategy=STEPS)
     assert progress(seen) == (
-        "Upgrading; step 1 of 2; 1 of 3 pods updated; stable is 1.8.1; Upgrading: 1 of 3"
+        "Upgrading; step 1 of 2; 1 of 3 pods updated; 33 % of new connections; waits up to 20 s; "
+        "stable is 1.8.1; Upgrading: 1 of 3"
     )

@@ -1,0 +1,57 @@
+"""The command `undo`. It is a request to the operator, unless the HotUpgrade follows the image of
+its workload: then the workload says what runs, so its image is set."""
+
+from rich.console import Console
+
+from hotupgrade_api.request import Verb
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
+from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_kubectl.output.console import show_line
+from hotupgrade_operator.kube.app_container import app_container
+from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.rollout import stable_versions
+from hotupgrade_operator.rollout.stable_versions import StableVersion
+
+
+async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: float) -> None:
+    """to: a version that was stable; empty: the one before. seconds: as for `request`. Raises
+    CommandFailed."""
+    found = await cluster.hot_upgrade(name)
+    if follows_workload(found.spec.artifact):
+        await _set_image(cluster, console, found, to)
+    elif to:
+        revision = _named(stable_versions.stable_revisions(found.status), to)
+        await request(cluster, console, name, new_request(Verb.UNDO_TO, revision), seconds)
+    else:
+        await request(cluster, console, name, new_request(Verb.UNDO), seconds)
+
+
+async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: str) -> None:
+    ref = found.spec.workload_ref
+    workload = f"{ref.kind.lower()}/{ref.name}"
+    images = {each.name: each.image for each in (await cluster.read_workload(ref)).containers}
+    container = app_container(list(images), found.spec.container)
+    if container not in images:
+        raise RequestFailed(f"cannot undo: spec.container must name a container of {workload}")
+    versions = stable_versions.stable_images(found.status)
+    others = (each.key for each in versions if each.key != images[container])
+    image = _named(versions, to) if to else next(others, "")
+    if not image:
+        raise RequestFailed(
+            f"cannot undo: no earlier image of {workload} is recorded as stable; set one with "
+            f"`kubectl set image`, or run `kubectl rollout undo {workload}`"
+        )
+    if image == images[container]:
+        raise RequestFailed(f"cannot undo: {workload} has the image {image} already")
+    await cluster.patch_template(
+        ref, {"spec": {"containers": [{"name": container, "image": image}]}}
+    )
+    show_line(console, f"{found.name}: undo has set the image of {workload} to {image}")
+
+
+def _named(versions: list[StableVersion], name: str) -> str:
+    try:
+        return stable_versions.named(versions, name).key
+    except LookupError as error:
+        raise RequestFailed(f"cannot undo: {error}") from None

@@ -1,0 +1,82 @@
+"""The versions that were stable. Going back to one of them skips steps, analysis and waves."""
+
+from dataclasses import dataclass
+
+import msgspec
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus, StableImage
+from hotupgrade_operator.model.image_source import image_source, tag_of
+from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.revisions import REJECTED, STABLE, Target, entry
+from hotupgrade_operator.validation.followed_image import template_image
+
+
+@dataclass(frozen=True)
+class StableVersion:
+    """key: its revision, or the followed image. names: what a user may call it, the best first."""
+
+    key: str
+    names: tuple[str, ...]
+
+
+def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> bool:
+    """Whether the target was stable with the same image, and has not failed since."""
+    if target.revision == status.stable_revision:
+        return True
+    known = entry(status, target.revision)
+    if known is not None and known.result == REJECTED:
+        return False
+    if target.revision == IMAGE_REVISION:
+        return not seen.follows_workload  # there it stands for any image that is rolled out
+    if known is not None and known.result == STABLE:
+        return (known.base.image if known.base else "") == target.base_image
+    source = image_source(target.artifact)
+    digest = image_digest(source.ref) if source and target.image else ""
+    return bool(digest) and any(each.digest == digest for each in status.stable_images)
+
+
+def with_stable_image(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """Call it when every pod runs the followed image. The history is not enough: it has no entry
+    for an image that came with new pods."""
+    ref = template_image(seen)
+    if seen.followed_image:
+        digests = [image_digest(seen.image.image)]
+    else:
+        ready = (pod for pod in seen.pods if pod.ready and pod.agent)
+        digests = [pod.image_digest for pod in ready if pod.agent and pod.agent.base.image == ref]
+    known = status.stable_images
+    # Nodes may report different digests of one image, so the first one stays.
+    if not digests or (known and known[-1].ref == ref and known[-1].digest in digests):
+        return status
+    images = [*(each for each in known if each.ref != ref), StableImage(ref=ref, digest=digests[0])]
+    most = max(seen.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
+    return msgspec.structs.replace(status, stable_images=images[-most:])
+
+
+def stable_revisions(status: HotUpgradeStatus) -> list[StableVersion]:
+    """The newest first. The last one is the program in the container's image."""
+    found = [e for e in status.history if e.result == STABLE and e.revision != IMAGE_REVISION]
+    versions = [StableVersion(e.revision, (e.version or e.revision, e.revision)) for e in found]
+    return [*reversed(versions), StableVersion(IMAGE_REVISION, (IMAGE_REVISION,))]
+
+
+def stable_images(status: HotUpgradeStatus) -> list[StableVersion]:
+    """The followed images, the newest first. Earlier releases recorded them only in the history."""
+    hot = {e.image: e.revision for e in status.history if e.result == STABLE and e.image}
+    refs = dict.fromkeys(reversed([*hot, *(each.ref for each in status.stable_images)]))
+    return [StableVersion(ref, (tag_of(ref) or ref, ref, hot.get(ref, ref))) for ref in refs]
+
+
+def named(versions: list[StableVersion], name: str) -> StableVersion:
+    """Raises LookupError, whose message lists what can be named."""
+    found = [each for each in versions if name in each.names]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        keys = ", ".join(each.key for each in found)
+        raise LookupError(f"several stable versions are called {name!r}: must be one of {keys}")
+    names = ", ".join(each.names[0] for each in versions)
+    choice = f"must be one of {names}" if names else "none is recorded"
+    raise LookupError(f"{name[:80]!r} is no version that was stable: {choice}")
