@@ -134,7 +134,7 @@ constraints:  ## updates all Python dependencies; run the tests afterwards
 	.newest/bin/pip install --quiet --disable-pip-version-check '.[demo,dev]'
 	.newest/bin/pip freeze --all --exclude hotupgrade --exclude pip >constraints.txt
 	.newest/bin/pip install --quiet --disable-pip-version-check uv
-	$(LOCK) --output-file deploy/requirements-operator.txt pyproject.toml
+	$(LOCK) --output-file deploy/requirements-operator.txt pyproject.toml --no-emit-package docker --no-emit-package oras
 	$(LOCK) --output-file deploy/requirements-agent.txt --group agent
 	$(LOCK) --output-file deploy/requirements-images.txt --group images
 	rm -r .newest

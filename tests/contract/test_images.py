@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from tests.cluster import versions
+from tests.cluster.images.python import requirements
 
 ROOT = Path(__file__).resolve().parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())
@@ -153,8 +154,7 @@ def test_every_package_that_an_image_installs_has_a_known_hash(dockerfile: str) 
 
 @pytest.mark.parametrize("part", ["agent", "operator", "images"])
 def test_what_is_locked_is_what_was_tried_and_is_asked_for(part: str) -> None:
-    groups = PROJECT["dependency-groups"]
-    wanted = groups.get(part, PROJECT["project"]["dependencies"])
+    wanted = requirements(part)
     locked, tried = (
         {canonical(line): line.split("==")[1].split()[0] for line in lines if "==" in line}
         for lines in (

@@ -23,12 +23,17 @@ PACKAGES_OF = {
 SCRIPT = "#!/usr/bin/python3 -s\nimport sys\nfrom {module} import main\nsys.exit(main())\n"
 
 
+def requirements(part: str) -> list[str]:
+    """Of `operator`, or of a dependency group of pyproject.toml."""
+    pyproject = tomllib.loads((ROOT / "pyproject.toml").read_text())
+    groups = pyproject["dependency-groups"]
+    every = pyproject["project"]["dependencies"]
+    return groups.get(part) or [e for e in every if e.partition(">")[0] not in groups["plugin"]]
+
+
 def dependencies(part: str) -> Layer:
     """The dependencies of `operator` or `agent`, in the versions of constraints.txt."""
-    pyproject = tomllib.loads((ROOT / "pyproject.toml").read_text())
-    constraints = ROOT / "constraints.txt"
-    groups = pyproject["dependency-groups"]
-    wanted = groups["agent"] if part == "agent" else pyproject["project"]["dependencies"]
+    constraints, wanted = ROOT / "constraints.txt", requirements(part)
 
     def build(target: Path) -> None:
         installed = target.with_name("installed")
