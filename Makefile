@@ -108,6 +108,7 @@ bench-peers: $(VENV)/stamp  ## compares with other ways to replace a server; wri
 	$(BIN)/python -m bench.peers $(ONLY)
 
 manifests: $(VENV)/stamp crd  ## writes the plain manifest from the chart
+	$(BIN)/python -m tests.chart_defaults
 	$(BIN)/python -m tests.chart deploy/hotupgrade.yaml
 
 dashboard: $(VENV)/stamp  ## writes the Grafana dashboard from deploy/monitoring

@@ -110,3 +110,5 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/how-to/mo
   dashboard:  # a ConfigMap for the sidecar of Grafana, which selects it by label
     enabled: false
     labels: {grafana_dashboard: "1"}
+
+keysDigest: "385fedd5ead2"  # do not set: tells the values of this release from those that --reuse-values kept

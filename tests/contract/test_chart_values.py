@@ -1,6 +1,7 @@
 """The chart's values: what is wrong is refused before it is installed, and all are described."""
 
 import json
+import shutil
 import subprocess
 from collections.abc import Iterator
 from typing import Any
@@ -9,6 +10,7 @@ import pytest
 import yaml
 
 from hotupgrade_operator.agent_resources import DEFAULT
+from tests import chart_defaults
 from tests.chart import CHART, render
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
@@ -158,3 +160,29 @@ def test_every_value_that_may_be_set_is_shown_with_its_default() -> None:
 
 def test_charts_of_charts_may_pass_their_globals() -> None:
     render("global.imageRegistry=example.com")
+
+
+def test_added_values_are_up_to_date():
+    for file, content in chart_defaults.files().items():
+        assert file.read_text() == content, "run `make manifests`"
+
+
+@pytest.mark.parametrize("released", chart_defaults.RELEASED_VALUES, ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "values",
+    [
+        "operator.replicas=2",
+        "images.enabled=true,agent.artifacts.httpProxy=http://proxy:3128,istio.enabled=true",
+        "operator.resources=null,networkPolicy.enabled=false",
+    ],
+)
+def test_reused_values_of_a_release_get_the_newer_defaults(released, values, tmp_path):
+    """`helm upgrade --reuse-values` puts the old values in place of the chart's."""
+    chart = shutil.copytree(CHART, tmp_path / "hotupgrade")
+    shutil.copy(released, chart / "values.yaml")
+    assert render(values, chart=chart) == render(values)
+
+
+def test_null_removes_a_default_that_the_first_release_did_not_have():
+    assert "AGENT_NO_PROXY" in render()
+    assert "AGENT_NO_PROXY" not in render("agent.artifacts.noProxy=null")
