@@ -5,7 +5,7 @@ BIN := $(VENV)/bin
 # Without the test cluster's builds of Kubernetes and Istio, which are too large to check.
 GO_MODULES := $(dir $(shell git ls-files '*go.mod' ':!tests/cluster/kubebox' ':!tests/cluster/istiod'))
 VERSION := $(shell sed -n 's/^VERSION = "\(.*\)"/\1/p' api/hotupgrade_api/program_version.py)
-KUBERNETES := 1.34 1.37  # the oldest that the chart supports, and that of the e2e tests
+KUBERNETES := 1.33 1.37  # the oldest that the chart supports, and that of the e2e tests
 # Tests start thousands of processes, and each would compile the project.
 unexport PYTHONDONTWRITEBYTECODE
 

@@ -5,7 +5,7 @@ type: application
 version: 0.1.0
 appVersion: 0.1.0
 # Image changes of native sidecars in running pods, and the CEL functions of the admission policies.
-kubeVersion: ">=1.34.0-0"
+kubeVersion: ">=1.33.0-0"
 keywords: [hot-upgrade, zero-downtime, operator]
 annotations:
   artifacthub.io/license: Apache-2.0

@@ -21,7 +21,7 @@ from hotupgrade_api.request import Verb
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands import show
+from hotupgrade_kubectl.commands import enable_options, show
 from hotupgrade_kubectl.commands.request import new_request, request
 from hotupgrade_kubectl.commands.undo import undo
 from hotupgrade_kubectl.commands.wait import wait
@@ -59,8 +59,10 @@ def _output_options() -> argparse.ArgumentParser:
 
 def ordered(words: Sequence[str]) -> list[str]:
     """Moves options behind the verb, where argparse expects them: kubectl accepts them anywhere."""
-    with_value = [_connection_options(), _output_options()]
-    before = argparse.ArgumentParser(PROGRAM, USAGE, add_help=False, parents=with_value)
+    before = argparse.ArgumentParser(
+        PROGRAM, USAGE, add_help=False, parents=[_connection_options()]
+    )
+    before.add_argument("-o", "--output")
     before.add_argument("--timeout")
     before.add_argument("rest", nargs=argparse.REMAINDER)
     given, others = before.parse_known_args(words)
@@ -115,6 +117,9 @@ def parser() -> argparse.ArgumentParser:
             command.add_argument("--to", default="", metavar="VERSION", help=which)
         command.add_argument("--timeout", type=_seconds, default=TIMEOUT_SECONDS, metavar="SECONDS")
         command.add_argument("--no-wait", action="store_true", help="do not wait for the operator")
+    enabler = verbs.add_parser("enable", parents=[options], help=enable_options.HELP)
+    enable_options.add_to(enabler)
+    enabler.add_argument("--timeout", type=_seconds, default=TIMEOUT_SECONDS, metavar="SECONDS")
     linter = verbs.add_parser(
         "lint", parents=[options, output], help="check manifests without a cluster"
     )
@@ -187,6 +192,10 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
             await show.list_all(cluster, console, arguments.all_namespaces, as_json)
         case "history":
             await show.history(cluster, console, arguments.name, as_json)
+        case "enable":
+            from hotupgrade_kubectl.commands.enable import enable  # noqa: PLC0415  (loads slowly)
+
+            await enable(cluster, console, enable_options.read(arguments))
         case "undo":
             seconds = 0.0 if arguments.no_wait else arguments.timeout
             await undo(cluster, console, arguments.name, arguments.to, seconds)

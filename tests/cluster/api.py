@@ -12,6 +12,7 @@ SECONDS = 10.0
 WRITE_SECONDS = 60.0  # a write may wait for webhooks
 CONNECTIONS = 10  # that stay open
 STRICT = "fieldValidation=Strict"  # as kubectl: unknown fields are errors
+STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
 
 class ApiUnreachable(Exception):
@@ -45,6 +46,10 @@ class Api:
         """Raises ApiUnreachable."""
         _accepted(path, self._request("POST", f"{path}?{STRICT}", manifest))
 
+    def patch(self, path: str, change: object) -> None:
+        """A strategic merge patch. Raises ApiUnreachable."""
+        _accepted(path, self._request("PATCH", path, change))
+
     def refusal(self, path: str, manifest: object) -> str:
         """Why the API server refuses the content of an object, or empty. Raises ApiUnreachable."""
         answer = self._request("POST", f"{path}?{STRICT}&dryRun=All", manifest)
@@ -58,8 +63,9 @@ class Api:
     def _request(
         self, method: str, path: str, body: object, seconds: float = WRITE_SECONDS
     ) -> urllib3.BaseHTTPResponse:
+        headers = {"Content-Type": STRATEGIC_MERGE} if method == "PATCH" else None
         try:
-            return self._pool.request(method, path, json=body, timeout=seconds)
+            return self._pool.request(method, path, json=body, headers=headers, timeout=seconds)
         except urllib3.exceptions.HTTPError as error:
             raise ApiUnreachable(f"{path}: {error}") from error
 

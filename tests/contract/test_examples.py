@@ -74,7 +74,7 @@ def test_the_pods_are_restricted(example: str) -> None:
     assert all(c["securityContext"]["readOnlyRootFilesystem"] for c in pod["containers"])
 
 
-@pytest.mark.parametrize("kubernetes", ["1.34", "1.37"])
+@pytest.mark.parametrize("kubernetes", ["1.33", "1.37"])
 @pytest.mark.parametrize("example", EXAMPLES)
 def test_kubernetes_knows_every_field_of_the_rest(example: str, kubernetes: str) -> None:
     for document in documents(example):

@@ -62,6 +62,10 @@ class Cluster:
         """Why the API server refuses this as a new HotUpgrade, or empty. Changes nothing."""
         return self._api.refusal(_path("hotupgrade", namespace), manifest)
 
+    def patch(self, kind: str, namespace: str, name: str, change: Object) -> None:
+        """As `kubectl patch`, without the time that kubectl takes to start."""
+        self._api.patch(f"{_path(kind, namespace)}/{name}", change)
+
     def delete_all(self, kind: str, namespace: str) -> None:
         """Does not wait until they are gone."""
         self._api.delete(_path(kind, namespace))

@@ -36,6 +36,7 @@ class Registry:
 
     folder: Path
     log: Path
+    address: str = ADDRESS
 
     def push(self, tag: str, version: str, **variables: str) -> str:
         """An image with this version of the Go server. Returns its name."""
@@ -67,13 +68,17 @@ class Registry:
         manifest = content[_blob(described)]
         parts = json.loads(manifest)
         for part in (parts["config"], *parts["layers"]):
-            self._upload(part["digest"], content[_blob(part)])
-        self._send("PUT", f"http://{ADDRESS}/v2/web/manifests/{tag}", manifest, MANIFEST)
-        return f"{ADDRESS}/web:{tag}"
+            self.upload(part["digest"], content[_blob(part)])
+        return self.push_manifest(tag, manifest)
 
-    def _upload(self, digest: str, content: bytes) -> None:
+    def push_manifest(self, tag: str, manifest: bytes, kind: str = MANIFEST) -> str:
+        """Returns the image's name."""
+        self._send("PUT", f"http://{self.address}/v2/web/manifests/{tag}", manifest, kind)
+        return f"{self.address}/web:{tag}"
+
+    def upload(self, digest: str, content: bytes) -> None:
         """https://github.com/opencontainers/distribution-spec: a POST, then a PUT."""
-        place = self._send("POST", f"http://{ADDRESS}/v2/web/blobs/uploads/")
+        place = self._send("POST", f"http://{self.address}/v2/web/blobs/uploads/")
         separator = "&" if "?" in place else "?"
         self._send("PUT", f"{place}{separator}digest={digest}", content, "application/octet-stream")
 
@@ -105,27 +110,40 @@ def pull_secret() -> Object:
 
 @contextmanager
 def registry(folder: Path, log: Path) -> Iterator[Registry]:
-    logins, config = folder / "htpasswd", folder / "config.yaml"
+    with serving(Registry(folder, log), PUBLIC, password_login(folder)) as images:
+        yield images
+
+
+def password_login(folder: Path) -> Object:
+    logins = folder / "htpasswd"
     logins.write_text(f"{USER}:{HASHED}\n")
+    return {"htpasswd": {"realm": "images", "path": str(logins)}}
+
+
+@contextmanager
+def serving(images: Registry, public: str, login: Object | None) -> Iterator[Registry]:
+    """public: a second address. login: the section `auth` of its configuration."""
+    folder, log = images.folder, images.log
+    config = folder / f"config-{images.address}.yaml"
     written = {
         "version": "0.1",
         "log": {"level": "warn"},
         "storage": {"filesystem": {"rootdirectory": str(folder / "data")}},
-        "http": {"addr": ADDRESS, "debug": {"addr": PUBLIC}},
+        "http": {"addr": images.address, "debug": {"addr": public}},
         "health": {"storagedriver": {"enabled": True}},
-        "auth": {"htpasswd": {"realm": "images", "path": str(logins)}},
+        **({"auth": login} if login else {}),
     }
     config.write_text(yaml.safe_dump(written))
-    with running(["docker-registry", "serve", str(config)], log, f"http://{PUBLIC}/debug/health"):
-        until("the registry asks for a login", _asks_for_login)
-        yield Registry(folder, log)
+    with running(["docker-registry", "serve", str(config)], log, f"http://{public}/debug/health"):
+        until("the registry answers", lambda: _answers(images.address))
+        yield images
 
 
-def _asks_for_login() -> bool:
+def _answers(address: str) -> bool:
     try:
-        urllib.request.urlopen(f"http://{ADDRESS}/v2/", timeout=5)
+        urllib.request.urlopen(f"http://{address}/v2/", timeout=5).close()
     except urllib.error.HTTPError as error:
         return error.code == 401
     except OSError:
         return False
-    return False
+    return True

@@ -51,6 +51,12 @@ async def get(
     return await _answer(api, what, ("GET", path), query_params=list((query or {}).items()))
 
 
+async def create(api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]) -> None:
+    """Raises as get does."""
+    headers = {"Content-Type": "application/json"}
+    await _answer(api, what, ("POST", path), header_params=headers, body=whole)
+
+
 async def merge(
     api: client.ApiClient, what: str, path: str, patch: Mapping[str, Any], kind: str = MERGE
 ) -> None:

@@ -1,4 +1,4 @@
-"""Reads HotUpgrades, pods and Events from the API server, and writes the request annotation."""
+"""Reads HotUpgrades, pods and Events from the API server, and writes what commands change."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -20,6 +20,7 @@ from hotupgrade_kubectl.client.api_request import (
     CannotReach,
     NotFound,
     Refused,
+    create,
     get,
     merge,
 )
@@ -55,6 +56,10 @@ class _HotUpgrades(msgspec.Struct):
     items: list[StoredHotUpgrade]
 
 
+class _Written(msgspec.Struct):
+    spec: dict[str, Any] = {}
+
+
 class Cluster:
     """One namespace, unless a method says otherwise."""
 
@@ -62,11 +67,28 @@ class Cluster:
         self._api = api
         self._namespace = namespace
 
+    @property
+    def namespace(self) -> str:
+        return self._namespace
+
     async def hot_upgrade(self, name: str) -> HotUpgrade:
         """Raises NotFound and CannotReach, as the others do."""
-        what = f"read HotUpgrade {name} in namespace {self._namespace}"
-        raw = await get(self._api, what, HOT_UPGRADES.path(self._namespace, name))
-        return _decoded(what, raw, StoredHotUpgrade).read()
+        return (await self._read_hot_upgrade(name, StoredHotUpgrade)).read()
+
+    async def hot_upgrade_spec(self, name: str) -> dict[str, Any]:
+        """As it is stored."""
+        return (await self._read_hot_upgrade(name, _Written)).spec
+
+    async def create_hot_upgrade(self, whole: Mapping[str, Any]) -> None:
+        what = f"create a HotUpgrade in namespace {self._namespace}"
+        try:
+            await create(self._api, what, HOT_UPGRADES.path(self._namespace), whole)
+        except NotFound as error:
+            raise NotFound(f"{error}; install the chart of hotupgrade first") from error
+
+    async def patch_hot_upgrade(self, name: str, patch: Mapping[str, Any]) -> None:
+        what = f"patch HotUpgrade {name} in namespace {self._namespace}"
+        await merge(self._api, what, HOT_UPGRADES.path(self._namespace, name), patch)
 
     async def hot_upgrades(self, everywhere: bool) -> list[HotUpgrade]:
         where = "all namespaces" if everywhere else f"namespace {self._namespace}"
@@ -104,9 +126,8 @@ class Cluster:
 
     async def request(self, name: str, request: Request) -> None:
         """Patches one annotation, so the user needs only the permission to patch HotUpgrades."""
-        what = f"patch HotUpgrade {name} in namespace {self._namespace}"
         body = {"metadata": {"annotations": {ANNOTATION_REQUEST: str(request)}}}
-        await merge(self._api, what, HOT_UPGRADES.path(self._namespace, name), body)
+        await self.patch_hot_upgrade(name, body)
 
     async def workload(self, ref: WorkloadRef) -> bytes:
         """A workload of apps/v1, as the API server returns it."""
@@ -144,6 +165,11 @@ class Cluster:
             if not pods.metadata.continue_:
                 return found
             query["continue"] = pods.metadata.continue_
+
+    async def _read_hot_upgrade(self, name: str, kind: type[T]) -> T:
+        what = f"read HotUpgrade {name} in namespace {self._namespace}"
+        raw = await get(self._api, what, HOT_UPGRADES.path(self._namespace, name))
+        return _decoded(what, raw, kind)
 
     async def _events(self, name: str) -> list[Event]:
         """The oldest first."""

@@ -43,7 +43,7 @@ async def request(
             if not seconds:
                 show_line(console, f"{name}: {verb.value} requested")
                 return
-            after = await _until(
+            after = await until(
                 cluster, name, lambda found: found.status.handled_request == str(wanted)
             )
     except TimeoutError:
@@ -61,10 +61,10 @@ async def _current(cluster: Cluster, name: str, wait: bool) -> HotUpgrade:
     """wait: until the status is about the current spec. Before that, the check could be wrong."""
     if not wait:
         return await cluster.hot_upgrade(name)
-    return await _until(cluster, name, lambda found: found.is_observed)
+    return await until(cluster, name, lambda found: found.is_observed)
 
 
-async def _until(cluster: Cluster, name: str, check: Callable[[HotUpgrade], bool]) -> HotUpgrade:
+async def until(cluster: Cluster, name: str, check: Callable[[HotUpgrade], bool]) -> HotUpgrade:
     """The caller sets a timeout."""
     while True:
         found = await cluster.hot_upgrade(name)

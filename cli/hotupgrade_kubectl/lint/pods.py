@@ -52,21 +52,25 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         template = msgspec.convert(raw, Template)
     except msgspec.ValidationError as error:
         return [workload.finding(TEMPLATE, f"cannot read the pod template: {error}")]
-    before = pod_of(template)
-    found = [*_label(hot_upgrade, workload, template), *_ports(workload, before["spec"])]
+    found = [*_label(hot_upgrade, workload, template), *_ports(workload, pod_of(template)["spec"])]
     found += selector.checked(workload, whole.get("selector"), template)
+    try:
+        record = injection_record(template, spec)
+    except (NotInjected, ValueError) as error:
+        field = "hostNetwork" if template.spec.host_network else "containers"
+        return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
+    found += _replaces(hot_upgrade, template, record.container, spec)
+    return [*found, *_probes(workload, record, spec)]
+
+
+def injection_record(template: Template, spec: HotUpgradeSpec) -> InjectionRecord:
+    """What the webhook would record on a pod. Raises NotInjected and ValueError."""
     # Image, CA bundle and ports do not matter for the result.
     what = Injection(
         uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
     )
-    try:
-        pod = inject(before, what)
-    except (NotInjected, ValueError) as error:
-        field = "hostNetwork" if template.spec.host_network else "containers"
-        return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
-    record = decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
-    found += _replaces(hot_upgrade, template, record.container, spec)
-    return [*found, *_probes(workload, record, spec)]
+    pod = inject(pod_of(template), what)
+    return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
 
 
 def _misfits(workload: Document, template: Object) -> list[Finding]:

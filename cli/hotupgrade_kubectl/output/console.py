@@ -1,8 +1,11 @@
 """Writes to the terminal, or to another program that reads the output."""
 
+import re
+from collections.abc import Iterable
 from typing import TextIO
 
 import msgspec
+import yaml
 from rich.console import Console
 from rich.segment import Segments
 from rich.table import Table
@@ -10,6 +13,16 @@ from rich.table import Table
 from hotupgrade_api.plain_text import json_lines, one_line
 
 WIDE = 4096  # characters: no line is broken
+
+
+class _Dumper(yaml.SafeDumper):
+    """Also quotes texts such as `y` and `12e3`, which only kubectl reads as another type."""
+
+
+_Dumper.add_implicit_resolver("tag:yaml.org,2002:bool", re.compile(r"[yYnN]\Z"), "yYnN")
+_Dumper.add_implicit_resolver(
+    "tag:yaml.org,2002:float", re.compile(r"[-+]?[0-9.][0-9a-fA-FoOxX_.+-]*\Z"), "-+.0123456789"
+)
 
 
 def console_for(stdout: TextIO) -> Console:
@@ -31,3 +44,8 @@ def show_table(console: Console, table: Table) -> None:
 def show_json(console: Console, value: object) -> None:
     text = msgspec.json.format(msgspec.json.encode(value), indent=2).decode()
     console.print(json_lines(text), soft_wrap=True)
+
+
+def show_yaml(console: Console, comments: Iterable[str], documents: Iterable[object]) -> None:
+    head = "".join(f"# {one_line(line)}\n" for line in comments)
+    console.file.write(head + yaml.dump_all(documents, Dumper=_Dumper, sort_keys=False))

@@ -40,6 +40,7 @@ async def operated(plugin: Plugin, tmp_path: Path) -> AsyncIterator[Plugin]:
         **os.environ,
         "KUBECONFIG": str(plugin.kubeconfig),
         "HOTUPGRADE_OPERATOR_BIND_ADDRESS": "127.0.0.1",
+        "HOTUPGRADE_OPERATOR_FOLLOW_IMAGES": "true",
         "HOTUPGRADE_OPERATOR_METRICS_PORT": str(free_port()),
     }
     with (tmp_path / "operator.log").open("wb") as log:

@@ -1,0 +1,82 @@
+"""Runs in the tests' cluster. Measures each way in turn, and writes the page."""
+
+import os
+import tempfile
+import time
+from collections.abc import Iterator
+from datetime import UTC, datetime
+from pathlib import Path
+
+from bench.followed_image import clients, page, ways
+from bench.followed_image.page import Run
+from bench.followed_image.ways import Way
+from bench.processes import ROOT
+from bench.report import machine
+from tests.cluster.layout import DATA_VARIABLE, Layout
+from tests.e2e.cluster import Cluster
+from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.registry import Registry, registry
+from tests.e2e.release import install
+from tests.functional.launcher_process import go_build
+
+PAGE = ROOT / "docs" / "performance-images.md"
+START_SECONDS = (0, 0, 0, 10)  # of the app in each run; short runs vary more
+REST_SECONDS = 2.0  # of requests before and after a change
+
+
+def push(images: Registry, version: str, start_seconds: int) -> str:
+    server = go_build("bench/server", "bench-server", version=version, delay=f"{start_seconds}s")
+    return images.push_server(version, server)
+
+
+def measure(namespace: Namespace, way: Way, image: str, start_seconds: int) -> Run:
+    address, version = namespace.service_address("web"), image.rpartition(":")[2]
+    namespace.until("the Service answers", lambda: clients.ask(address))
+    before = {pod.uid: pod.restarts for pod in namespace.pods("web")}
+    with clients.requests(address) as answers:
+        time.sleep(REST_SECONDS)
+        began = time.monotonic()
+        way.change(namespace, image)
+        time.sleep(REST_SECONDS)
+    if answers[-1][1] != version:
+        raise SystemExit(f"{way.name}: the last answer is {answers[-1][1]!r}, not {version}")
+    after = namespace.pods("web")
+    return Run(
+        way=way.name,
+        start_seconds=start_seconds,
+        seconds=max(at for at, answer in answers if answer not in ("", version)) - began,
+        replaced=sum(pod.uid not in before for pod in after),
+        restarts=sum(pod.restarts - before.get(pod.uid, 0) for pod in after),
+        failed=sum(not answer for _, answer in answers),
+        requests=len(answers),
+        load=os.getloadavg()[0],
+    )
+
+
+def runs_of(way: Way, namespace: Namespace, images: Registry) -> Iterator[Run]:
+    """Each run gets an image of its own, so that the node has to pull it."""
+    planned = [(push(images, f"{namespace.name}-{n}", s), s) for n, s in enumerate(START_SECONDS)]
+    namespace.cluster.create_namespace(namespace.name, {})
+    way.prepare(namespace, ways.deployment(push(images, "first", 0)))
+    for image, start_seconds in planned:
+        run = measure(namespace, way, image, start_seconds)
+        print(run, flush=True)
+        yield run
+    namespace.cluster.kubectl("delete", "namespace", namespace.name, "--wait=true")
+
+
+def main() -> None:
+    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
+    cluster.create_namespace(OPERATOR_NAMESPACE, {})
+    install(cluster)
+    runs: list[Run] = []
+    log = cluster.layout.logs / "registry.log"
+    with tempfile.TemporaryDirectory() as folder, registry(Path(folder), log) as images:
+        for number, way in enumerate(ways.WAYS):
+            runs += runs_of(way, Namespace(cluster, f"way{number}"), images)
+    PAGE.write_text(page.render(runs, datetime.now(UTC).strftime("%Y-%m-%d"), machine()))
+    print(PAGE.read_text())
+
+
+if __name__ == "__main__":
+    main()

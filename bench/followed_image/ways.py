@@ -1,0 +1,137 @@
+"""Three ways to bring a new image to the pods of a Deployment."""
+
+import time
+from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_kubectl.lint import enabling
+from tests.e2e import manifests
+from tests.e2e.cluster import Object
+from tests.e2e.manifests import GO, Options
+from tests.e2e.namespace import Namespace
+from tests.e2e.pod import Pod
+from tests.e2e.registry import PULL_SECRET, pull_secret
+
+PODS = 6
+AT_A_TIME = 2  # 25 %, rounded up, as in the other ways
+PRE_STOP_SECONDS = 5
+OUT_OF_SERVICE_SECONDS = 1  # for kube-proxy to learn that a pod is not ready
+MOST_SECONDS = 300.0
+GATE = "example.com/in-place"
+
+
+@dataclass(frozen=True)
+class Way:
+    """prepare: creates the workload. change: brings an image, and returns when all is over."""
+
+    name: str
+    prepare: Callable[[Namespace, Object], None]
+    change: Callable[[Namespace, str], None]
+
+
+def deployment(image: str) -> Object:
+    """With a readiness probe each second, and without a HotUpgrade."""
+    options = Options(replicas=PODS, pull_secrets=(PULL_SECRET,))
+    made = manifests.deployment("web", replace(GO, image=image), options)
+    template = made["spec"]["template"]
+    del template["metadata"]["labels"][LABEL_NAME]
+    template["spec"]["terminationGracePeriodSeconds"] = 30
+    return made
+
+
+def _create(namespace: Namespace, workload: Object) -> None:
+    namespace.apply(pull_secret(), manifests.service("web"), workload)
+
+
+def _until_rolled_out(namespace: Namespace) -> None:
+    namespace.kubectl("rollout", "status", "deployment/web", f"--timeout={MOST_SECONDS:g}s")
+
+
+def _set_image(namespace: Namespace, image: str) -> None:
+    template = {"spec": {"containers": [{"name": "web", "image": image}]}}
+    namespace.cluster.patch("deployment", namespace.name, "web", {"spec": {"template": template}})
+
+
+def _prepare_rolling(namespace: Namespace, workload: Object) -> None:
+    workload["spec"]["strategy"] = {"rollingUpdate": {"maxSurge": "25%", "maxUnavailable": 0}}
+    (app,) = workload["spec"]["template"]["spec"]["containers"]
+    app["lifecycle"] = {"preStop": {"sleep": {"seconds": PRE_STOP_SECONDS}}}
+    _create(namespace, workload)
+    _until_rolled_out(namespace)
+
+
+def _roll(namespace: Namespace, image: str) -> None:
+    def only_new_pods() -> bool:
+        pods = namespace.cluster.list("pod", namespace.name)
+        return all(pod["spec"]["containers"][0]["image"] == image for pod in pods)
+
+    _set_image(namespace, image)
+    namespace.until("the old pods are gone", only_new_pods, MOST_SECONDS)
+
+
+def _prepare_hot(namespace: Namespace, workload: Object) -> None:
+    spec = enabling.new_spec("Deployment", "web")
+    namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec))
+    namespace.until("the operator has seen it", lambda: namespace.condition("web", "Ready"))
+    _create(namespace, enabling.labelled(workload, "web"))
+    _until_rolled_out(namespace)
+    namespace.until_condition("web", "Ready", "Upgraded")
+
+
+def _upgrade_hot(namespace: Namespace, image: str) -> None:
+    def in_window() -> bool:
+        status = namespace.status("web")
+        return status.image.ref == image and bool(status.window_started_at and status.wait_ends_at)
+
+    _set_image(namespace, image)
+    namespace.until("every pod has flipped", in_window, MOST_SECONDS)
+    # The old version answers no more. Waiting for the window would only make the run longer.
+    namespace.request("web", "promote")
+    namespace.until_condition("web", "Ready", "Upgraded")
+    _until_rolled_out(namespace)
+
+
+def _prepare_in_place(namespace: Namespace, workload: Object) -> None:
+    workload["spec"]["template"]["spec"]["readinessGates"] = [{"conditionType": GATE}]
+    _create(namespace, workload)
+    namespace.until("every pod exists", lambda: len(namespace.pods("web")) == PODS)
+    for pod in namespace.pods("web"):
+        _set_gate(namespace, pod, "True")
+    _until_rolled_out(namespace)
+
+
+def _change_in_place(namespace: Namespace, image: str) -> None:
+    """As OpenKruise does: a pod leaves the Service, and the kubelet restarts its container."""
+
+    def one(pod: Pod) -> None:
+        def restarted() -> bool:
+            raw = namespace.cluster.get("pod", namespace.name, pod.name) or {}
+            (app,) = raw["status"]["containerStatuses"]
+            return bool(app["restartCount"] > pod.restarts and app["ready"])
+
+        _set_gate(namespace, pod, "False")
+        namespace.until("the pod is not ready", lambda: not namespace.pod(pod.name).ready)
+        time.sleep(OUT_OF_SERVICE_SECONDS)
+        change = {"spec": {"containers": [{"name": "web", "image": image}]}}
+        namespace.cluster.patch("pod", namespace.name, pod.name, change)
+        namespace.until("the container has restarted", restarted, MOST_SECONDS)
+        _set_gate(namespace, pod, "True")
+        namespace.until("the pod is ready", lambda: namespace.pod(pod.name).ready)
+
+    with ThreadPoolExecutor(AT_A_TIME) as pool:
+        list(pool.map(one, namespace.pods("web")))
+
+
+def _set_gate(namespace: Namespace, pod: Pod, status: str) -> None:
+    change = {"status": {"conditions": [{"type": GATE, "status": status}]}}
+    namespace.cluster.patch("pod", namespace.name, f"{pod.name}/status", change)
+
+
+ROLLING = Way("rolling update", _prepare_rolling, _roll)
+WAYS = (
+    ROLLING,
+    Way("image changed in place", _prepare_in_place, _change_in_place),
+    Way("HotUpgrade", _prepare_hot, _upgrade_hot),
+)

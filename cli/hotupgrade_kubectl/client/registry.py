@@ -1,0 +1,131 @@
+"""Reads the configuration of a container image from its registry. No layer is pulled.
+
+https://github.com/opencontainers/distribution-spec/blob/main/spec.md#pull
+"""
+
+import hashlib
+import ipaddress
+from collections.abc import Mapping
+from http import HTTPStatus
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+import docker.auth
+import docker.errors
+import msgspec
+import oras.auth
+import requests
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_kubectl.client.registry_login import find_login
+from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.objects.image import ImageConfig, Manifest
+from hotupgrade_operator.model.image_source import TAG, tag_of
+
+T = TypeVar("T")
+
+TIMEOUT_SECONDS = 20.0
+MOST_BYTES = 4 << 20  # the specification's limit for a manifest
+DOCKER_HUB = "registry-1.docker.io"
+MANIFESTS = (
+    "application/vnd.oci.image.index.v1+json",
+    "application/vnd.oci.image.manifest.v1+json",
+    "application/vnd.docker.distribution.manifest.list.v2+json",
+    "application/vnd.docker.distribution.manifest.v2+json",
+)
+DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
+
+
+class CannotReadImage(CommandFailed):
+    """The registry cannot be reached, refuses the login, or does not have the image."""
+
+
+class _Session(requests.Session):
+    """With a timeout, which oras does not set for its requests of tokens."""
+
+    def request(self, *arguments: Any, **options: Any) -> requests.Response:
+        return super().request(*arguments, **{"timeout": TIMEOUT_SECONDS, **options})
+
+
+def read_config(image: str, architecture: str, environment: Mapping[str, str]) -> ImageConfig:
+    """architecture: preferred among the platforms of the image. Raises CannotReadImage."""
+    name, _, digest = image.partition("@")
+    try:
+        with _Session() as session:
+            repository = _Repository(session, TAG.sub("", name), environment)
+            manifest = repository.read("manifests", digest or tag_of(name) or "latest", Manifest)
+            if platform := manifest.for_linux(architecture):
+                manifest = repository.read("manifests", platform, Manifest)
+            if manifest.config is None:
+                raise ValueError("it is no image for Linux")
+            return repository.read("blobs", manifest.config.digest, ImageConfig)
+    except (OSError, ValueError, docker.errors.DockerException) as error:
+        raise CannotReadImage(
+            f"cannot read the command of the image {image}: {error}; or name it with --command"
+        ) from error
+
+
+class _Repository:
+    def __init__(self, session: _Session, name: str, environment: Mapping[str, str]) -> None:
+        self._registry, path = docker.auth.resolve_repository_name(name)
+        host = self._registry
+        if host == docker.auth.INDEX_NAME:
+            host, path = DOCKER_HUB, path if "/" in path else f"library/{path}"
+        self._url = f"https://{host}/v2/{path}"
+        self._session, self._environment = session, environment
+        self._headers = {"Accept": ", ".join(MANIFESTS)}
+        session.auth = lambda request: request  # otherwise ~/.netrc replaces our header
+
+    def read(self, part: str, reference: str, kind: type[T]) -> T:
+        """Raises OSError and ValueError."""
+        with self._authorized(f"{part}/{reference}") as response:
+            if response.status_code == HTTPStatus.NOT_FOUND:
+                raise ValueError(f"{self._registry} does not have it: push it")
+            response.raise_for_status()
+            body = b""
+            for chunk in response.iter_content(1 << 16):
+                body += chunk
+                if len(body) > MOST_BYTES:
+                    raise ValueError(f"{reference} has more than {MOST_BYTES >> 20} MiB")
+        algorithm, _, wanted = reference.partition(":")
+        if wanted and hashlib.new(algorithm, body).hexdigest() != wanted:
+            raise ValueError(f"the registry's answer does not have the digest {reference}")
+        try:
+            return decode(body, kind)
+        except msgspec.DecodeError as error:
+            raise ValueError(f"cannot read the registry's answer: {error}") from error
+
+    def _authorized(self, path: str) -> requests.Response:
+        response = self._get(path)
+        if response.status_code != HTTPStatus.UNAUTHORIZED:
+            return response
+        login = find_login(self._registry, self._environment)
+        is_basic = response.headers.get("WWW-Authenticate", "").lower().startswith("basic")
+        if login or not is_basic:
+            backend = oras.auth.get_auth_backend("basic" if is_basic else "token", self._session)
+            if login:
+                backend.set_basic_auth(*login)
+            self._headers, _ = backend.authenticate_request(response, self._headers)
+            response = self._get(path)
+        if response.status_code in DENIED:
+            why = "refuses your login, or the image does not exist" if login else "needs a login"
+            raise ValueError(f"{self._registry} {why}: run `docker login {self._registry}`")
+        return response
+
+    def _get(self, path: str) -> requests.Response:
+        """As docker does, it falls back to plain HTTP only for a registry on this machine."""
+        try:
+            return self._session.get(f"{self._url}/{path}", headers=self._headers, stream=True)
+        except requests.exceptions.SSLError:
+            url = urlsplit(self._url)
+            if url.scheme == "http" or not _is_loopback(url.hostname or ""):
+                raise
+        self._url = url._replace(scheme="http").geturl()
+        return self._get(path)
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ipaddress.ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"

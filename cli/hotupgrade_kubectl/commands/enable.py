@@ -1,0 +1,147 @@
+"""The command `enable`: writes a workload's HotUpgrade, and then the label of its pod template.
+
+In this order, one rolling update is enough. After a failure, the same command continues.
+"""
+
+import asyncio
+import os
+import re
+from dataclasses import dataclass
+
+import msgspec
+from rich.console import Console
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource_status import Phase, PreflightLevel
+from hotupgrade_kubectl.client import registry
+from hotupgrade_kubectl.client.api_request import NotFound
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.commands.enable_options import Enable
+from hotupgrade_kubectl.commands.request import until
+from hotupgrade_kubectl.lint import enabling, pods
+from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
+from hotupgrade_kubectl.lint.pod_fields import Container, Template
+from hotupgrade_kubectl.lint.template import without_nulls
+from hotupgrade_kubectl.output.console import show_line, show_yaml
+from hotupgrade_operator.admission.eligibility import NotInjected
+from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.status.template_checks import template_findings
+
+ARCHITECTURE = "kubernetes.io/arch"
+NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?")  # of an object, and a label's value
+
+
+@dataclass(frozen=True)
+class _Changes:
+    name: str
+    spec: Object  # the whole spec of the HotUpgrade
+    added: Object | None  # the fields that an existing HotUpgrade lacks; None: it is new
+    has_label: bool
+
+
+async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
+    """Raises CommandFailed."""
+    ref = asked.workload
+    what = f"{ref.kind.lower()}/{ref.name}"
+    raw = await cluster.workload(ref)
+    try:
+        whole, workload = decode(raw, Object), read_workload(raw, ref.kind)
+        template = msgspec.convert(without_nulls(whole["spec"]["template"]), Template)
+        changes = await _find_changes(cluster, asked, template)
+        lines = _explain(template, workload, msgspec.convert(changes.spec, HotUpgradeSpec))
+        if not asked.dry_run:
+            await _write(cluster, asked, changes)
+    except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
+        raise CannotEnable(f"cannot enable {what}: {error}") from error
+    if asked.as_yaml:
+        hot_upgrade = enabling.new_hot_upgrade(changes.name, cluster.namespace, changes.spec)
+        lines.append(f"The only change of {what} is the label {LABEL_NAME} of its pod template.")
+        show_yaml(console, lines, [hot_upgrade, enabling.labelled(whole, changes.name)])
+        return
+    for line in (*_results(changes, what, asked.dry_run), *lines):
+        show_line(console, line)
+    if not (asked.dry_run or changes.has_label):
+        last = f"`kubectl rollout status {what} --namespace {cluster.namespace}` waits for it"
+        rolls = f"One last rolling update adds the launcher and the agent: {last}."
+        stays = f"Only new pods get the launcher and the agent: {workload.unrollable}."
+        show_line(console, stays if workload.unrollable else rolls)
+
+
+async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> _Changes:
+    ref, label = asked.workload, template.metadata.labels.get(LABEL_NAME, "")
+    name = asked.name or label or ref.name
+    if label not in ("", name):
+        raise CannotEnable(f"its pod template has the label {LABEL_NAME}: {label}; omit --name")
+    if not NAME.fullmatch(name):
+        raise CannotEnable(
+            f"the name is {name!r}: --name must be a DNS name of up to 63 characters"
+        )
+    try:
+        existing = await cluster.hot_upgrade_spec(name)
+    except NotFound:
+        existing = None
+    spec = existing or enabling.new_spec(ref.kind, ref.name)
+    if msgspec.convert(spec.get("workloadRef"), WorkloadRef) != ref:
+        raise CannotEnable(f"the HotUpgrade {name} is for another workload: set another --name")
+    app = enabling.find_container(template, ref.name, asked.container or spec.get("container", ""))
+    wanted: Object = {"container": app.name}
+    if app.command and asked.command:
+        raise CannotEnable(f"container {app.name} has a command, which wins: omit --command")
+    if not app.command:
+        known = spec.get("command") if spec.get("container") in (None, "", app.name) else None
+        wanted["command"] = asked.command or known or await _image_command(template, app)
+    added = {key: value for key, value in wanted.items() if spec.get(key) != value}
+    return _Changes(name, {**spec, **wanted}, added if existing else None, bool(label))
+
+
+async def _image_command(template: Template, app: Container) -> list[str]:
+    architecture = template.spec.node_selector.get(ARCHITECTURE, "amd64")
+    config = await asyncio.to_thread(registry.read_config, app.image, architecture, os.environ)
+    if words := config.command(bool(app.args)):
+        return enabling.literal(words)
+    if app.args:
+        raise CannotEnable(
+            f"the image {app.image} has no ENTRYPOINT, so the args of container {app.name} are its "
+            "whole command: rename `args` to `command` in its manifest"
+        )
+    raise CannotEnable(f"the image {app.image} has neither ENTRYPOINT nor CMD: set --command")
+
+
+def _explain(template: Template, workload: Workload, spec: HotUpgradeSpec) -> list[str]:
+    """Raises NotInjected if the webhook would leave the pods alone."""
+    lines = enabling.what_goes_hot(template, spec, pods.injection_record(template, spec))
+    found = template_findings(workload.template, spec.container) if workload.template else []
+    problems = (each for each in found if each.level != PreflightLevel.PASSED)
+    return [*lines, *(f"{each.level}: {each.text}" for each in problems)]
+
+
+async def _write(cluster: Cluster, asked: Enable, changes: _Changes) -> None:
+    name, stays = changes.name, "the workload was not changed"
+    if changes.added is None:
+        whole = enabling.new_hot_upgrade(name, cluster.namespace, changes.spec)
+        await cluster.create_hot_upgrade(whole)
+    elif changes.added:
+        await cluster.patch_hot_upgrade(name, {"spec": changes.added})
+    try:
+        async with asyncio.timeout(asked.seconds):
+            found = await until(cluster, name, lambda found: found.is_observed)
+    except TimeoutError:
+        why = f"no operator has seen the HotUpgrade {name} within {asked.seconds:g} s"
+        raise CannotEnable(f"{why}, so {stays}: check that one runs, and try again") from None
+    if found.status.phase == Phase.INVALID:
+        why = next((c.message for c in found.status.conditions if c.type == "Ready"), "")
+        raise CannotEnable(f"the operator refuses the HotUpgrade {name}, so {stays}: {why}")
+    if not changes.has_label:
+        await cluster.patch_template(asked.workload, {"metadata": {"labels": {LABEL_NAME: name}}})
+
+
+def _results(changes: _Changes, workload: str, dry_run: bool) -> list[str]:
+    """As `kubectl apply` prints them."""
+    done = "created" if changes.added is None else "configured" if changes.added else "unchanged"
+    results = (
+        f"hotupgrade/{changes.name} {done}",
+        f"{workload} {'unchanged' if changes.has_label else 'labelled'}",
+    )
+    return [f"{line} (dry run)" if dry_run else line for line in results]

@@ -1,0 +1,75 @@
+"""The arguments of `enable`. They are apart from the command, whose libraries load slowly."""
+
+import argparse
+import shlex
+from dataclasses import dataclass
+
+from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.validation.workload import APPS
+
+HELP = "make a workload upgrade hot: write its HotUpgrade and its label"
+SHORT_NAMES = {"Deployment": "deploy", "StatefulSet": "sts", "DaemonSet": "ds"}
+
+
+@dataclass(frozen=True)
+class Enable:
+    """The command's arguments. Empty ones are found out."""
+
+    workload: WorkloadRef
+    name: str
+    container: str
+    command: list[str]
+    dry_run: bool
+    as_yaml: bool
+    seconds: float  # for the operator to accept the HotUpgrade
+
+
+def read(arguments: argparse.Namespace) -> Enable:
+    return Enable(
+        workload=arguments.workload,
+        name=arguments.name,
+        container=arguments.container,
+        command=arguments.command,
+        dry_run=arguments.dry_run,
+        as_yaml=arguments.output == "yaml",
+        seconds=arguments.timeout,
+    )
+
+
+def add_to(command: argparse.ArgumentParser) -> None:
+    command.add_argument("workload", type=_workload, metavar="KIND/NAME", help="deployment/web")
+    command.add_argument("-c", "--container", default="", help="default: the one that is the app")
+    command.add_argument(
+        "--command",
+        type=_words,
+        default=[],
+        metavar="'WORD ...'",
+        help="what the container runs before its args; default: ENTRYPOINT and CMD of its image",
+    )
+    command.add_argument("--name", default="", help="of the HotUpgrade; default: the workload's")
+    command.add_argument("--dry-run", action="store_true", help="change nothing")
+    command.add_argument(
+        "--dry-run=client", dest="dry_run", action="store_true", help=argparse.SUPPRESS
+    )
+    command.add_argument("-o", "--output", choices=["yaml"], help="print the manifests")
+
+
+def _workload(text: str) -> WorkloadRef:
+    written, _, name = text.partition("/")
+    for kind, short in SHORT_NAMES.items():
+        names = (short, kind.lower(), f"{kind.lower()}s")
+        if name and written.lower().removesuffix(".apps") in names:
+            return WorkloadRef(api_version=APPS, kind=kind, name=name)
+    raise argparse.ArgumentTypeError(
+        f"{text}: must be deployment/NAME, statefulset/NAME or daemonset/NAME"
+    )
+
+
+def _words(text: str) -> list[str]:
+    try:
+        words = shlex.split(text)
+    except ValueError as error:
+        raise argparse.ArgumentTypeError(f"{text}: {error}") from None
+    if not words:
+        raise argparse.ArgumentTypeError("must name a program")
+    return words

@@ -1,0 +1,115 @@
+"""Pure: what `enable` writes for a workload, and what it tells the user."""
+
+import re
+import shlex
+from typing import Any
+
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME, HotUpgradeSpec
+from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.lint.pod_fields import Container, Template
+from hotupgrade_operator.kube import service_mesh
+from hotupgrade_operator.model.image_source import TAG, follows_workload
+
+Object = dict[str, Any]
+
+DEFAULT_CONTAINER = "kubectl.kubernetes.io/default-container"
+# The API server and controllers write these; they do not belong into a manifest.
+RECORDED = (
+    "kubectl.kubernetes.io/last-applied-configuration",
+    "deployment.kubernetes.io/revision",
+    "deprecated.daemonset.template.generation",
+)
+
+
+class CannotEnable(CommandFailed):
+    """The message says what to change."""
+
+
+def find_container(template: Template, workload: str, wanted: str) -> Container:
+    """The app's container: the first of these signs that only one has. Raises CannotEnable."""
+    containers = template.spec.containers
+    own = [each for each in containers if each.name not in service_mesh.PROXIES]
+    default = template.metadata.annotations.get(DEFAULT_CONTAINER)
+    signs = (
+        own,
+        [each for each in own if each.name == default],
+        [each for each in own if each.name == workload],
+        [each for each in own if _image_name(each) == workload],
+        [each for each in own if each.ports],
+        [each for each in own if each.readiness_probe],
+    )
+    for found in [[each for each in containers if each.name == wanted]] if wanted else signs:
+        if len(found) == 1:
+            return found[0]
+    why = f"there is no container {wanted}" if wanted else "cannot tell which container is the app"
+    names = ", ".join(each.name for each in containers)
+    raise CannotEnable(f"{why}: --container must be one of {names}")
+
+
+def literal(words: list[str]) -> list[str]:
+    """The words of an image, as a container's command: the kubelet expands `$(NAME)` and `$$`."""
+    return [re.sub(r"\$(?=[$(])", "$$", word) for word in words]
+
+
+def new_hot_upgrade(name: str, namespace: str, spec: Object) -> Object:
+    metadata = {"name": name, "namespace": namespace}
+    return {
+        "apiVersion": f"{GROUP}/{API_VERSION}",
+        "kind": KIND,
+        "metadata": metadata,
+        "spec": spec,
+    }
+
+
+def new_spec(kind: str, workload: str) -> Object:
+    return {
+        "workloadRef": {"apiVersion": "apps/v1", "kind": kind, "name": workload},
+        "artifact": {"source": {"oci": {}}},
+        "strategy": {"earlyStart": {}},
+    }
+
+
+def labelled(workload: Object, name: str) -> Object:
+    """The workload as a manifest, with the label in its pod template."""
+    before, template = workload["metadata"], workload["spec"]["template"]
+    notes = {k: v for k, v in (before.get("annotations") or {}).items() if k not in RECORDED}
+    parts = {**before, "annotations": notes}
+    kept = ("name", "namespace", "labels", "annotations")
+    pods = {k: v for k, v in template.get("metadata", {}).items() if v is not None}
+    pods["labels"] = {**pods.get("labels", {}), LABEL_NAME: name}
+    return {
+        "apiVersion": workload["apiVersion"],
+        "kind": workload["kind"],
+        "metadata": {key: parts[key] for key in kept if parts.get(key)},
+        "spec": {**workload["spec"], "template": {**template, "metadata": pods}},
+    }
+
+
+def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRecord) -> list[str]:
+    """Lines for people. record: of a pod of this template."""
+    app = next(each for each in template.spec.containers if each.name == record.container)
+    others = [each.name for each in template.spec.containers if each is not app]
+    lines = [
+        f"Container {app.name} runs: {shlex.join([*(app.command or spec.command), *app.args])}"
+    ]
+    if not app.command:
+        lines.append(
+            "If an image changes ENTRYPOINT or CMD, change spec.command of the HotUpgrade."
+        )
+    if not follows_workload(spec.artifact):
+        lines.append("Goes hot: the version that spec.artifact of the HotUpgrade names.")
+    else:
+        containers = f", a new image of {', '.join(others)}" if others else ""
+        lines += [
+            f"Goes hot: a new image of {app.name} that changes only the app's code or assets.",
+            f"Gets a rolling update: a new base image or runtime{containers}, and other changes of "
+            "the pod template.",
+        ]
+    if record.health and not (spec.health.http_get or spec.health.tcp_socket):
+        lines.append(f"Warn: {record.health}")
+    return lines
+
+
+def _image_name(container: Container) -> str:
+    return TAG.sub("", container.image.partition("@")[0]).rpartition("/")[2]

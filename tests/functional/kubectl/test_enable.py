@@ -1,0 +1,199 @@
+"""`kubectl hotupgrade enable`, with real registries."""
+
+import base64
+import json
+import os
+
+import pytest
+import yaml
+
+from hotupgrade_demo.kinds import kind_of
+from hotupgrade_kubectl.lint.enabling import new_spec
+from hotupgrade_kubectl.main import parser
+from tests.e2e.registry import PASSWORD, USER
+from tests.functional.kubectl.plugin import Plugin, linted
+from tests.functional.kubectl.registries import registries
+from tests.functional.launcher_process import ROOT
+
+SIDECAR = {"name": "logs", "image": "logs:1", "command": ["/logs"]}
+SERVER = ["/app/server", "--port=80"]
+DRY = ("enable", "deployment/shop", "--dry-run", "--output", "yaml")
+
+
+@pytest.fixture(scope="module")
+def images(tmp_path_factory):
+    with registries(tmp_path_factory.mktemp("registries")) as started:
+        started.push("1", Entrypoint=SERVER[:1], Cmd=SERVER[1:])
+        yield started
+
+
+@pytest.fixture(autouse=True)
+def logins(tmp_path, monkeypatch):
+    """The file with docker's logins. It does not exist yet."""
+    for name in ("DOCKER_CONFIG", "HOME", "XDG_CONFIG_HOME", "XDG_RUNTIME_DIR"):
+        monkeypatch.setenv(name, str(tmp_path))
+    monkeypatch.delenv("REGISTRY_AUTH_FILE", raising=False)
+    return tmp_path / "config.json"
+
+
+async def deploy(plugin: Plugin, *containers, **pod) -> None:
+    labels = {"app": "shop"}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": list(containers), **pod}}
+    spec = {"replicas": 1, "selector": {"matchLabels": labels}, "template": template}
+    await plugin.server.put(
+        kind_of("deployments"), "shop", {"metadata": {"name": "shop"}, "spec": spec}
+    )
+
+
+def app(registry, tag="1", **more):
+    return {"name": "app", "image": f"{registry.address}/web:{tag}", **more}
+
+
+async def printed_spec(plugin: Plugin, *options: str):
+    done = await plugin.run(*DRY, *options)
+    assert done.code == 0, done.error
+    return next(yaml.safe_load_all(done.output))["spec"]
+
+
+def writes(front) -> list[tuple[str, str]]:
+    ours = (r for r in front.requests if r.method != "GET" and "status" not in r.path)
+    return [(r.method, r.path.split("/shop/")[1]) for r in ours if "/shop/" in r.path]
+
+
+def log_in(file, registry, password=PASSWORD) -> None:
+    auth = base64.b64encode(f"{USER}:{password}".encode()).decode()
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(json.dumps({"auths": {registry.address: {"auth": auth}}}))
+
+
+async def test_hot_upgrade_is_written_before_the_label_and_only_once(operated, front, images):
+    await deploy(operated, SIDECAR, app(images.open, ports=[{"containerPort": 80}]))
+    done = await operated.run("enable", "deploy/shop")
+    assert done.code == 0, done.error
+    assert "Goes hot: a new image of app" in done.output
+    assert "a new image of logs" in done.output
+    spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
+    assert (spec["container"], spec["command"]) == ("app", SERVER)
+    assert (spec["artifact"], spec["strategy"]) == ({"source": {"oci": {}}}, {"earlyStart": {}})
+    template = operated.server.get("deployments", "shop", "shop")["spec"]["template"]
+    assert template["metadata"]["labels"] == {"app": "shop", "hotupgrade.io/name": "shop"}
+    again = await operated.run("enable", "deploy/shop")
+    assert "hotupgrade/shop unchanged\ndeployment/shop unchanged" in again.output
+    ours = [each for each in writes(front) if not each[1].startswith("events")]
+    assert ours == [("POST", "hotupgrades"), ("PATCH", "deployments/shop")]
+
+
+def test_hot_upgrade_is_the_one_that_the_readme_shows():
+    shown = (ROOT / "README.md").read_text().partition("```yaml")[2].partition("```")[0]
+    assert yaml.safe_load(shown)["spec"] == new_spec("Deployment", "web")
+
+
+async def test_workload_stays_without_an_operator(plugin, front, images):
+    await deploy(plugin, app(images.open))
+    done = await plugin.run("enable", "deployment/shop", "--timeout", "1")
+    assert done.code == 1
+    assert "within 1 s, so the workload was not changed" in done.error
+    assert writes(front) == [("POST", "hotupgrades")]
+
+
+async def test_dry_run_prints_manifests_that_lint_accepts(plugin, front, images, tmp_path):
+    texts = [{"name": "A", "value": "y"}, {"name": "COMMIT", "value": "12e34"}]
+    await deploy(plugin, app(images.open, env=texts))
+    done = await plugin.run(*DRY)
+    (tmp_path / "shop.yaml").write_text(done.output)
+    checked = await linted(str(tmp_path / "shop.yaml"))
+    assert (checked.code, writes(front)) == (0, []), checked.output
+    assert "HotUpgrades checked: 1; errors: 0" in checked.output
+    assert "resourceVersion" not in done.output
+
+
+@pytest.mark.parametrize(
+    ("process", "container", "command"),
+    [
+        ({"Entrypoint": None, "Cmd": ["node", "a.js"]}, {}, ["node", "a.js"]),
+        ({"Entrypoint": ["/run.sh"], "Cmd": ["serve"]}, {"args": ["work"]}, ["/run.sh"]),
+        ({"Cmd": ["sh", "-c", "a $(id) $$ $B"]}, {}, ["sh", "-c", "a $$(id) $$$ $B"]),
+        ({"Cmd": ["node"]}, {"command": ["/own"]}, None),
+    ],
+)
+async def test_command_is_what_the_kubelet_would_run(plugin, images, process, container, command):
+    images.push("2", **process)
+    await deploy(plugin, app(images.open, "2", **container))
+    assert (await printed_spec(plugin)).get("command") == command
+
+
+async def test_image_of_several_platforms_by_tag_and_one_of_them_by_digest(plugin, images):
+    names = ("unknown/unknown", "linux/arm64", "linux/amd64")
+    platforms = {name: images.push("part", Cmd=[f"/{name}"]) for name in names}
+    images.push_index("all", platforms)
+    await deploy(plugin, app(images.open, "all"))
+    assert (await printed_spec(plugin))["command"] == ["/linux/amd64"]
+    await deploy(plugin, app(images.open, f"1@{platforms['linux/arm64']['digest']}"))
+    assert (await printed_spec(plugin))["command"] == ["/linux/arm64"]
+
+
+@pytest.mark.parametrize("kind", ["password", "token"])
+async def test_registry_gets_the_users_login(plugin, images, logins, kind):
+    registry = getattr(images, kind)
+    await deploy(plugin, app(registry))
+    refused = await plugin.run(*DRY)
+    assert f"needs a login: run `docker login {registry.address}`; or name it" in refused.error
+    assert (await printed_spec(plugin, "--command", "node 'a b.js'"))["command"] == [
+        "node",
+        "a b.js",
+    ]
+    log_in(logins, registry, "wrong")
+    assert "refuses your login" in (await plugin.run(*DRY)).error
+    log_in(logins, registry)
+    assert (await printed_spec(plugin))["command"] == SERVER
+
+
+async def test_public_image_needs_a_token_but_no_login(plugin, images, monkeypatch):
+    monkeypatch.setattr(images.tokens, "anonymous", True)
+    await deploy(plugin, app(images.token))
+    assert (await printed_spec(plugin))["command"] == SERVER
+
+
+async def test_login_of_podman(plugin, images, tmp_path):
+    log_in(tmp_path / "containers/auth.json", images.password)
+    await deploy(plugin, app(images.password))
+    assert (await printed_spec(plugin))["command"] == SERVER
+
+
+async def test_login_of_a_credential_helper(plugin, images, logins, tmp_path, monkeypatch):
+    logins.write_text(json.dumps({"credHelpers": {images.token.address: "test"}}))
+    await deploy(plugin, app(images.token))
+    with pytest.warns(UserWarning, match="docker-credential-test not installed"):
+        assert "docker-credential-test" in (await plugin.run(*DRY)).error
+    helper = tmp_path / "docker-credential-test"
+    helper.write_text(f"#!/bin/sh\necho '{json.dumps({'Username': USER, 'Secret': PASSWORD})}'\n")
+    helper.chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}:{os.environ['PATH']}")
+    assert (await printed_spec(plugin))["command"] == SERVER
+
+
+@pytest.mark.parametrize(
+    ("container", "pod", "options", "why"),
+    [
+        ({}, {}, (), "which container is the app: --container must be one of logs, app"),
+        ({}, {}, ("-c", "x"), "there is no container x"),
+        ({"tag": "none"}, {}, ("-c", "app"), "does not have it: push it"),
+        ({"tag": "cmd", "args": ["a"]}, {}, ("-c", "app"), "rename `args` to `command`"),
+        ({}, {}, ("-c", "logs", "--command", "/x"), "has a command, which wins"),
+        ({}, {"hostNetwork": True}, ("-c", "app"), "hostNetwork pods share the node's ports"),
+        ({}, {}, ("--name", "web"), "the HotUpgrade web is for another workload"),
+    ],
+)
+async def test_refusal_changes_nothing(plugin, front, images, container, pod, options, why):  # noqa: PLR0917
+    images.push("cmd", Cmd=["sh"])
+    await deploy(plugin, SIDECAR, app(images.open, **container), **pod)
+    done = await plugin.run("enable", "deployment/shop", *options)
+    assert (done.code, done.error.count("\n"), writes(front)) == (1, 1, [])
+    assert why in done.error
+
+
+@pytest.mark.parametrize("workload", ["web", "job/web", "deployment/"])
+def test_workload_needs_its_kind(workload, capsys):
+    with pytest.raises(SystemExit):
+        parser().parse_args(["enable", workload])
+    assert "must be deployment/NAME" in capsys.readouterr().err
