@@ -80,6 +80,13 @@ def test_image_that_the_pods_were_created_with_was_stable_too() -> None:
     assert [each.key for each in stable_images(w.seen.status)] == ["app:1", "app:2"]
 
 
+def test_first_image_is_recorded_also_if_the_next_one_is_set_at_once() -> None:
+    w = image_world(FOLLOWS)
+    w.set_image("app:2")
+    w.settle()
+    assert [each.key for each in stable_images(w.seen.status)] == ["app:2", "app:1"]
+
+
 def test_tag_that_has_moved_is_a_new_version() -> None:
     w = followed()
     w.registry["app:1"] = digest(7)

@@ -10,7 +10,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, StableImage
 from hotupgrade_operator.model.image_source import image_source, tag_of
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import REJECTED, STABLE, Target, entry
-from hotupgrade_operator.validation.followed_image import template_image
+from hotupgrade_operator.model.standing import runs_its_image
 
 
 @dataclass(frozen=True)
@@ -37,15 +37,17 @@ def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> b
     return bool(digest) and any(each.digest == digest for each in status.stable_images)
 
 
-def with_stable_image(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
-    """Call it when every pod runs the followed image. The history is not enough: it has no entry
-    for an image that came with new pods."""
-    ref = template_image(seen)
-    if seen.followed_image:
-        digests = [image_digest(seen.image.image)]
+def with_stable_image(
+    seen: Observation, status: HotUpgradeStatus, upgraded: bool
+) -> HotUpgradeStatus:
+    """Records the followed image that every pod runs. The history is not enough: it has no entry
+    for an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
+    if upgraded and seen.followed_image:
+        ref, digests = seen.followed_image, [image_digest(seen.image.image)]
+    elif seen.follows_workload and status.stable_revision == IMAGE_REVISION:
+        ref, digests = _own_image(seen)
     else:
-        ready = (pod for pod in seen.pods if pod.ready and pod.agent)
-        digests = [pod.image_digest for pod in ready if pod.agent and pod.agent.base.image == ref]
+        return status
     known = status.stable_images
     # Nodes may report different digests of one image, so the first one stays.
     if not digests or (known and known[-1].ref == ref and known[-1].digest in digests):
@@ -80,3 +82,14 @@ def named(versions: list[StableVersion], name: str) -> StableVersion:
     names = ", ".join(each.names[0] for each in versions)
     choice = f"must be one of {names}" if names else "none is recorded"
     raise LookupError(f"{name[:80]!r} is no version that was stable: {choice}")
+
+
+def _own_image(seen: Observation) -> tuple[str, list[str]]:
+    """The image that every pod was created with and is ready with, and its digests. Empty while
+    the workload replaces pods."""
+    pods = [pod for pod in seen.pods if not pod.is_ending]
+    refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
+    if seen.workload.rolling or len(refs) != 1 or "" in refs:
+        return "", []
+    ref = refs.pop()
+    return (ref, [pod.image_digest for pod in pods]) if runs_its_image(pods[0], ref) else ("", [])

@@ -81,7 +81,7 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
         target = _with_base_digest(plan)
         after = history.became_stable(after, target, time, seen.spec.revision_history_limit)
         after = msgspec.structs.replace(after, fallback_revision="")  # new pods boot the stable one
-    after = with_wait(seen, _settled(seen, after, plan) if complete else after, plan, now)
+    after = with_wait(seen, _with_stable_version(seen, after, plan, complete), plan, now)
     contents = conditions(seen, after, plan, complete)
     after = msgspec.structs.replace(
         after,
@@ -93,13 +93,12 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
     return with_plain_messages(after)
 
 
-def _settled(seen: Observation, status: HotUpgradeStatus, plan: Plan) -> HotUpgradeStatus:
-    """Every pod runs the target."""
-    if status.stable_revision != plan.target.revision:
-        return status
-    status = msgspec.structs.replace(status, going_back=False)
-    runs_image = seen.follows_workload and plan.goal is Goal.UPGRADE
-    return with_stable_image(seen, status) if runs_image else status
+def _with_stable_version(
+    seen: Observation, status: HotUpgradeStatus, plan: Plan, complete: bool
+) -> HotUpgradeStatus:
+    arrived = complete and status.stable_revision == plan.target.revision
+    status = msgspec.structs.replace(status, going_back=status.going_back and not arrived)
+    return with_stable_image(seen, status, upgraded=arrived and plan.goal is Goal.UPGRADE)
 
 
 def _wanted_name(seen: Observation, status: HotUpgradeStatus) -> str:

@@ -26,7 +26,7 @@ def with_followed_image(seen: Observation) -> Observation:
     if artifact is None or artifact.source is None or source is None or source.ref:
         return seen
     seen = replace(seen, follows_workload=True)
-    image = template_image(seen)
+    image = _image(seen)
     if problem := _problem(seen, image):
         return replace(seen, refusal=Refusal(Reason.INVALID_SPEC, problem))
     if not seen.workload.held and not _is_stable(seen.status, image):
@@ -38,8 +38,7 @@ def with_followed_image(seen: Observation) -> Observation:
     return replace(seen, spec=spec, followed_image=image)
 
 
-def template_image(seen: Observation) -> str:
-    """Of the app's container in the workload; empty if the spec does not say which that is."""
+def _image(seen: Observation) -> str:
     containers = seen.workload.containers
     name = app_container([each.name for each in containers], seen.spec.container)
     return next((each.image for each in containers if each.name == name), "")
