@@ -67,7 +67,11 @@ class Operator:
 
 @asynccontextmanager
 async def operator(
-    folder: Path, trouble: Trouble | None = None, log: IO[bytes] | None = None, **more: str
+    folder: Path,
+    trouble: Trouble | None = None,
+    log: IO[bytes] | None = None,
+    module: tuple[str, ...] = ("hotupgrade_operator.main",),
+    **more: str,
 ) -> AsyncIterator[tuple[Operator, asyncio.subprocess.Process]]:
     server, port = ApiServer(admission=web.middleware(trouble or Trouble())), free_port()
     ports = {"WEBHOOK_PORT": free_port(), "METRICS_PORT": free_port()}
@@ -83,7 +87,7 @@ async def operator(
     }
     env = {**os.environ, "KUBECONFIG": str(folder / "kubeconfig")}
     env |= {PREFIX + name: value for name, value in variables.items()}
-    command = (sys.executable, "-m", "hotupgrade_operator.main")
+    command = (sys.executable, "-m", *module)
     process = await asyncio.create_subprocess_exec(*command, env=env, stderr=log)
     found = Operator(server, ports)
     looks = asyncio.create_task(found.look())
@@ -127,6 +131,29 @@ async def test_replica_that_is_told_to_end_ends_well_and_gives_the_lease_back(
         held = found.lease["spec"]
         assert isinstance(held, dict)
         assert not held.get("holderIdentity")
+
+
+KOPF_RUN = ("kopf", "run", "-m", "hotupgrade_operator.handlers")
+
+
+async def test_kopf_run_is_the_whole_operator(tmp_path):
+    async with operator(tmp_path, module=(*KOPF_RUN, "-A")) as (found, process):
+        uid = await put_hot_upgrade(found.server)
+        await until(lambda: (found.leads and has_status(found)) or process.returncode is not None)
+        assert owner_in(await found.webhook().review(pod())) == uid
+        process.terminate()
+        async with asyncio.timeout(60):
+            assert await process.wait() == 0
+        assert not found.lease["spec"].get("holderIdentity")
+
+
+async def test_kopf_run_refuses_a_single_namespace(tmp_path):
+    path = tmp_path / "operator.log"
+    with path.open("wb") as log:
+        async with operator(tmp_path, log=log, module=(*KOPF_RUN, "-n", "a")) as (_, process):
+            await until(lambda: process.returncode is not None)
+    assert process.returncode != 0
+    assert "cannot serve single namespaces: use --all-namespaces" in path.read_text()
 
 
 async def test_replica_whose_webhook_was_taken_out_of_the_cluster_reconciles(
@@ -179,7 +206,7 @@ async def test_leader_goes_on_after_the_api_server_has_failed_some_times(tmp_pat
 
 def has_status(found: Operator) -> bool:
     made = found.server.get("hotupgrades", "default", "web") or {}
-    return bool(made["status"].get("conditions"))
+    return bool(made.get("status", {}).get("conditions"))
 
 
 async def test_line_feed_in_a_users_text_forges_no_line_of_the_log(tmp_path: Path) -> None:

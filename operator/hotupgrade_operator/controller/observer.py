@@ -95,6 +95,7 @@ class Observer:
     def forget(self, key: ObjectKey) -> None:
         """Call it when the HotUpgrade is deleted."""
         self._pod_observers.pop(key, None)
+        self._cluster.workloads.remove_reader(key)
         self.agents.forget_failure(key)
 
     def _observe_pods(

@@ -1,6 +1,23 @@
-"""kopf's watch of HotUpgrades: a spec that cannot be read, or a late CRD, stops no other one."""
+"""kopf with the operator's session: no answer of the API server ends it, or hides a change.
+
+The session relies on behaviour that kopf does not promise. The real kopf runs here, so an update
+that changes one of these fails a test:
+
+| kopf                                                    | test                              |
+|---------------------------------------------------------|-----------------------------------|
+| reads lists by `json()`, watches by `iter_chunked()`    | spec_that_cannot_be_read          |
+| takes the kinds from the discovery, once                | crd_that_is_made_later            |
+| repeats the discovery after ClientConnectionError       | discovery_is_repeated             |
+| lists again after ClientPayloadError                    | crd_that_is_made_later            |
+| lists again after an ERROR event with the code 410      | kopf_goes_on                      |
+| does not check the status that the session has replaced | kopf_goes_on                      |
+| sends `limit` and `continue`                            | pages_get_smaller                 |
+| watches on from a BOOKMARK, and calls no handler for it | watch_continues_from_a_bookmark   |
+| frees an object's memory at DELETED                     | workload_that_is_no_longer_named  |
+"""
 
 import asyncio
+import gc
 import json
 import sys
 from collections.abc import AsyncIterator, Iterator
@@ -8,16 +25,19 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+import kopf
+import msgspec
 import pytest
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
+from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.list_watch import FIRST_PAUSE_SECONDS
-from hotupgrade_operator.kube.resource import HOT_UPGRADES
+from hotupgrade_operator.kube.resource import HOT_UPGRADES, workloads
 from tests.functional.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator_parts import Trouble, embedded_api, until
 from tests.functional.test_operator_ends import Operator, operator
@@ -54,6 +74,92 @@ async def test_crd_that_is_made_later_is_found() -> None:
         assert woken.names == []
         trouble.absent.clear()
         await until(lambda: woken.names == ["before"])
+
+
+class Disconnecting(Trouble):
+    """Closes the connection of the first requests for the discovery."""
+
+    left = 4
+
+    async def __call__(self, request, handler):
+        if request.path == "/apis" and self.left:
+            self.left -= 1
+            request.transport.abort()
+        return await super().__call__(request, handler)
+
+
+async def test_discovery_is_repeated_until_the_server_responds():
+    trouble = Disconnecting()
+    async with watched(trouble) as (_, woken):
+        assert (trouble.left, woken.names) == (0, ["before"])
+
+
+class Bookmarking(Trouble):
+    """Answers watches of one kind with a BOOKMARK, from the time when `version` is set."""
+
+    def __init__(self, resource):
+        super().__init__()
+        self.path, self.version, self.since = resource.path(), "", []
+
+    async def __call__(self, request, handler):
+        if "watch" not in request.query or request.path != self.path:
+            return await super().__call__(request, handler)
+        self.since.append(request.query["resourceVersion"])
+        await until(lambda: bool(self.version))
+        event = {"type": "BOOKMARK", "object": {"metadata": {"resourceVersion": self.version}}}
+        return web.Response(text=json.dumps(event) + "\n")
+
+
+async def test_watch_continues_from_a_bookmark():
+    trouble = Bookmarking(HOT_UPGRADES)
+    trouble.version = "4711"
+    async with watched(trouble) as (_, woken):
+        await until(lambda: "4711" in trouble.since)
+        assert (woken.names, trouble.asked["hotupgrades"]) == (["before"], 1)
+
+
+def objects_in_kopf(found):
+    """kopf copies the operator's memo for each object that it keeps."""
+    gc.collect()
+    memos = (each for each in gc.get_objects() if type(each) is kopf.Memo)
+    return sum(memo.get("replica") is found for memo in memos) - 1
+
+
+async def put_deployment(server, name, **labels):
+    metadata = {"name": name, "labels": labels}
+    await server.put(kind_of("deployments"), "default", {"metadata": metadata, "spec": {}})
+
+
+async def test_kopf_keeps_only_workloads_that_are_named_or_held():
+    async with embedded_api() as (server, api):
+        for number in range(50):
+            await put_deployment(server, f"listed-{number}")
+        async with watched_by_kopf(api, FOLLOW_IMAGES="true") as found:
+            await until(lambda: found.session.watching(workloads("Deployment")))
+            for number in range(50):
+                await put_deployment(server, f"watched-{number}")
+            await put_deployment(server, "held", **{LABEL_HELD: "deleted"})
+            await until(lambda: found.queue.names == ["deleted"])
+            assert objects_in_kopf(found) == 1
+            await put_deployment(server, "held")
+            await until(lambda: found.queue.names == ["deleted", "deleted"])
+            assert found.cluster.held_workloads.names_of("default", "deleted") == []
+            await until(lambda: objects_in_kopf(found) == 0)
+
+
+async def test_workload_that_is_no_longer_named_is_freed():
+    trouble, key = Bookmarking(workloads("Deployment")), ("default", "web")
+    trouble.absent.add("deployments")  # so it is named before the first list
+    async with embedded_api(trouble) as (server, api), watched_by_kopf(api) as found:
+        await put_deployment(server, "web")
+        await found.cluster.workloads.read(key, msgspec.convert(REF, WorkloadRef))
+        trouble.absent.clear()
+        await until(lambda: found.queue.names == ["web"])
+        assert objects_in_kopf(found) == 1
+        found.cluster.workloads.remove_reader(key)
+        trouble.version = "4711"
+        await until(lambda: objects_in_kopf(found) == 0)
+        assert not found.cluster.workloads.named["Deployment"]
 
 
 class Answering(Trouble):
@@ -199,7 +305,7 @@ async def test_spec_that_cannot_be_read_is_refused_and_the_others_go_on(tmp_path
             spec = {"workloadRef": REF, "health": health}
             metadata = {"name": name, "managedFields": [{"fieldsV1": deep}]}  # as deep as the spec
             await found.server.put(KIND, "default", {"metadata": metadata, "spec": spec})
-            await until(lambda name=name: "spec.health.expect.json" in refusal(found, name))  # type: ignore[misc]
+            await until(lambda name=name: "spec.health.expect.json" in refusal(found, name))
         spec = {"workloadRef": REF, "container": "x" * LARGE}
         await found.server.put(KIND, "default", {"metadata": {"name": "large"}, "spec": spec})
         await until(lambda: "262144 at most" in refusal(found, "large"))
