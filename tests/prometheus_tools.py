@@ -1,14 +1,12 @@
-"""Runs promtool and amtool from Debian's packages."""
+"""Runs promtool and amtool."""
 
-import shutil
 import subprocess
 
-PACKAGES = {"promtool": "prometheus", "amtool": "prometheus-alertmanager"}
+from tests.installed import installed
 
 
 def run(tool: str, *arguments: str) -> None:
     """Fails with the tool's output."""
-    path = shutil.which(tool)
-    assert path, f"cannot check: {tool} is not installed: apt-get install {PACKAGES[tool]}"
-    done = subprocess.run([path, *arguments], capture_output=True, text=True, check=False)
+    command = [installed(tool), *arguments]
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -2,27 +2,11 @@
 
 import os
 import shutil
+import subprocess
 import sys
 from pathlib import Path
 
-# Programs and their Debian packages.
-PROGRAMS = {
-    "go": "golang-go (or a newer Go)",
-    "runc": "runc",
-    "crun": "crun",
-    "mmdebstrap": "mmdebstrap",
-    "unshare": "util-linux",
-    "ip": "iproute2",
-    "mount": "mount",
-    "nft": "nftables",
-    "conntrack": "conntrack",
-    "prometheus": "prometheus",
-    "prometheus-alertmanager": "prometheus-alertmanager",
-}
-FILES = {
-    Path("/bin/busybox"): "busybox-static",
-    Path("/usr/lib/cni/bridge"): "containernetworking-plugins",
-}
+INSTALL = Path(__file__).resolve().parents[2] / ".ci/install-packages"
 
 
 class CannotStart(Exception):
@@ -35,11 +19,8 @@ def check() -> None:
         raise CannotStart("cannot start the cluster: it needs Linux")
     if os.geteuid() != 0:
         raise CannotStart("cannot start the cluster: it needs root, for namespaces and cgroups")
-    missing = [(name, package) for name, package in PROGRAMS.items() if not shutil.which(name)]
-    missing += [(str(path), package) for path, package in FILES.items() if not path.exists()]
-    if missing:
-        names = ", ".join(name for name, _ in missing)
-        packages = " ".join(package for _, package in missing)
-        raise CannotStart(
-            f"cannot start the cluster: {names} must be installed: apt-get install {packages}"
-        )
+    if not shutil.which("go"):
+        raise CannotStart("cannot start the cluster: there is no `go` in PATH; run make cluster")
+    done = subprocess.run([INSTALL, "--check", "e2e"], capture_output=True, text=True, check=False)
+    if done.returncode:
+        raise CannotStart(f"cannot start the cluster. {done.stderr.strip()}")

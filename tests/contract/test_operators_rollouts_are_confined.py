@@ -82,7 +82,7 @@ def test_the_operator_may_end_a_hold_and_begin_none(workloads: Policy) -> None:
         each["spec"]["selector"] = {"matchLabels": {"app": "web"}}
     annotations = {"metadata": {"annotations": {ANNOTATION_ROLLED: "token"}}}
     ended = {"metadata": {"labels": {LABEL_HELD: None}}}
-    ended["spec"] = {"paused": None, "template": annotations}  # type: ignore[dict-item]
+    ended["spec"] = {"paused": None, "template": annotations}
     assert refusals(workloads, merge(held, ended), held) == []
     assert refusals(workloads, merge(free, {"spec": {"paused": True}}), free) != []
     assert refusals(workloads, merge(held, {"spec": {"replicas": 9}}), held) != []

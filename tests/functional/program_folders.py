@@ -20,7 +20,7 @@ SOURCES = Path(__file__).parent / "servers/folders"
 @functools.cache
 def _main_class() -> bytes:
     with tempfile.TemporaryDirectory() as folder:
-        javac = installed("javac", "default-jdk-headless")
+        javac = installed("javac")
         subprocess.run([javac, "-d", folder, str(SOURCES / "Main.java")], check=True)
         return Path(folder, "Main.class").read_bytes()
 

@@ -34,9 +34,9 @@ def nginx(daemon: str = "on") -> SelfStarting:
         config = folder / "nginx.conf"
         server = nginx_answering(f"127.0.0.1:{port}", "any")
         config.write_text(nginx_config(folder, server, daemon=daemon))
-        return [installed("nginx", "nginx-light"), "-c", str(config), "-e", f"{folder}/start.log"]
+        return [installed("nginx"), "-c", str(config), "-e", f"{folder}/start.log"]
 
-    return SelfStarting("nginx", command, _copy_of("nginx", "nginx-light"))
+    return SelfStarting("nginx", command, _copy_of("nginx"))
 
 
 def haproxy() -> SelfStarting:
@@ -48,9 +48,9 @@ def haproxy() -> SelfStarting:
             f"frontend web\n  bind 127.0.0.1:{port}\n"
             '  http-request return status 200 content-type text/plain string "any\\n"\n'
         )
-        return [installed("haproxy", "haproxy"), "-W", "-db", "-f", str(config)]
+        return [installed("haproxy"), "-W", "-db", "-f", str(config)]
 
-    return SelfStarting("haproxy", command, _copy_of("haproxy", "haproxy"))
+    return SelfStarting("haproxy", command, _copy_of("haproxy"))
 
 
 def gunicorn(*options: str) -> SelfStarting:
@@ -115,13 +115,13 @@ def go_program(name: str) -> SelfStarting:
     return SelfStarting(name, command, build)
 
 
-def _copy_of(name: str, package: str) -> Callable[[Path, str], Path]:
+def _copy_of(name: str) -> Callable[[Path, str], Path]:
     def file(folder: Path, version: str) -> Path:
         path = folder / f"{name}-{version}"
         if version == "ends":
             return _ends(folder)
         if not path.exists():
-            shutil.copy(installed(name, package), path)
+            shutil.copy(installed(name), path)
         return path
 
     return file
@@ -130,7 +130,7 @@ def _copy_of(name: str, package: str) -> Callable[[Path, str], Path]:
 def _ends(folder: Path) -> Path:
     path = folder / "ends"
     if not path.exists():
-        shutil.copy(installed("false", "coreutils"), path)
+        shutil.copy(installed("false"), path)
     return path
 
 

@@ -122,7 +122,7 @@ def test_debugger_port_opened_at_runtime_is_not_required_of_the_next_version(
 ) -> None:
     port = free_port()
     answers = "require('http').createServer((_, answer) => answer.end(process.env.VERSION + '\\n'))"
-    command = [installed("node", "nodejs"), "-e", f"{answers}.listen({port}, '127.0.0.1')"]
+    command = [installed("node"), "-e", f"{answers}.listen({port}, '127.0.0.1')"]
     with LauncherProcess(tmp_path, command, QUICK, env={"VERSION": "v1"}) as launcher:
         until("it listens", lambda: listens("127.0.0.1", port))
         launcher.kill_descendant(launcher.pids()[0], signal.SIGUSR1)

@@ -65,7 +65,7 @@ class Systemd:
         self.units.mkdir(parents=True)
 
     def __enter__(self) -> "Systemd":
-        systemd = installed("/usr/lib/systemd/systemd", "systemd")
+        systemd = installed("/usr/lib/systemd/systemd")
         apart = ["unshare", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
         script = BOOT.format(systemd=systemd)
         with (self.folder / "log").open("wb") as log:

@@ -45,7 +45,7 @@ def _asyncio(_: Path, path: Path) -> list[str]:
 def _nginx(directory: Path, path: Path) -> list[str]:
     config = directory / "nginx.conf"
     config.write_text(nginx_config(directory, answering(f"unix:{path}"), daemon="off"))
-    nginx = installed("nginx", "nginx-light")
+    nginx = installed("nginx")
     return [nginx, "-c", str(config), "-e", f"{directory}/start.log"]
 
 

@@ -82,7 +82,7 @@ def _nginx(reuseport: bool) -> Callable[[Path, int], list[str]]:
         config = directory / "nginx.conf"
         listen = f"127.0.0.1:{port}" + (" reuseport" if reuseport else "")
         config.write_text(nginx_config(directory, answering(listen), daemon="off"))
-        nginx = installed("nginx", "nginx-light")
+        nginx = installed("nginx")
         return [nginx, "-c", str(config), "-e", f"{directory}/start.log"]
 
     return command

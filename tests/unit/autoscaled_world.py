@@ -131,5 +131,5 @@ class AutoscaledWorld(World):
 
 
 def autoscaled(artifact: Artifact | None, *autoscalers: Object, **more: object) -> AutoscaledWorld:
-    seen = world(artifact, **{"autoscaling": HOLD, **more}).seen  # type: ignore[arg-type]
+    seen = world(artifact, **{"autoscaling": HOLD, **more}).seen
     return AutoscaledWorld(seen, autoscalers=list(autoscalers))

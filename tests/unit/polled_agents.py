@@ -81,10 +81,10 @@ LONG_SECONDS, SHORT_SECONDS = 600.0, 0.1  # until an idle agent is called again
 
 
 def poller(agents: Agents, pods: list[Pod], rest_seconds: float = LONG_SECONDS) -> AgentPoller:
-    cache = PodCache(None)  # type: ignore[arg-type]  # no API server
+    cache = PodCache(None)
     for each in pods:
         cache.update(each)
-    return AgentPoller(agents, cache, rest_seconds)  # type: ignore[arg-type]
+    return AgentPoller(agents, cache, rest_seconds)
 
 
 async def states(found: AgentPoller, pods: list[Pod]) -> list[PodState]:

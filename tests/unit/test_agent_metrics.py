@@ -30,7 +30,7 @@ def counts() -> list[float]:
 
 
 def progress(state: PodState, reason: FailureReason | None = None, **times: float) -> Progress:
-    return Progress(id="a", revision="r", state=state, reason=reason, **times)  # type: ignore[arg-type]
+    return Progress(id="a", revision="r", state=state, reason=reason, **times)
 
 
 def generation(number: int, pid: int) -> ProcessGeneration:

@@ -32,7 +32,7 @@ TARGET = Target("abc", "v2", None, Base())
 def pod(name: str, revision: str = "", **more: object) -> PodObservation:
     """revision: as its agent says; empty: it does not answer."""
     agent = AgentStatus(pod_uid=name, sequence=1, agent_version="1", revision=revision)
-    return PodObservation(name=name, uid=name, agent=agent if revision else None, **more)  # type: ignore[arg-type]
+    return PodObservation(name=name, uid=name, agent=agent if revision else None, **more)
 
 
 def seen(*pods: PodObservation) -> Observation:

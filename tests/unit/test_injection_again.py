@@ -105,7 +105,7 @@ def test_command_that_another_webhook_wrapped_is_freed_of_the_launcher(
     found = not_injected(after, ALONE)["spec"]
     expected = [{**plain, **wrapped(plain)}, {"name": "copy"}]
     assert without_empty(found["containers"]) == expected
-    assert without_empty(found).keys() == {"containers"}  # type: ignore[attr-defined]
+    assert without_empty(found).keys() == {"containers"}
 
 
 @pytest.mark.parametrize("count", [0, 1, 3])

@@ -13,7 +13,7 @@ def pod(name: str, version: str = "1", port: int = 80) -> Pod:
 
 
 def test_equal_parts_are_kept_once() -> None:
-    cache = PodCache(None)  # type: ignore[arg-type]  # no API server
+    cache = PodCache(None)
     made = [pod("a"), pod("b"), pod("c", port=81)]
     for each in made:
         cache.update(each)

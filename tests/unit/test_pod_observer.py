@@ -25,7 +25,7 @@ def injected(ready: bool = True) -> Pod:
 
 async def test_observation_follows_the_pod_the_spec_and_the_agent() -> None:
     agents, current, wanted = Agents(), injected(), spec(None)
-    observer = PodObserver(Cluster(None), poller(agents, [current]))  # type: ignore[arg-type]  # no API server
+    observer = PodObserver(Cluster(None), poller(agents, [current]))
 
     async def observe() -> PodObservation:
         observer.update([current])

@@ -240,7 +240,7 @@ def test_request_is_raised_by_as_much_as_the_limit(
 )
 def test_container_that_a_resize_would_harm_is_not_enlarged(found: object, why: str) -> None:
     with pytest.raises(CannotEnlarge, match=why):
-        enlarge(found, ENOUGH * MIB, NOW + timedelta(hours=1))  # type: ignore[arg-type]
+        enlarge(found, ENOUGH * MIB, NOW + timedelta(hours=1))
 
 
 def test_memory_is_compared_by_its_amount() -> None:

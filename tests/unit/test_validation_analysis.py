@@ -26,7 +26,7 @@ def analysis(*metrics: Metric, address: str = "http://p:9090") -> Analysis:
 
 def metric(**fields: str) -> Metric:
     whole = {"name": "errors", "query": "up", "success": "result < 1", **fields}
-    return Metric(**whole)  # type: ignore[arg-type]
+    return Metric(**whole)
 
 
 def measure(*names: str) -> Step:

@@ -5,7 +5,7 @@ import json
 import os
 from pathlib import Path
 
-import dep  # type: ignore[import-not-found]  # in the virtual environment
+import dep
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
