@@ -234,7 +234,7 @@ spec:
                             description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                           path:
                             type: string
-                            description: 'Its absolute path in the image. Default: the path that it replaces.'
+                            description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                       s3:
                         description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                         type: object
@@ -304,7 +304,7 @@ spec:
                                   description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                 path:
                                   type: string
-                                  description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                  description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1237,10 +1237,21 @@ spec:
                     description: 'The image that it named when a pod pulled it: NAME@sha256:DIGEST.'
                   path:
                     type: string
-                    description: The path in the image.
+                    description: The file or folder of the image that a hot upgrade brings.
+                  replaces:
+                    type: string
+                    description: 'Of a followed image: what that replaces, if the spec does not say.'
+                  differences:
+                    type: integer
+                    description: 'Of a followed image: how many entries in the path differ from a pod''s first image.'
+                  compared:
+                    type: array
+                    description: 'Of a followed image: the pods'' first images that differ from it only in the path.'
+                    items:
+                      type: string
                   refused:
                     type: string
-                    description: 'Why no container may be added to running pods: a rolling update replaces them.'
+                    description: 'Why running pods cannot get the image: a rolling update replaces them.'
               rejectedRevision:
                 type: string
                 description: The revision that failed. Applying the same spec again does not retry it.
@@ -1368,7 +1379,7 @@ spec:
                                   description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                 path:
                                   type: string
-                                  description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                  description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1429,7 +1440,7 @@ spec:
                                         description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                       path:
                                         type: string
-                                        description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                        description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                                   s3:
                                     description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                                     type: object
@@ -2209,8 +2220,8 @@ spec:
 
 ---
 # Source: hotupgrade/templates/admission-images.yaml
-# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that copy a
-# file of their image into the store of a pod that has the launcher.
+# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that compare
+# their image, or copy a file of it into the store of a pod that has the launcher.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -2260,13 +2271,19 @@ spec:
     message: a container of the operator may only get the names of the variables that the pod's containers have
   - expression: >-
       variables.added.all(container, container.?command.orValue([]).size() >= 4 &&
-        container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && container.command[1] == 'take' && (
-          container.command[2] == '--check' && container.command.size() == 4 ||
-          container.command[2] == '--to' && (container.command.size() == 5 ||
-            container.command.size() == 7 && container.command[4] == '--runner') &&
-          container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}$')) &&
-        container.command[container.command.size() - 1].startsWith('/'))
-    message: a container of the operator may only copy a path of its image into the store
+        container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && (
+          container.command[1] == 'take' && (
+            container.command[2] == '--check' && container.command.size() == 4 ||
+            container.command[2] == '--to' && (container.command.size() == 5 ||
+              container.command.size() == 6 && container.command[4] == '--followed' ||
+              container.command.size() == 7 && container.command[4] == '--runner') &&
+            container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}$')) &&
+          container.command[container.command.size() - 1].startsWith('/') ||
+          container.command[1] == 'compare' && (
+            container.command[2] == '--list' && container.command.size() == 4 ||
+            container.command[2] == '--with' && container.command.size() == 5 && container.command[4].startsWith('{')) &&
+          container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}[.]list$')))
+    message: a container of the operator may only copy a path of its image into the store, or compare its image
   - expression: >-
       variables.added.all(container, container.?volumeDevices.orValue([]).size() == 0 &&
         container.?volumeMounts.orValue([]).size() == 1 && container.volumeMounts.all(mount,
@@ -2275,14 +2292,26 @@ spec:
     message: a container of the operator may mount only the store, at its usual path
   - expression: >-
       variables.added.all(container, has(container.securityContext) &&
-        container.securityContext.?runAsNonRoot.orValue(false) &&
         container.securityContext.?readOnlyRootFilesystem.orValue(false) &&
         !container.securityContext.?allowPrivilegeEscalation.orValue(true) &&
         !container.securityContext.?privileged.orValue(false) &&
         container.securityContext.?capabilities.drop.orValue([]) == ['ALL'] &&
-        container.securityContext.?capabilities.add.orValue([]).size() == 0 &&
         container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault')
     message: a container of the operator must be restricted
+  # To read a followed image, it has the user of the app's container.
+  - expression: >-
+      variables.added.all(container,
+        container.?securityContext.runAsNonRoot.orValue(false) &&
+          container.?securityContext.capabilities.add.orValue([]).size() == 0 ||
+        object.spec.containers.exists(app,
+          app.?volumeMounts.orValue([]).exists(mount, mount.name == 'hotupgrade-socket') &&
+          app.?securityContext.runAsUser == container.?securityContext.runAsUser &&
+          app.?securityContext.runAsGroup == container.?securityContext.runAsGroup &&
+          app.?securityContext.runAsNonRoot == container.?securityContext.runAsNonRoot &&
+          container.?securityContext.capabilities.add.orValue([]).all(added, added == 'DAC_OVERRIDE' &&
+            !app.?securityContext.capabilities.drop.orValue([]).exists(dropped,
+              dropped.upperAscii() in ['ALL', 'DAC_OVERRIDE', 'CAP_DAC_OVERRIDE']))))
+    message: a container of the operator must be restricted, or have the user of the app and no more rights
 
 ---
 # Source: hotupgrade/templates/admission-network-policies.yaml

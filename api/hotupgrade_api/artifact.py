@@ -27,7 +27,8 @@ class OciSource(Wire, frozen=True, kw_only=True):
     """The image's name with a tag or a digest. A tag is resolved once, in the first pod.
     Default: the image in the workload's pod template, which is then followed."""
     path: str = ""
-    """Its absolute path in the image. Default: the path that it replaces."""
+    """Its absolute path in the image. Default: the path that it replaces. For a followed image
+    without `replaces`: the file or folder that contains the differences."""
 
 
 class S3Source(Wire, frozen=True, kw_only=True):

@@ -6,6 +6,8 @@ the webhook to a new one. It writes two files, and the agent stages the copy:
 images/NAME         the file, or the folder as a tar archive
 images/NAME.json    an ImageCopy; written last, also if nothing could be copied
 images/limit        written by boot and agent: how many bytes all files of the store may have
+images/NAME.list    written by `hotupgrade-launcher compare --list`: the files of the pod's first
+                    image. `compare --with` reads it in a container with a followed image
 """
 
 import hashlib
@@ -18,6 +20,7 @@ from hotupgrade_api.wire import Wire
 
 IMAGES = "images"  # in the store
 LIMIT = f"{IMAGES}/limit"
+LISTING = ".list"
 # Begins a variable of that container: the rest is the name of one that the pod sets for the app.
 SET_BY_POD = "HOTUPGRADE_POD_SETS_"
 
@@ -25,8 +28,9 @@ _DIGEST = re.compile(r"@(sha256:[0-9a-f]{64})\Z")
 
 
 class ImageCopy(Wire, frozen=True, kw_only=True):
-    """sha256, size_bytes: of the copy. libraries, variables: as in Program. error: why nothing was
-    copied."""
+    """sha256, size_bytes: of the copy. libraries, variables, writable: as in Program. error: why
+    nothing was copied. followed: it is of the workload's image, so a new pod needs no copy.
+    volumes: the image's VOLUMEs below the folder."""
 
     folder: bool = False
     sha256: str = ""
@@ -34,7 +38,37 @@ class ImageCopy(Wire, frozen=True, kw_only=True):
     libraries: dict[str, str] = {}
     variables: dict[str, str] = {}
     error: str = ""
+    followed: bool = False
+    writable: bool = False
+    volumes: list[str] = []
     v: int = 1
+
+
+class AppContainer(Wire, frozen=True, kw_only=True):
+    """The argument of `compare --with`: what the pod and the HotUpgrade say about the app.
+
+    variables: those with a value in the pod's spec that may be a path. volumes: where it mounts
+    them. disk_bytes: its limit of ephemeral storage; 0: none, or its files are read-only. path,
+    replaces: as in the artifact; empty: find them. only_file: a folder cannot be brought.
+    """
+
+    command: list[str] = []
+    work_dir: str = ""
+    variables: dict[str, str] = {}
+    volumes: list[str] = []
+    disk_bytes: int = 0
+    path: str = ""
+    replaces: str = ""
+    only_file: bool = False
+
+
+class Brought(Wire, frozen=True, kw_only=True):
+    """The message of `compare --with` if a hot upgrade is possible. differences: how many files,
+    folders and links differ. All of them are in `path`."""
+
+    path: str
+    replaces: str = ""
+    differences: int = 0
 
 
 def image_digest(ref: str) -> str:

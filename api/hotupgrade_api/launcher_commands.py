@@ -22,6 +22,9 @@ class Program(Wire, frozen=True, kw_only=True):
     started with others. For a folder: also that of the program that runs it."""
     variables: dict[str, str] = {}
     """The environment variables of its own image that the pod does not set itself."""
+    writable: bool = False
+    """Of a folder: the program runs from a copy that it can write to. Entries that everybody may
+    write to are writable there."""
 
 
 class LauncherHandoff(Wire, frozen=True, kw_only=True):

@@ -166,6 +166,7 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     reason: str = ""  # why this mode
     hot_capable: bool = True
     launcher_version: str = ""
+    architecture: str = ""  # of its node, such as amd64; empty: older launcher
     revision: str = "image"  # of the serving process
     version: str = ""
     base: Base = Base()

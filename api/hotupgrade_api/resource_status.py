@@ -124,9 +124,15 @@ class ResolvedImage(Wire, frozen=True, kw_only=True):
     image: str = ""
     """The image that it named when a pod pulled it: NAME@sha256:DIGEST."""
     path: str = ""
-    """The path in the image."""
+    """The file or folder of the image that a hot upgrade brings."""
+    replaces: str = ""
+    """Of a followed image: what that replaces, if the spec does not say."""
+    differences: int = 0
+    """Of a followed image: how many entries in the path differ from a pod's first image."""
+    compared: list[str] = []
+    """Of a followed image: the pods' first images that differ from it only in the path."""
     refused: str = ""
-    """Why no container may be added to running pods: a rolling update replaces them."""
+    """Why running pods cannot get the image: a rolling update replaces them."""
 
 
 class StableImage(Wire, frozen=True, kw_only=True):

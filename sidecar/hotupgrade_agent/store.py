@@ -17,7 +17,7 @@ import msgspec
 from hotupgrade_agent.folders import PARTIAL, StagedFolders
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.image_copy import IMAGES, LIMIT, ImageCopy
+from hotupgrade_api.image_copy import IMAGES, LIMIT, LISTING, ImageCopy
 from hotupgrade_api.store_records import (
     BLOBS,
     CURRENT,
@@ -60,7 +60,8 @@ class Store:
         self.folders = StagedFolders(root / FOLDERS, volumes)
         limit = str(self.limit_bytes).encode()
         try:
-            (root / IMAGES).mkdir(mode=0o755, exist_ok=True)
+            (root / IMAGES).mkdir(exist_ok=True)
+            (root / IMAGES).chmod(0o777)  # for containers with the app's user; its own cannot write
             if self._read(LIMIT, bytes) != limit:
                 self._write(LIMIT, limit)
         except OSError as error:  # an updated agent may find an older one's store, and a full one
@@ -106,7 +107,8 @@ class Store:
     def remove_copies(self, keep: str = "") -> None:
         """Removes finished copies from container images, except the one with this name."""
         for path in (self.root / IMAGES).glob("*"):
-            if path != self.root / LIMIT and path.suffix != PARTIAL and path.stem != keep:
+            is_copy = path != self.root / LIMIT and path.suffix not in (PARTIAL, LISTING)
+            if is_copy and path.stem != keep:
                 path.unlink(missing_ok=True)
 
     def write_revision(self, record: RevisionRecord) -> None:

@@ -36,7 +36,9 @@ class Kubelet:
         if found is None:
             return
         known = [each["name"] for each in _statuses(found)]
-        for container in found["spec"].get("ephemeralContainers", []):
+        added = found["spec"].get("ephemeralContainers", [])
+        # One runs at a time, and a comparison waits for the listing.
+        for container in sorted(added, key=lambda each: "--list" not in each["command"]):
             if container["name"] not in known:
                 ended = await self._run(pod, container)
                 await self._report(pod, {"name": container["name"], **ended})
@@ -49,16 +51,19 @@ class Kubelet:
             await self._objects.put(kind_of("pods"), NAMESPACE, after)
 
     async def _run(self, pod: DemoPod, container: Object) -> Object:
-        """The container's status. It runs `hotupgrade-launcher take ... PATH`."""
+        """The container's status. It runs `hotupgrade-launcher take ... PATH` or `compare`."""
         image = self._images.find(container["image"])
         if image is None:
             why = f"{container['image']}: not found"
             return {"state": {"waiting": {"reason": "ErrImagePull", "message": why}}}
-        _, *options, path = container["command"]
-        store = str(pod.store)
-        options = [word.replace(layout.STORE_PATH, store, 1) for word in options]
+        _, *options, last = [
+            word.replace(layout.STORE_PATH, str(pod.store), 1).replace("$$", "$")
+            for word in container["command"]
+        ]
+        # A process has no root folder of its own.
+        of_image = [image.path(last)] if options[0] == "take" else [last, "--root", image.folder]
         process = await asyncio.create_subprocess_exec(
-            *(pod.launcher, *options, image.path(path)),
+            *(pod.launcher, *options, *of_image),
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.STDOUT,
         )

@@ -8,8 +8,11 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+import msgspec
+
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.images import PROGRAM, Image
 
 NAMESPACE = "default"
@@ -95,11 +98,13 @@ class DemoPod:
     def resource(self) -> dict[str, Any]:
         """The pod as the API server has it after injection and start."""
         port = {"name": layout.AGENT_PORT_NAME, "containerPort": self.agent_port}
+        record = InjectionRecord(container="web", image=self.image.ref)
         return {
             "metadata": {
                 "name": self.name,
                 "uid": self.uid,
                 "labels": {LABEL_NAME: self.hot_upgrade, "app": "web"},
+                "annotations": {ANNOTATION_INJECTED: msgspec.json.encode(record).decode()},
             },
             "spec": {
                 "containers": [{"name": "web", "image": self.image.ref, "command": self.command()}],

@@ -26,6 +26,8 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
   reopen                              the app opens its log files anew (run --reopen-signal)
   supervise [OPTIONS] -- COMMAND...   restart a command whenever it ends
   take --to FILE PATH                 copy a file or folder of a container image to the store
+  compare --list FILE | --with FILE JSON
+                                      compare two container images, and find what to copy
   version
 
 Each verb explains its options with --help. --socket PATH (or HOTUPGRADE_SOCKET) names the launcher.
@@ -59,6 +61,8 @@ func dispatch(args []string) int {
 		return mainReexec(rest)
 	case "take":
 		return mainTake(rest)
+	case "compare":
+		return mainCompare(rest)
 	case "status", "weight", "promote", "rollback", "reopen":
 		return mainCommand(verb, rest)
 	case "version", "--version":
@@ -68,6 +72,6 @@ func dispatch(args []string) int {
 		fmt.Print(usage)
 		return 0
 	}
-	fmt.Fprintf(os.Stderr, "hotupgrade-launcher: cannot do %q: run, upgrade, status, weight, promote, rollback, reopen, reexec, supervise, take and version are the verbs\n", verb)
+	fmt.Fprintf(os.Stderr, "hotupgrade-launcher: cannot do %q: run, upgrade, status, weight, promote, rollback, reopen, reexec, supervise, take, compare and version are the verbs\n", verb)
 	return 2
 }

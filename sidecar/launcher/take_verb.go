@@ -16,13 +16,15 @@ const (
 
 // mainTake copies a file or folder of the image that it runs in to the store.
 func mainTake(args []string) int {
-	var to, unless, runner string
+	var to, unless string
+	var options imagecopy.Options
 	var check bool
 	flags := cli.NewFlags("take")
 	flags.StringVar(&to, "to", "", "`FILE`: the copy; the result is written to FILE.json")
 	flags.BoolVar(&check, "check", false, "only check that it can be copied")
 	flags.StringVar(&unless, "unless", "", "`FILE`: copy nothing if it exists")
-	flags.StringVar(&runner, "runner", "", "`PROGRAM`: it runs the folder; the result has its sha256 and those of its libraries")
+	flags.BoolVar(&options.Followed, "followed", false, "it runs as the app's user, and the images were compared")
+	flags.StringVar(&options.Runner, "runner", "", "`PROGRAM`: it runs the folder; the result has its sha256 and those of its libraries")
 	words, err := cli.ParseMixed(flags, args)
 	if err == nil && (len(words) != 1 || (to == "") != check) {
 		err = errors.New("cannot copy: take --to FILE PATH or take --check PATH is right")
@@ -35,11 +37,16 @@ func mainTake(args []string) int {
 		message = fmt.Sprintf("nothing was copied: there is %s", unless)
 	} else if check {
 		err = imagecopy.Check(words[0])
-	} else if copied, why := imagecopy.ToStore(words[0], to, runner); why != nil {
+	} else if copied, why := imagecopy.ToStore(words[0], to, options); why != nil {
 		err = why
 	} else {
 		message = fmt.Sprintf("copied %s: %d bytes, sha256 %s", words[0], copied.SizeBytes, copied.SHA256)
 	}
+	return conclude(message, err)
+}
+
+// conclude reports how the work of a container with an image has ended, and returns its exit code.
+func conclude(message string, err error) int {
 	if err != nil {
 		report(err.Error())
 		return cli.Fail(err)

@@ -29,4 +29,6 @@ def pod(name: str, image: str = "app:1") -> PodObservation:
         hot_upgrade_uid="u",
         trust="t",
     )
-    return PodObservation(name=name, uid=name, agent=agent, revision_label="image")
+    return PodObservation(
+        name=name, uid=name, agent=agent, revision_label="image", first_image=image
+    )

@@ -7,11 +7,13 @@ from datetime import UTC, datetime
 import msgspec
 
 from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.image_copy import Brought
 from hotupgrade_api.resource import Artifact, OciSource, Source
 from hotupgrade_operator.kube.image_container import ImageContainer, pull_problem
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.model.actions import AddImageContainer, PodAction, StartUpgrade
+from hotupgrade_operator.model.image_source import TAG as TAG_OF_REF
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
 from tests.unit.world import World, world
@@ -33,6 +35,8 @@ class ImageWorld(World):
         default_factory=lambda: {TAG: digest(2), "app:1": digest(1), "app:2": digest(4)}
     )
     added: list[AddImageContainer] = field(default_factory=list)
+    # What a comparison reports, by the pod's first image: a path, or else the obstacle.
+    differences: dict[str, str] = field(default_factory=dict)
     refuses: str = ""  # why the API server refuses ephemeral containers
 
     def command(self, action: PodAction) -> None:
@@ -46,6 +50,7 @@ class ImageWorld(World):
 
     def run_containers(self) -> None:
         """Every node pulls and runs what its pods have. The agents get their copies."""
+        copiers = {each.name for each in self.added if each.copy}
         for pod in self.seen.pods:
             done = tuple(self._run(container, pod) for container in pod.image_containers)
             self.put(msgspec.structs.replace(pod, image_containers=done))
@@ -53,7 +58,7 @@ class ImageWorld(World):
             if progress is None or progress.state is not PodState.FETCHING:
                 continue
             began = format_time(datetime.fromtimestamp(progress.started_at, UTC))
-            if any(c.finished_at >= began and "check" not in c.name for c in done):
+            if any(c.finished_at >= began and c.name in copiers for c in done):
                 self.progress(pod, state=PodState.WATCHING)
 
     def settle(self) -> None:
@@ -77,6 +82,10 @@ class ImageWorld(World):
         assert action.name not in {c.name for c in found.image_containers}, "names are unique"
         self.added.append(action)
         containers = (*found.image_containers, ImageContainer(action.name))
+        if action.comparison and not found.image_container(action.comparison.lister):
+            listed = f"app@{found.image_digest}"
+            end = format_time(self.now)
+            containers += (ImageContainer(action.comparison.lister, listed, finished_at=end),)
         self.put(msgspec.structs.replace(found, image_containers=containers))
 
     def _run(self, container: ImageContainer, pod: PodObservation) -> ImageContainer:
@@ -89,7 +98,14 @@ class ImageWorld(World):
             problem = pull_problem("ErrImagePull", f"{added.image}: not found")
             return replace(container, problem=problem)
         end = format_time(self.now)
-        return ImageContainer(container.name, f"{name}@{resolved}", finished_at=end)
+        ended = ImageContainer(container.name, f"{TAG_OF_REF.sub('', name)}@{resolved}", "", end)
+        if added.comparison is None:
+            return ended
+        found = self.differences.get(pod.first_image, "/app/server")
+        if " " in found:
+            return replace(ended, problem=found)
+        brought = Brought(path=added.comparison.wanted.path or found, differences=1)
+        return replace(ended, message=msgspec.json.encode(brought).decode())
 
 
 def image_world(artifact: Artifact, pods: int = 3, **more: object) -> ImageWorld:

@@ -260,7 +260,7 @@ def test_the_tag_is_the_versions_name(ref: str, version: str, name: str) -> None
         ("web", f"docker.io/library/web@{digest(1)}", f"web@{digest(1)}"),
         ("web:2", f"docker-pullable://web@{digest(1)}", f"web@{digest(1)}"),
         ("host:5000/a/web", f"host:5000/a/web@{digest(1)}", f"host:5000/a/web@{digest(1)}"),
-        ("host:5000/a/web:2", f"mirror/web@{digest(1)}", f"host:5000/a/web@{digest(1)}"),
+        ("host:5000/a/web:2", f"host:5000/dev/web@{digest(1)}", f"host:5000/dev/web@{digest(1)}"),
         (f"web@{digest(1)}", "", f"web@{digest(1)}"),
         ("web:2", digest(1), ""),  # of the image's configuration, which no registry knows
     ],

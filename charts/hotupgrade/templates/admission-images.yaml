@@ -1,5 +1,5 @@
-# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that copy a
-# file of their image into the store of a pod that has the launcher.
+# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that compare
+# their image, or copy a file of it into the store of a pod that has the launcher.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -42,13 +42,19 @@ spec:
     message: a container of the operator may only get the names of the variables that the pod's containers have
   - expression: >-
       variables.added.all(container, container.?command.orValue([]).size() >= 4 &&
-        container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && container.command[1] == 'take' && (
-          container.command[2] == '--check' && container.command.size() == 4 ||
-          container.command[2] == '--to' && (container.command.size() == 5 ||
-            container.command.size() == 7 && container.command[4] == '--runner') &&
-          container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}$')) &&
-        container.command[container.command.size() - 1].startsWith('/'))
-    message: a container of the operator may only copy a path of its image into the store
+        container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && (
+          container.command[1] == 'take' && (
+            container.command[2] == '--check' && container.command.size() == 4 ||
+            container.command[2] == '--to' && (container.command.size() == 5 ||
+              container.command.size() == 6 && container.command[4] == '--followed' ||
+              container.command.size() == 7 && container.command[4] == '--runner') &&
+            container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}$')) &&
+          container.command[container.command.size() - 1].startsWith('/') ||
+          container.command[1] == 'compare' && (
+            container.command[2] == '--list' && container.command.size() == 4 ||
+            container.command[2] == '--with' && container.command.size() == 5 && container.command[4].startsWith('{')) &&
+          container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}[.]list$')))
+    message: a container of the operator may only copy a path of its image into the store, or compare its image
   - expression: >-
       variables.added.all(container, container.?volumeDevices.orValue([]).size() == 0 &&
         container.?volumeMounts.orValue([]).size() == 1 && container.volumeMounts.all(mount,
@@ -57,13 +63,25 @@ spec:
     message: a container of the operator may mount only the store, at its usual path
   - expression: >-
       variables.added.all(container, has(container.securityContext) &&
-        container.securityContext.?runAsNonRoot.orValue(false) &&
         container.securityContext.?readOnlyRootFilesystem.orValue(false) &&
         !container.securityContext.?allowPrivilegeEscalation.orValue(true) &&
         !container.securityContext.?privileged.orValue(false) &&
         container.securityContext.?capabilities.drop.orValue([]) == ['ALL'] &&
-        container.securityContext.?capabilities.add.orValue([]).size() == 0 &&
         container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault')
     message: a container of the operator must be restricted
+  # To read a followed image, it has the user of the app's container.
+  - expression: >-
+      variables.added.all(container,
+        container.?securityContext.runAsNonRoot.orValue(false) &&
+          container.?securityContext.capabilities.add.orValue([]).size() == 0 ||
+        object.spec.containers.exists(app,
+          app.?volumeMounts.orValue([]).exists(mount, mount.name == 'hotupgrade-socket') &&
+          app.?securityContext.runAsUser == container.?securityContext.runAsUser &&
+          app.?securityContext.runAsGroup == container.?securityContext.runAsGroup &&
+          app.?securityContext.runAsNonRoot == container.?securityContext.runAsNonRoot &&
+          container.?securityContext.capabilities.add.orValue([]).all(added, added == 'DAC_OVERRIDE' &&
+            !app.?securityContext.capabilities.drop.orValue([]).exists(dropped,
+              dropped.upperAscii() in ['ALL', 'DAC_OVERRIDE', 'CAP_DAC_OVERRIDE']))))
+    message: a container of the operator must be restricted, or have the user of the app and no more rights
 ---
 {{ include "hotupgrade.binding" (dict "root" . "policy" "images") }}

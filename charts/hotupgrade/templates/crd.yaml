@@ -143,7 +143,7 @@ spec:
                             description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                           path:
                             type: string
-                            description: 'Its absolute path in the image. Default: the path that it replaces.'
+                            description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                       s3:
                         description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                         type: object
@@ -213,7 +213,7 @@ spec:
                                   description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                 path:
                                   type: string
-                                  description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                  description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1146,10 +1146,21 @@ spec:
                     description: 'The image that it named when a pod pulled it: NAME@sha256:DIGEST.'
                   path:
                     type: string
-                    description: The path in the image.
+                    description: The file or folder of the image that a hot upgrade brings.
+                  replaces:
+                    type: string
+                    description: 'Of a followed image: what that replaces, if the spec does not say.'
+                  differences:
+                    type: integer
+                    description: 'Of a followed image: how many entries in the path differ from a pod''s first image.'
+                  compared:
+                    type: array
+                    description: 'Of a followed image: the pods'' first images that differ from it only in the path.'
+                    items:
+                      type: string
                   refused:
                     type: string
-                    description: 'Why no container may be added to running pods: a rolling update replaces them.'
+                    description: 'Why running pods cannot get the image: a rolling update replaces them.'
               rejectedRevision:
                 type: string
                 description: The revision that failed. Applying the same spec again does not retry it.
@@ -1277,7 +1288,7 @@ spec:
                                   description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                 path:
                                   type: string
-                                  description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                  description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1338,7 +1349,7 @@ spec:
                                         description: 'The image''s name with a tag or a digest. A tag is resolved once, in the first pod. Default: the image in the workload''s pod template, which is then followed.'
                                       path:
                                         type: string
-                                        description: 'Its absolute path in the image. Default: the path that it replaces.'
+                                        description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
                                   s3:
                                     description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                                     type: object

@@ -8,7 +8,12 @@ from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.resource import Artifact, HotUpgradeSpec, NewPodsRevision, OnFetchFailure
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.model.image_source import follows_workload, image_source, with_digest
+from hotupgrade_operator.model.image_source import (
+    follows_workload,
+    image_source,
+    name_to_pull,
+    with_digest,
+)
 from hotupgrade_operator.model.revisions import entry, is_rejected
 
 
@@ -63,4 +68,6 @@ def _starts_with_its_image(
         return False
     only_new_pods = bool(status.fallback_revision or status.image.refused)
     boots_image = spec.new_pods.on_fetch_failure is OnFetchFailure.BOOT_IMAGE
-    return (boots_image and not only_new_pods) or not image_digest(source.ref)
+    # Its node may not be allowed to pull from the repository that the digest is of.
+    elsewhere = source.ref == status.image.image != name_to_pull(source.ref, status.image.ref)
+    return ((boots_image or elsewhere) and not only_new_pods) or not image_digest(source.ref)

@@ -1,34 +1,98 @@
-"""A container that checks or copies a file of its image, in a pod that has the launcher."""
+"""The containers that check, compare or copy files of their image, in a pod with the launcher."""
 
 from typing import Any
 
+import msgspec
+
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.image_copy import IMAGES, image_digest
+from hotupgrade_api.image_copy import IMAGES, LISTING, AppContainer, image_digest
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_operator.admission.agent_user import IMAGE_UID
 from hotupgrade_operator.admission.containers import SECURITY
+from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
+from hotupgrade_operator.admission.removal import as_written
 from hotupgrade_operator.kube.env_expansion import literal
+from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.model.observation import Comparison
+
+Object = dict[str, Any]
+
+STORE_IMAGES = f"{layout.STORE_PATH}/{IMAGES}"
+AT_NEED = "IfNotPresent"
+USER = ("runAsUser", "runAsGroup", "runAsNonRoot")
+READS_ALL = "DAC_OVERRIDE"
 
 
 def image_container(
     name: str, image: str, path: str, copy: str, agent_user: int | None, runner: str = ""
-) -> dict[str, Any]:
+) -> Object:
     """copy: its name in the store; empty: only check that the path is in the image. agent_user: the
     UID of the pod's agent, which owns the store; None if the agent's image decides it. runner: the
     program that runs the path if it is a folder; empty: unknown."""
-    take = [f"{layout.STORE_PATH}/{LAUNCHER}", "take"]
-    options = ["--to", f"{layout.STORE_PATH}/{IMAGES}/{copy}"] if copy else ["--check"]
+    options = ["--to", f"{STORE_IMAGES}/{copy}"] if copy else ["--check"]
     if copy and runner:
         options += ["--runner", runner]
+    user = {"runAsUser": IMAGE_UID if agent_user is None else agent_user}
+    return _container(name, image, ["take", *options, literal(path)], {**SECURITY, **user})
+
+
+def followed_copier(name: str, image: str, path: str, copy: str, app: Object) -> Object:
+    """Copies the path of a followed image. app: the pod's container."""
+    words = ["take", "--to", f"{STORE_IMAGES}/{copy}", "--followed", literal(path)]
+    return _as_app(name, image, words, app)
+
+
+def lister(comparison: Comparison, app: Object) -> Object:
+    """Lists the pod's first image, which the node has already."""
+    words = ["compare", "--list", _listing(comparison)]
+    return {**_as_app(comparison.lister, app["image"], words, app), "imagePullPolicy": AT_NEED}
+
+
+def comparer(comparison: Comparison, app: Object) -> Object:
+    """Compares the followed image with that listing."""
+    described = msgspec.json.encode(_described(as_written(app), comparison.wanted)).decode()
+    words = ["compare", "--with", _listing(comparison), literal(described)]
+    return _as_app(comparison.container, comparison.ref, words, app)
+
+
+def _listing(comparison: Comparison) -> str:
+    return f"{STORE_IMAGES}/{comparison.listing}{LISTING}"
+
+
+def _described(app: Object, wanted: AppContainer) -> AppContainer:
+    values = {each["name"]: each.get("value") or "" for each in app.get("env") or []}
+    limit = ((app.get("resources") or {}).get("limits") or {}).get("ephemeral-storage", 0)
+    read_only = (app.get("securityContext") or {}).get("readOnlyRootFilesystem")
+    return msgspec.structs.replace(
+        wanted,
+        command=[*(app.get("command") or []), *(app.get("args") or [])],
+        work_dir=app.get("workingDir") or "",
+        variables={name: value for name, value in values.items() if value.startswith("/")},
+        volumes=[mount["mountPath"] for mount in app.get("volumeMounts") or []],
+        disk_bytes=0 if read_only else int(parse_quantity(limit)),
+    )
+
+
+def _as_app(name: str, image: str, words: list[str], app: Object) -> Object:
+    """With the user that the app would have in this image, so it can read what the app can. Of
+    root's capabilities, it gets only the one for that, and only if the app has it."""
+    own = app.get("securityContext") or {}
+    security: Object = {**SECURITY, **{key: own[key] for key in USER if key in own}}
+    if "runAsNonRoot" not in own:
+        del security["runAsNonRoot"]  # the pod's applies
+    dropped = (own.get("capabilities") or {}).get("drop") or []
+    if not {"ALL", READS_ALL} & {each.upper().removeprefix("CAP_") for each in dropped}:
+        security["capabilities"] = {**security["capabilities"], "add": [READS_ALL]}
+    return {**_container(name, image, words, security), **variables_set_by_pod(app)}
+
+
+def _container(name: str, image: str, words: list[str], security: Object) -> Object:
     return {
         "name": name,
         "image": image,
         # A tag may have moved since the node pulled it.
-        "imagePullPolicy": "IfNotPresent" if image_digest(image) else "Always",
-        "command": [*take, *options, literal(path)],
-        "securityContext": {
-            **SECURITY,
-            "runAsUser": IMAGE_UID if agent_user is None else agent_user,
-        },
+        "imagePullPolicy": AT_NEED if image_digest(image) else "Always",
+        "command": [f"{layout.STORE_PATH}/{LAUNCHER}", *words],
+        "securityContext": security,
         "volumeMounts": [{"name": layout.STORE_VOLUME, "mountPath": layout.STORE_PATH}],
     }

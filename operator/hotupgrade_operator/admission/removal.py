@@ -30,8 +30,10 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
     """record: of the pod's injection."""
     spec = {**pod["spec"]}
     init = spec.get("initContainers") or []
-    spec["containers"] = [_with_own_command(_app(each), record) for each in spec["containers"]]
-    others = [_app(c) for c in init if c["name"] not in CONTAINERS]
+    spec["containers"] = [
+        _with_own_command(as_written(each), record) for each in spec["containers"]
+    ]
+    others = [as_written(c) for c in init if c["name"] not in CONTAINERS]
     spec["initContainers"] = service_mesh.include_ports_of_init(others, agent_ports(init))
     spec["volumes"] = [v for v in spec.get("volumes") or [] if v["name"] not in VOLUMES]
     if record.pod_resources is not None:
@@ -45,8 +47,9 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
     return {**pod, "metadata": {**metadata, "annotations": annotations}, "spec": spec}
 
 
-def _app(container: Object) -> Object:
-    """Any container: other webhooks wrap the app's command, or copy its mounts into their own."""
+def as_written(container: Object) -> Object:
+    """Any container without the launcher: other webhooks wrap the app's command, or copy its mounts
+    into their own."""
     after = {**container}
     if mounts := container.get("volumeMounts"):
         after["volumeMounts"] = [mount for mount in mounts if mount["name"] not in VOLUMES]

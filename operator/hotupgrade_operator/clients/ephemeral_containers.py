@@ -29,10 +29,10 @@ class EphemeralContainers:
         self._pods = ObjectClient(api, PODS)
         self._errors = Expiring[ApiError](ERROR_SECONDS)
 
-    async def add(self, pod: Pod, container: dict[str, Any]) -> Pod:
+    async def add(self, pod: Pod, *containers: dict[str, Any]) -> Pod:
         """Returns the pod after that. Raises ApiError."""
         try:
-            return await self._patch(pod, container)
+            return await self._patch(pod, list(containers))
         except ApiError as error:
             self._errors.put(pod.metadata.uid, error)
             raise
@@ -47,8 +47,8 @@ class EphemeralContainers:
         found = await read_pod(self._pods, pod, _Pod) or _Pod()
         return next((each for each in found.spec.containers if each["name"] == container), {})
 
-    async def _patch(self, pod: Pod, container: dict[str, Any]) -> Pod:
-        body = {"spec": {"ephemeralContainers": [container]}}
+    async def _patch(self, pod: Pod, containers: list[dict[str, Any]]) -> Pod:
+        body = {"spec": {"ephemeralContainers": containers}}
         meta = pod.metadata
         # A merge does not conflict with the kubelet's writes.
         raw = await self._pods.patch(

@@ -81,6 +81,8 @@ def audit_text(action: PodAction, seen: Observation) -> str:
             return "push the CA bundle"
         case PublishRevision():
             return f"publish revision {action.revision}"
+        case AddImageContainer() if action.comparison is not None:
+            return f"compare image {action.image} with {action.pod.first_image}"
         case AddImageContainer():
             verb = "copy" if action.copy else "check"
             return f"{verb} {action.path} of image {action.image}"

@@ -3,7 +3,13 @@
 import logging
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_operator.admission.image_container import image_container
+from hotupgrade_operator.admission.image_container import (
+    Object,
+    comparer,
+    followed_copier,
+    image_container,
+    lister,
+)
 from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
 from hotupgrade_operator.admission.record import read_record
 from hotupgrade_operator.certs.rotation import CertificateRotation
@@ -12,6 +18,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller import agent_commands
+from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.actions import (
     AddImageContainer,
     Adopt,
@@ -102,14 +109,14 @@ class PodActions:
         pod = self._pods.find(namespace, action.pod.name)
         if pod is None:
             return  # it was deleted
-        container = image_container(
-            action.name, action.image, action.path, action.copy, pod.agent_user, action.runner
-        )
-        containers = self._cluster.ephemeral_containers
-        if action.copy:
-            app = read_record(pod.metadata.annotations.injected).container
-            container |= variables_set_by_pod(await containers.read(pod, app))
-        self._pods.update(await containers.add(pod, container))
+        containers, app = self._cluster.ephemeral_containers, {}
+        if action.copy or action.comparison:
+            app = await containers.read(
+                pod, read_record(pod.metadata.annotations.injected).container
+            )
+        if action.comparison and not app:
+            return  # it was deleted
+        self._pods.update(await containers.add(pod, *_image_containers(action, pod, app)))
 
     async def _resize(self, namespace: str, action: Enlarge | GiveBack) -> None:
         pod, resizes = self._pods.find(namespace, action.pod.name), self._cluster.resizes
@@ -120,3 +127,16 @@ class PodActions:
             return
         app = read_record(pod.metadata.annotations.injected).container
         self._pods.update(await resizes.enlarge(pod, app, action.limit_bytes))
+
+
+def _image_containers(action: AddImageContainer, pod: Pod, app: Object) -> list[Object]:
+    """app: the pod's container."""
+    name, image, path, copy = action.name, action.image, action.path, action.copy
+    if action.comparison is not None:
+        is_listed = any(each.name == action.comparison.lister for each in pod.image_containers)
+        first = [] if is_listed else [lister(action.comparison, app)]
+        return [*first, comparer(action.comparison, app)]
+    if action.followed:
+        return [followed_copier(name, image, path, copy, app)]
+    container = image_container(name, image, path, copy, pod.agent_user, action.runner)
+    return [container | variables_set_by_pod(app)]

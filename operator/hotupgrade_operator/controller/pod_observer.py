@@ -133,6 +133,7 @@ def _other_spec_fields(spec: HotUpgradeSpec) -> tuple[object, ...]:
 
 def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
     error, resize_refused, resizing = writes
+    record = read_record(pod.metadata.annotations.injected)
     return PodObservation(
         name=pod.metadata.name,
         uid=pod.metadata.uid,
@@ -140,6 +141,9 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         ready=pod.ready,
         terminating=bool(pod.metadata.deletion_timestamp),
         started=pod.started,
+        injected=pod.has_init_container(AGENT_CONTAINER),
+        first_image=record.image,
+        image_digest=image_digest(pod.image_id(record.container)),
         revision_label=pod.revision,
         version_annotation=pod.metadata.annotations.version,
         image_containers=pod.image_containers,
@@ -157,13 +161,12 @@ def _with_spec(observed: _Observed, spec: HotUpgradeSpec, found: drift.Drift) ->
     waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
     return msgspec.structs.replace(
         observed.without_agent,
-        injected=pod.has_init_container(AGENT_CONTAINER) and not found.missing,
+        injected=observed.without_agent.injected and not found.missing,
         refused="" if found.missing else record.refused,
         outdated=found.missing,
         outdated_settings=found.settings,
         boot_revision=record.revision if waits else "",
         crash_looping=record.container in pod.crashing,
-        image_digest=image_digest(pod.image_id(record.container)),
         probe_note=record.health,
         liveness_note=record.liveness,
         agent_error=pod.boot_problem,

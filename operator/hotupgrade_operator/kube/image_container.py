@@ -48,13 +48,14 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
 class ImageContainer:
     """image: as the node resolved it, with its digest; empty until it has. problem: why it cannot
     start, or failed. finished_at: RFC 3339; empty while it runs. outdated: the pod's launcher is of
-    an earlier release, and cannot copy."""
+    an earlier release, and cannot copy. message: its result."""
 
     name: str
     image: str = ""
     problem: str = ""
     finished_at: str = ""
     outdated: bool = False
+    message: str = ""
 
 
 def runner_in_image(word: str, variables: Collection[str]) -> str:
@@ -82,10 +83,13 @@ def _read(status: EphemeralStatus) -> ImageContainer:
         return ImageContainer(status.name)
     problem, outdated = "", ended.exit_code == WRONG_USAGE and not ended.message
     if outdated:
-        problem = "a pod cannot copy from images, because its launcher is of an earlier release"
+        problem = (
+            "a pod cannot copy or compare images, because its launcher is of an earlier release"
+        )
     elif ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
-    return ImageContainer(status.name, status.image_id, problem, ended.finished_at, outdated)
+    name, image = status.name, status.image_id
+    return ImageContainer(name, image, problem, ended.finished_at, outdated, ended.message)
 
 
 def pull_problem(reason: str, message: str) -> str:

@@ -9,7 +9,7 @@ from typing import ClassVar
 
 from hotupgrade_operator.kube.autoscaler import Autoscaler
 from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.observation import Comparison, PodObservation
 from hotupgrade_operator.model.revisions import Target
 
 
@@ -69,7 +69,8 @@ class PublishRevision:
 @dataclass(frozen=True)
 class AddImageContainer:
     """PATCH an ephemeral container with the image into the pod. It copies the path to the pod's
-    store, or only checks it if `copy` is empty. runner: the program that runs a folder."""
+    store, or only checks it if `copy` is empty. runner: the program that runs a folder. followed:
+    it copies as the app's user. comparison: it compares the images instead."""
 
     command: ClassVar[str] = "AddImageContainer"
     pod: PodObservation
@@ -78,6 +79,8 @@ class AddImageContainer:
     path: str
     copy: str = ""
     runner: str = ""
+    followed: bool = False
+    comparison: Comparison | None = None
 
 
 @dataclass(frozen=True)

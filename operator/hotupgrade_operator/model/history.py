@@ -28,11 +28,15 @@ def tried(status: HotUpgradeStatus, target: Target, time: str, limit: int) -> Ho
 
 
 def renamed(status: HotUpgradeStatus, target: Target) -> HotUpgradeStatus:
-    """The spec may change the source or the version name of the same bytes."""
+    """The spec may change the source or the version name of the same bytes, and a workload
+    may get another tag of the same image."""
     known = entry(status, target.revision)
-    if known is None or (known.artifact, known.version) == (target.artifact, target.version):
+    names = (target.artifact, target.version, target.image)
+    if known is None or (known.artifact, known.version, known.image) == names:
         return status
-    changed = msgspec.structs.replace(known, artifact=target.artifact, version=target.version)
+    changed = msgspec.structs.replace(
+        known, artifact=target.artifact, version=target.version, image=target.image
+    )
     history = [changed if e is known else e for e in status.history]
     return msgspec.structs.replace(status, history=history)
 

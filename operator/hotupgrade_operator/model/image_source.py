@@ -9,6 +9,7 @@ from hotupgrade_api.resource import Artifact, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 
 TAG = re.compile(r":[^:/@]+\Z")  # a colon before the last slash belongs to the registry's port
+DOCKER_HUB = re.compile(r"\A((index\.)?docker\.io/)?(library/)?")
 
 
 def image_source(artifact: Artifact | None) -> OciSource | None:
@@ -32,7 +33,8 @@ def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | N
         return artifact
     pinned = msgspec.structs.replace(source, ref=image.image, path=image.path)
     own = msgspec.structs.replace(artifact.source, oci=pinned)
-    return msgspec.structs.replace(artifact, source=own, version=version_of(artifact))
+    version, replaces = version_of(artifact), artifact.replaces or image.replaces
+    return msgspec.structs.replace(artifact, source=own, version=version, replaces=replaces)
 
 
 def version_of(artifact: Artifact | None) -> str:
@@ -53,8 +55,26 @@ def is_resolved(source: OciSource, image: ResolvedImage) -> bool:
 
 def name_with_digest(ref: str, image_id: str) -> str:
     """NAME@sha256:DIGEST, with the name as the user wrote it. image_id: as a node reports it. Empty
-    if it has no digest that a registry knows."""
+    if it has no digest that a registry knows.
+
+    containerd reports any repository that the node has the image from. Only that one is sure to
+    know the digest, so its name stays.
+    """
     if image_digest(ref):
         return ref
-    digest = image_digest(image_id)
+    digest, reported = image_digest(image_id), image_id.rpartition("://")[2]
+    if digest and _repository(reported) != _repository(ref):
+        return reported
     return f"{TAG.sub('', ref)}@{digest}" if digest else ""
+
+
+def name_to_pull(pinned: str, ref: str) -> str:
+    """pinned: the result of `name_with_digest` for ref. A pod may not be allowed to pull from
+    another repository, so then it uses the tag."""
+    return pinned if _repository(pinned) == _repository(ref) else ref
+
+
+def _repository(ref: str) -> str:
+    """With Docker's defaults, which the kubelet applies."""
+    name = TAG.sub("", ref.partition("@")[0])
+    return DOCKER_HUB.sub("", name)

@@ -8,6 +8,7 @@ import msgspec
 from hotupgrade_api.agent_messages import (
     AgentStatus,
 )
+from hotupgrade_api.image_copy import AppContainer
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
 from hotupgrade_operator.analysis import allowed_hosts
@@ -49,7 +50,8 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     probe_note: str = ""  # why its readiness probe cannot be the dark probe
     liveness_note: str = ""  # the same for its liveness probe
     boot_revision: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
-    image_digest: str = ""  # of the app's container, as the node reports it
+    first_image: str = ""  # that the app's container was created with
+    image_digest: str = ""  # of that image, as the node reports it
     revision_label: str = ""
     version_annotation: str = ""
     agent: AgentStatus | None = None
@@ -69,6 +71,14 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     def headroom(self) -> Headroom | None:
         """None: there is no limit, or no estimate, as while two processes run."""
         return headroom_of(self.agent.launcher) if self.agent and self.agent.launcher else None
+
+    @property
+    def first_image_key(self) -> str:
+        """Pods with the same key have the same files."""
+        return self.image_digest or self.first_image
+
+    def image_container(self, name: str) -> ImageContainer | None:
+        return next((each for each in self.image_containers if each.name == name), None)
 
     @property
     def responds(self) -> bool:
@@ -110,6 +120,19 @@ class ImageCheck:
 
 
 @dataclass(frozen=True)
+class Comparison:
+    """Two containers in one of the pods with a first image: `lister` writes the listing of that
+    image to the store, and `container` compares the image `ref` with it."""
+
+    container: str
+    ref: str
+    first_image: str  # PodObservation.first_image_key
+    lister: str
+    listing: str  # its name in the store
+    wanted: AppContainer  # as far as the spec tells
+
+
+@dataclass(frozen=True)
 class Observation:
     """Functions take it as `seen`. spec: the one in force, which is the last accepted one while the
     present one is refused."""
@@ -128,6 +151,7 @@ class Observation:
     follows_workload: bool = False  # the spec names no artifact but the image of the pod template
     followed_image: str = ""  # of the pod template, if the spec follows it and it was changed
     image_check: ImageCheck | None = None  # that the present spec waits for
+    comparisons: tuple[Comparison, ...] = ()  # of the followed image, without a result yet
     unresolved_name: str = ""  # for people: the present spec's version, if its image has no digest
     request: str = ""  # the annotation hotupgrade.io/request
     measurements: tuple[Measurement, ...] = ()  # since the last observation

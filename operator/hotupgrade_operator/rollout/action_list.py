@@ -17,7 +17,6 @@ from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.desired_traffic import desired_traffic, has_third_revision
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
 from hotupgrade_operator.traffic import weights
-from hotupgrade_operator.validation.workload import runner
 
 
 def list_actions(
@@ -36,14 +35,13 @@ def list_actions(
     if goal in (Goal.UPGRADE, Goal.ROLL_BACK) and fallback is not None and fallback.is_due:
         actions.append(StartRollingUpdate(fallback.token))
     if goal is Goal.UPGRADE:
-        actions += _upgrade(seen, decision, state, now)
+        actions += image_copies.with_copiers(seen, target, _upgrade(seen, decision, state, now))
     elif goal is Goal.ROLL_BACK:
         actions += pod_commands.roll_back(seen, status, state.standings, now)
     actions += held_rollout.release(seen, decision, status.stable_revision, state.standings)
     actions += image_copies.check_image(seen)
-    actions += image_copies.copy_images(
-        status, target, state.standings, runner(seen.spec, seen.workload)
-    )
+    actions += image_copies.compare_images(seen)
+    actions += image_copies.copy_images(seen, status, target, state.standings)
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
     keep = weights.pods_that_keep_their_label(seen, traffic)

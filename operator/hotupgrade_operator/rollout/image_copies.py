@@ -3,19 +3,23 @@
 The agent of a pod that fetches such an artifact waits for the copy.
 """
 
+from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import cached_property
+from itertools import combinations
 
 from hotupgrade_api.agent_messages import PodState, Progress
 from hotupgrade_api.image_copy import copy_name
-from hotupgrade_api.resource import Artifact
+from hotupgrade_api.resource import OciSource
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.timestamps import seconds_since
-from hotupgrade_operator.model.actions import AddImageContainer
-from hotupgrade_operator.model.image_source import image_source
+from hotupgrade_operator.model.actions import Action, AddImageContainer, StartUpgrade
+from hotupgrade_operator.model.image_source import image_source, name_to_pull
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target, entry
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.validation.workload import runner
 
 PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
 
@@ -34,25 +38,88 @@ def check_image(seen: Observation) -> list[AddImageContainer]:
     return [AddImageContainer(pod, check.container, check.ref, check.path) for pod in able[:1]]
 
 
-def copy_images(
-    status: HotUpgradeStatus, target: Target, standings: Standings, runner: str
-) -> list[AddImageContainer]:
-    """In each pod whose agent waits for a copy that no container makes yet. runner: the program
-    that runs a folder; empty: unknown."""
+def compare_images(seen: Observation) -> list[AddImageContainer]:
+    """For each first image in one pod, unless one has the container already. The best pod has the
+    listing from an earlier upgrade."""
     actions = []
+    for each in seen.comparisons:
+        pods = [p for p in seen.pods if p.first_image_key == each.first_image and not p.is_ending]
+        if any(pod.image_container(each.container) for pod in pods):
+            continue
+        able = [pod for pod in pods if pod.injected and pod.started]
+        able = [pod for pod in able if not pod.image_container_error]
+        able.sort(key=lambda pod: (not pod.responds, not pod.image_container(each.lister)))
+        actions += [
+            AddImageContainer(pod, each.container, each.ref, "", comparison=each)
+            for pod in able[:1]
+        ]
+    return actions
+
+
+def with_copiers(seen: Observation, target: Target, commands: list[Action]) -> list[Action]:
+    """Adds the container that copies a followed image at once, because it takes a second to start.
+    Leaves out the upgrade of a pod whose first image is not compared yet."""
+    source = image_source(target.artifact)
+    if source is None or not target.image or source.ref != seen.image.image:
+        return commands
+    copiers, actions = _Copiers(seen), list[Action]()
+    for action in commands:
+        if isinstance(action, StartUpgrade) and action.target == target:
+            if action.pod.first_image_key not in seen.image.compared:
+                continue
+            if not (_made(action.pod, source) or action.pod.image_container_error):
+                actions.append(copiers.copier(action.pod, source, target.image))
+        actions.append(action)
+    return actions
+
+
+def copy_images(
+    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> list[AddImageContainer]:
+    """In each pod whose agent waits for a copy that no container makes yet."""
+    copiers, actions = _Copiers(seen), []
     for pod, standing in standings:
         progress = _fetching(pod)
         if progress is None or standing is Standing.ABSENT or pod.image_container_error:
             continue
-        source = image_source(_artifact(status, target, progress.revision))
-        if source is None:
-            continue
-        name = copy_name(source)
-        made = [c for c in pod.image_containers if c.name.startswith(f"{PREFIX}{name}-")]
-        if all(_is_older(container, progress) for container in made):
-            container = f"{PREFIX}{name}-{len(made) + 1}"
-            actions.append(AddImageContainer(pod, container, source.ref, source.path, name, runner))
+        known = target if progress.revision == target.revision else entry(status, progress.revision)
+        source = image_source(known.artifact) if known else None
+        if known and source and all(_is_older(each, progress) for each in _made(pod, source)):
+            actions.append(copiers.copier(pod, source, known.image))
     return actions
+
+
+@dataclass(frozen=True)
+class _Copiers:
+    seen: Observation
+
+    def copier(self, pod: PodObservation, source: OciSource, followed: str) -> AddImageContainer:
+        """followed: the image as the workload names it; empty if the spec names it."""
+        seen, name = self.seen, copy_name(source)
+        tag = followed or (seen.image.ref if seen.image.image == source.ref else source.ref)
+        ref = tag if self._digests_are_of_one_platform else name_to_pull(source.ref, tag)
+        # The comparison of a followed image includes the program that runs a folder.
+        program = "" if followed else runner(seen.spec, seen.workload)
+        container = f"{PREFIX}{name}-{len(_made(pod, source)) + 1}"
+        return AddImageContainer(pod, container, ref, source.path, name, program, bool(followed))
+
+    @cached_property
+    def _digests_are_of_one_platform(self) -> bool:
+        """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
+        found = {
+            (pod.first_image, pod.agent.launcher.architecture, pod.image_digest)
+            for pod in self.seen.pods
+            if pod.agent and pod.agent.launcher and pod.agent.launcher.architecture
+        }
+        return any(
+            one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
+            for one, other in combinations(found, 2)
+        )
+
+
+def _made(pod: PodObservation, source: OciSource) -> list[ImageContainer]:
+    begins = f"{PREFIX}{copy_name(source)}-"
+    return [each for each in pod.image_containers if each.name.startswith(begins)]
 
 
 def copy_problem(pod: PodObservation, now: datetime) -> str:
@@ -68,13 +135,6 @@ def copy_problem(pod: PodObservation, now: datetime) -> str:
 def _fetching(pod: PodObservation) -> Progress | None:
     progress = pod.agent.progress if pod.agent else None
     return progress if progress and progress.state is PodState.FETCHING else None
-
-
-def _artifact(status: HotUpgradeStatus, target: Target, revision: str) -> Artifact | None:
-    if revision == target.revision:
-        return target.artifact
-    known = entry(status, revision)
-    return known.artifact if known else None
 
 
 def _is_older(container: ImageContainer, progress: Progress) -> bool:

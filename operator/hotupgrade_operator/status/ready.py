@@ -30,7 +30,7 @@ def ready_condition(
     if plan.refusal is not None:
         return false(plan.refusal.reason, plan.refusal.message)
     if complete:
-        return true(_complete_reason(plan), progress)
+        return true(_complete_reason(plan), progress + _brought(seen, plan))
     if plan.fallback is not None and not plan.fallback.impossible:
         text = f"{progress}; a rolling update replaces the pods: {plan.fallback.message}"
         return false(Reason.ROLLING_OUT, text)
@@ -101,6 +101,16 @@ def _rolled_back(
         # A StatefulSet replaces no pod while one before it is not ready.
         text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
     return text
+
+
+def _brought(seen: Observation, plan: Plan) -> str:
+    """How the followed image came to the pods."""
+    image = seen.image
+    if not plan.target.image or plan.target.image != image.ref:
+        return ""
+    if image.refused:
+        return f"; a rolling update brought it: {image.refused}"
+    return f"; a hot upgrade brought {image.path}" if image.compared else ""
 
 
 def _complete_reason(plan: Plan) -> str:

@@ -1,7 +1,8 @@
 """Resolves the image in spec.artifact.source.oci before the spec is accepted.
 
 One pod pulls the image, and checks that the path is in it. The digest of that image is written to
-the status, and every pod gets the same one. Until then the last accepted spec stays in force.
+the status, and every pod gets the same one. Until then the last accepted spec stays in force. A
+followed image is compared with the pods' own instead: see image_comparison.py.
 """
 
 import hashlib
@@ -25,6 +26,7 @@ from hotupgrade_operator.model.observation import ImageCheck, Observation, Refus
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.followed_image import with_followed_image
+from hotupgrade_operator.validation.image_comparison import compare
 from hotupgrade_operator.validation.workload import replaced_path
 
 NO_PERMISSION = 'cannot patch resource "pods/ephemeralcontainers"'  # in the words of RBAC
@@ -40,11 +42,32 @@ def with_resolved_image(seen: Observation) -> Observation:
     source = image_source(seen.spec.artifact)
     if source is None:
         return replace(seen, image=ResolvedImage())  # so that the same tag is resolved again later
-    if is_resolved(source, seen.status.image):
+    if seen.followed_image:
+        found = _with_compared_image(seen, source)
+    elif is_resolved(source, seen.status.image):
         return _resolved(seen, seen.status.image)
-    found = _with_checked_image(seen, _check(seen, source), source)
+    else:
+        found = _with_checked_image(seen, _check(seen, source), source)
     name = version_of(seen.spec.artifact) or source.ref
     return replace(found, unresolved_name=name[:MOST_NAME_CHARACTERS]) if found.refusal else found
+
+
+def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
+    if source.path and not source.path.startswith("/"):
+        return _refused(seen, _without_path(seen, source))
+    compared, check = compare(seen, source), _check(seen, source)
+    if compared.waiting and any(pod.image_container_forbidden for pod in seen.pods):
+        return _forbidden(seen, check)
+    seen = replace(seen, comparisons=compared.waiting)
+    if compared.image is not None:
+        return _resolved(seen, compared.image)
+    if compared.unavailable:
+        return _refused(seen, _unavailable(check, compared.unavailable))
+    pod = "a pod" if seen.pods else "the first pod"
+    text = f"{pod} pulls the image {source.ref} and compares it with its own"
+    if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
+        text += f"; the last try failed: {error}"
+    return _refused(seen, Refusal(Reason.RESOLVING_IMAGE, text, temporary=True))
 
 
 def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource) -> Observation:
@@ -64,11 +87,9 @@ def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource)
         name = name_with_digest(check.ref, done.image)
         if name:
             return _resolved(seen, ResolvedImage(ref=check.ref, image=name, path=check.path))
-        if seen.followed_image:
-            return _for_new_pods(seen, check, f"the node reports no digest of {check.ref}")
         return _refused(seen, _unavailable(check, "its node reports no digest: name one in ref"))
     outdated = next((each.problem for each in found if each.outdated), "")
-    if outdated and (seen.followed_image or image_digest(check.ref)):
+    if outdated and image_digest(check.ref):
         return _for_new_pods(seen, check, outdated)
     if outdated:
         advice = "replace the pods, for example with `kubectl rollout restart`"
@@ -86,7 +107,7 @@ def _not_checked_yet(seen: Observation, check: ImageCheck) -> Refusal:
     reason = Standing.NOT_INJECTED.value
     without = {pod.name for pod in seen.status.failed_pods if pod.reason == reason}
     started = {pod.name for pod in seen.pods if pod.started and not pod.is_ending}
-    if started and started <= without and not seen.followed_image:
+    if started and started <= without:
         advice = "replace the pods (kubectl rollout restart)"
         return _unavailable(check, f"no pod has a launcher that could check it: {advice}")
     pod = "a pod" if seen.pods else "the first pod"

@@ -1,7 +1,7 @@
 """Stages a program that is a folder, from an archive on the store."""
 
 import shutil
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path, PurePosixPath
 
 from hotupgrade_agent.fetch.archive import unpack
@@ -22,9 +22,10 @@ def stage_folder(
     artifact: Artifact,
     store: Store,
     wanted: Callable[[], bool],
+    volumes: Sequence[str] = (),
 ) -> Program:
-    """archive: a verified one on the store. compression, wanted: as for `unpack`. Raises Failed,
-    Stopped and OSError."""
+    """archive: a verified one on the store. compression, wanted: as for `unpack`. volumes: those
+    of the image, besides the pod's. Raises Failed, Stopped and OSError."""
     revision, old = revision_of(artifact), PurePosixPath(artifact.replaces)
     if not old.is_absolute() or not old.name:
         why = f"artifact.replaces is {artifact.replaces!r}: must be the absolute path of a folder"
@@ -35,7 +36,7 @@ def stage_folder(
         limit = SizeLimit(artifact.size_limit_bytes, store.room_bytes())
         unpack(archive, compression, folder, limit, wanted)
         move_paths(folder, str(old), str(target))
-        link_volumes(folder, str(old), store.folders.volumes)
+        link_volumes(folder, str(old), [*store.folders.volumes, *volumes])
         sha256 = folder_digest(folder)
         store.folders.add(partial, revision)
     finally:

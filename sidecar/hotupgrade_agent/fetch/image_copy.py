@@ -5,6 +5,8 @@ ends: an agent that is killed before the revision is recorded finds it again.
 """
 
 import asyncio
+import os
+import shutil
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -31,6 +33,18 @@ async def stage_copy(
     if (staged := await asyncio.to_thread(recorded_program, artifact, store)) is not None:
         return staged
     copy = await _finished(source, store, wait_seconds)
+    try:
+        return await _stage(artifact, source, copy, store, name)
+    except Failed as error:
+        if not copy.followed:
+            raise
+        # This says nothing about the version, and a new pod has it without a copy.
+        raise Failed(FailureReason.NOT_HOT_CAPABLE, str(error)) from error
+
+
+async def _stage(
+    artifact: Artifact, source: OciSource, copy: ImageCopy, store: Store, name: str
+) -> Program:
     if copy.error:
         raise Failed(FailureReason.FETCH_FAILED, f"image {source.ref}: {copy.error}")
     if problem := _mismatch(artifact, copy):
@@ -45,7 +59,9 @@ async def stage_copy(
         raise Failed(reason_not_staged(error), why) from error
     finally:
         is_wanted = False
-    return msgspec.structs.replace(program, libraries=copy.libraries, variables=copy.variables)
+    return msgspec.structs.replace(
+        program, libraries=copy.libraries, variables=copy.variables, writable=copy.writable
+    )
 
 
 def _shown(source: OciSource) -> str:
@@ -76,11 +92,15 @@ def _add(
         # Imported here: most artifacts are files.
         from hotupgrade_agent.fetch.folder_staging import stage_folder  # noqa: PLC0415
 
-        return stage_folder(copied, None, artifact, store, wanted)
+        return stage_folder(copied, None, artifact, store, wanted, copy.volumes)
     SizeLimit(artifact.size_limit_bytes, store.limit_bytes).check(copy.size_bytes)
     partial = store.partial(copy.sha256)
     partial.unlink(missing_ok=True)
-    partial.hardlink_to(copied)
+    if copied.stat().st_uid == os.geteuid():
+        partial.hardlink_to(copied)
+    else:  # only its owner could make it executable
+        SizeLimit(artifact.size_limit_bytes, store.room_bytes()).check(copy.size_bytes)
+        shutil.copyfile(copied, partial)
     store.add(partial, target)
     file = str(target.relative_to(store.root))
     return Program(file=file, sha256=copy.sha256, replaces=artifact.replaces)

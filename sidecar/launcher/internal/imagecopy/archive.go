@@ -6,20 +6,44 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
+
+	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/workcopy"
 )
 
 type inode struct{ device, number uint64 }
 
-// archive writes the folder's contents as a tar archive. It depends on the image alone, so every pod gets the same.
-func archive(folder string, to io.Writer) error {
+// archive writes the folder's contents as a tar archive. It depends on the image alone, so every pod gets the same. It sets
+// the result's Volumes and Writable. followed: as in Options.
+func archive(folder string, to io.Writer, result *protocol.ImageCopy, followed bool) error {
 	writer := tar.NewWriter(to)
 	names := map[inode]string{} // of files with several links
-	err := walk(folder, func(name string, info fs.FileInfo) error {
+	top, err := os.Stat(folder)
+	if err != nil {
+		return err
+	}
+	groups, err := os.Getgroups()
+	if err != nil {
+		return err
+	}
+	app := user{os.Geteuid(), append(groups, os.Getegid())}
+	result.Writable = followed && (app.id == 0 || app.writes(top))
+	result.Volumes, err = walk(folder, func(name string, info fs.FileInfo) error {
+		if followed && checkReadable(name, info) != nil {
+			return skip(info.IsDir())
+		}
 		header, err := headerOf(folder, name, info, names)
 		if err != nil {
 			return err
+		}
+		if followed && header.Typeflag != tar.TypeSymlink {
+			if header.Mode &^= int64(workcopy.Writable); app.writes(info) {
+				header.Mode |= int64(workcopy.Writable)
+				result.Writable = true
+			}
 		}
 		if err := writer.WriteHeader(header); err != nil || header.Typeflag != tar.TypeReg {
 			return err
@@ -30,6 +54,26 @@ func archive(folder string, to io.Writer) error {
 		return err
 	}
 	return writer.Close()
+}
+
+type user struct {
+	id     int
+	groups []int
+}
+
+// writes says whether the user may write to the entry; access(2) would only tell that this container's files are
+// read-only. Root may write to all. For it, this says whether a user may to which it changes.
+func (u user) writes(info fs.FileInfo) bool {
+	owner, mode := info.Sys().(*syscall.Stat_t), info.Mode()
+	switch {
+	case u.id == 0:
+		return owner.Uid != 0 || mode&0o002 != 0 || owner.Gid != 0 && mode&0o020 != 0
+	case int(owner.Uid) == u.id:
+		return mode&0o200 != 0
+	case slices.Contains(u.groups, int(owner.Gid)):
+		return mode&0o020 != 0
+	}
+	return mode&0o002 != 0
 }
 
 // headerOf leaves out the owner and the set-ID bits: they have no effect in the store. Python's compiled modules are valid

@@ -30,24 +30,48 @@ const (
 func Check(name string) error {
 	err := errNotAbsolute
 	if filepath.IsAbs(name) {
-		_, err = find(name)
+		_, err = find(name, false)
 	}
 	return explain(name, err)
 }
 
-// ToStore copies the file or folder to the file `to`, and writes the result to `to`.json, also if it fails. runner: the name
-// of the program that runs a folder; "": unknown.
-func ToStore(name, to, runner string) (protocol.ImageCopy, error) {
+// Options of a copy.
+type Options struct {
+	Runner string // the name of the program that runs a folder; "": unknown
+	// This process has the app's user. So it leaves out what it cannot read, and marks what it could write to.
+	Followed bool
+}
+
+// WriteFile adds a file to the store's folder for copies, if there is room for it.
+func WriteFile(name string, content []byte) error {
+	lock, err := lockFolder(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	room, err := roomIn(filepath.Dir(name))
+	if err != nil {
+		return err
+	}
+	return explain("the listing of the image", replace(name, func(file io.Writer) error {
+		_, err := (&limitedWriter{to: file, room: room}).Write(content)
+		return err
+	}))
+}
+
+// ToStore copies the file or folder to the file `to`, and writes the result to `to`.json, also if it fails.
+func ToStore(name, to string, options Options) (protocol.ImageCopy, error) {
 	lock, err := lockFolder(filepath.Dir(to))
 	if err != nil {
 		return protocol.ImageCopy{}, explain(name, err)
 	}
 	defer lock.Close()
-	result, err := copyTo(name, to, runner)
+	result, err := copyTo(name, to, options)
 	err = explain(name, err)
 	if err != nil {
 		result = protocol.ImageCopy{Error: err.Error()}
 	}
+	result.Followed = options.Followed
 	raw, encodeErr := json.Marshal(result)
 	return result, errors.Join(err, encodeErr, replace(to+".json", func(file io.Writer) error {
 		_, err := file.Write(raw)
@@ -76,11 +100,11 @@ func lockFolder(name string) (*os.File, error) {
 
 func storeError(err error) error { return fmt.Errorf("the store: %v", err) }
 
-func copyTo(name, to, runner string) (result protocol.ImageCopy, err error) {
+func copyTo(name, to string, options Options) (result protocol.ImageCopy, err error) {
 	if !filepath.IsAbs(name) {
 		return result, errNotAbsolute
 	}
-	found, err := find(name)
+	found, err := find(name, options.Followed)
 	if err != nil {
 		return result, err
 	}
@@ -88,16 +112,16 @@ func copyTo(name, to, runner string) (result protocol.ImageCopy, err error) {
 	if err != nil {
 		return result, err
 	}
-	if result.Libraries, err = neededBy(found, runner); err != nil {
+	if result.Libraries, err = neededBy(found, options.Runner); err != nil {
 		return result, err
 	}
-	result.Variables = imageVariables(os.Environ())
+	result.Variables, _ = Variables(os.Environ())
 	hash := sha256.New()
 	err = replace(to, func(file io.Writer) error {
 		limited := &limitedWriter{to: io.MultiWriter(file, hash), room: room}
 		defer func() { result.SizeBytes = room - limited.room }()
 		if found.folder {
-			return archive(found.path, limited)
+			return archive(found.path, limited, &result, options.Followed)
 		}
 		return copyFile(found.path, limited)
 	})
@@ -129,7 +153,7 @@ func replace(name string, write func(io.Writer) error) error {
 	if err != nil {
 		return storeError(err)
 	}
-	err = write(file)
+	err = errors.Join(file.Chmod(0o644), write(file)) // the agent may be another user
 	if err == nil {
 		err = file.Sync()
 	}

@@ -46,7 +46,7 @@ func TestFileIsCopiedThroughLinks(t *testing.T) {
 	if err := errors.Join(os.Symlink("releases/2", image+"/current"), os.Symlink("current/server", image+"/server")); err != nil {
 		t.Fatal(err)
 	}
-	result, err := ToStore(image+"/server", to, "")
+	result, err := ToStore(image+"/server", to, Options{})
 	if err != nil || result.Folder || result.SizeBytes != 2 || read(t, to) != "v2" {
 		t.Errorf("%+v, %v", result, err)
 	}
@@ -69,11 +69,11 @@ func TestFolderIsArchivedWithModesTimesAndLinks(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := ToStore(image+"/app", to, "")
+	result, err := ToStore(image+"/app", to, Options{})
 	if err != nil || !result.Folder {
 		t.Fatalf("%+v, %v", result, err)
 	}
-	again, err := ToStore(image+"/app", to, "")
+	again, err := ToStore(image+"/app", to, Options{})
 	if err != nil || again.SHA256 != result.SHA256 {
 		t.Errorf("the second copy is %+v, %v, not %+v", again, err, result)
 	}
@@ -125,7 +125,7 @@ func TestFailureIsExplainedAndWrittenToTheStore(t *testing.T) {
 		image:                  "no room left",
 	} {
 		to := store(t, "90")
-		_, err := ToStore(path, to, "")
+		_, err := ToStore(path, to, Options{})
 		if err == nil || !strings.HasPrefix(err.Error(), "cannot copy "+path+": ") || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q in it", path, err, want)
 			continue
@@ -146,7 +146,7 @@ func TestUnfinishedCopyOfAKilledContainerIsRemoved(t *testing.T) {
 	image, to := t.TempDir(), store(t, "90")
 	write(t, image+"/server", "v2")
 	write(t, filepath.Dir(to)+"/old.partial", strings.Repeat("x", 100))
-	if _, err := ToStore(image+"/server", to, ""); err != nil {
+	if _, err := ToStore(image+"/server", to, Options{}); err != nil {
 		t.Error(err)
 	}
 }
@@ -155,7 +155,7 @@ func TestFilesOfTheStoreLeaveLessRoom(t *testing.T) {
 	image, to := t.TempDir(), store(t, "90")
 	write(t, image+"/server", strings.Repeat("x", 50))
 	write(t, filepath.Dir(filepath.Dir(to))+"/blobs/a/server", strings.Repeat("x", 50))
-	if _, err := ToStore(image+"/server", to, ""); err == nil {
+	if _, err := ToStore(image+"/server", to, Options{}); err == nil {
 		t.Error("copied more than there is room for")
 	}
 }

@@ -15,6 +15,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/procfs"
 )
 
 var errNotAbsolute = errors.New("the path must be absolute")
@@ -25,8 +27,8 @@ type source struct {
 	folder bool
 }
 
-// find also checks that everything in it can be read.
-func find(name string) (source, error) {
+// find also checks that everything in it can be read, unless what cannot is left out.
+func find(name string, leavesOut bool) (source, error) {
 	path, err := filepath.EvalSymlinks(name)
 	if err != nil {
 		return source{}, err
@@ -35,38 +37,49 @@ func find(name string) (source, error) {
 	switch {
 	case err != nil:
 		return source{}, err
+	case info.IsDir() && leavesOut:
+		return source{path, true}, nil
 	case info.IsDir():
-		return source{path, true}, walk(path, func(name string, info fs.FileInfo) error {
-			if !info.Mode().IsRegular() {
-				return nil
-			}
-			if err := unix.Access(name, unix.R_OK); err != nil {
-				return &fs.PathError{Op: "access", Path: name, Err: err}
-			}
-			return nil
-		})
+		_, err := walk(path, checkReadable)
+		return source{path, true}, err
 	case !info.Mode().IsRegular():
 		return source{}, errors.New("it is neither a file nor a folder")
 	}
 	return source{path, false}, checkArchitecture(path)
 }
 
-// walk calls visit for everything below the folder that is on the same mount, except sockets, pipes and devices.
-func walk(folder string, visit func(name string, info fs.FileInfo) error) error {
-	mount, err := mountOf(folder)
-	if err != nil {
-		return err
+func checkReadable(name string, info fs.FileInfo) error {
+	rights := uint32(unix.R_OK)
+	if info.IsDir() {
+		rights |= unix.X_OK
 	}
-	return filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
+	if info.Mode()&fs.ModeSymlink != 0 {
+		return nil
+	}
+	if err := unix.Faccessat(unix.AT_FDCWD, name, rights, unix.AT_EACCESS); err != nil {
+		return &fs.PathError{Op: "access", Path: name, Err: err}
+	}
+	return nil
+}
+
+// walk calls visit for everything below the folder that is on the same mount, except sockets, pipes and devices. It
+// returns the mounts that it left out.
+func walk(folder string, visit func(name string, info fs.FileInfo) error) (mounts []string, err error) {
+	mount, err := procfs.MountOf(folder)
+	if err != nil {
+		return nil, err
+	}
+	err = filepath.WalkDir(folder, func(name string, entry fs.DirEntry, err error) error {
 		if err != nil || name == folder {
 			return err
 		}
-		switch at, err := mountOf(name); {
+		switch at, err := procfs.MountOf(name); {
 		case err != nil:
 			return err
-		case at != mount && entry.IsDir():
-			return fs.SkipDir
-		case at != mount || entry.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
+		case at != mount:
+			mounts = append(mounts, name)
+			return skip(entry.IsDir())
+		case entry.Type()&^(fs.ModeDir|fs.ModeSymlink) != 0:
 			return nil
 		}
 		info, err := entry.Info()
@@ -75,14 +88,15 @@ func walk(folder string, visit func(name string, info fs.FileInfo) error) error 
 		}
 		return visit(name, info)
 	})
+	return mounts, err
 }
 
-func mountOf(name string) (uint64, error) {
-	var found unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &found); err != nil {
-		return 0, &fs.PathError{Op: "statx", Path: name, Err: err}
+// skip is what a function of WalkDir returns to leave out an entry.
+func skip(isFolder bool) error {
+	if isFolder {
+		return fs.SkipDir
 	}
-	return found.Mnt_id, nil
+	return nil
 }
 
 // machines are those whose programs run on this architecture.

@@ -10,8 +10,10 @@ import (
 
 	"hotupgrade.io/launcher/internal/artifact"
 	"hotupgrade.io/launcher/internal/libraries"
+	"hotupgrade.io/launcher/internal/pathtext"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/workcopy"
 )
 
 // movedFolder is a folder of the container that another one stands for.
@@ -30,6 +32,9 @@ func (r runSpec) resolveFolder() (image, error) {
 	mounts, err := procfs.MountPoints()
 	if err == nil {
 		err = moved.leadsTo(mounts)
+	}
+	if err == nil && r.program.Writable {
+		moved.to, err = workcopy.Of(moved.to, moved.from)
 	}
 	if err != nil {
 		return image{}, err
@@ -81,49 +86,8 @@ func (m movedFolder) replace(command, env []string, folder string) (image, error
 	return i, nil
 }
 
-// in replaces the folder wherever a text names it or a path below it: /app/lib/*:/app/classes, --chdir=/app, -I/app/lib.
-// /application and /srv/app are other folders.
-func (m movedFolder) in(text string) string {
-	var replaced strings.Builder
-	done := 0
-	for at := 0; ; {
-		next := strings.Index(text[at:], m.from)
-		if next < 0 {
-			break
-		}
-		start, end := at+next, at+next+len(m.from)
-		at = start + 1
-		if beginsPath(text[:start]) && endsName(text[end:]) {
-			replaced.WriteString(text[done:start] + m.to)
-			at, done = end, end
-		}
-	}
-	return replaced.String() + text[done:]
-}
-
-const (
-	quotesAndSpace = "'\"` \t\r\n"
-	beforePaths    = "=:,;|&<>({[@" + quotesAndSpace
-	afterPaths     = "=:,;|&<>)}]" + quotesAndSpace
-)
-
-// beginsPath says whether an absolute path can begin after this text.
-func beginsPath(before string) bool {
-	if before == "" || strings.HasSuffix(before, "://") || strings.HasSuffix(before, ":///") { // file:///app, sqlite:////app/data
-		return true
-	}
-	last := len(before) - 1
-	if strings.IndexByte(beforePaths, before[last]) >= 0 {
-		return true
-	}
-	isOption := last > 0 && before[last-1] == '-' && (last == 1 || strings.IndexByte(beforePaths, before[last-2]) >= 0)
-	return isOption && (before[last]|0x20 >= 'a' && before[last]|0x20 <= 'z') // -I/app/lib
-}
-
-// endsName says whether the name of a folder ends before this text.
-func endsName(after string) bool {
-	return after == "" || after[0] == '/' || strings.IndexByte(afterPaths, after[0]) >= 0
-}
+// in replaces the folder wherever a text names it or a path below it.
+func (m movedFolder) in(text string) string { return pathtext.Replace(text, m.from, m.to) }
 
 // leadsTo says whether the volumes that are mounted below the old folder are found below the new one, too. The agent links
 // them there: the app's container may not write to the store.

@@ -3,9 +3,11 @@ package launcher
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
+	"hotupgrade.io/launcher/internal/pathtext"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -27,6 +29,13 @@ func replaceWord(command []string, program protocol.Program, file *os.File) (ima
 		return i, nil
 	case slices.ContainsFunc(command, usesArtifact):
 		return i, nil
+	case filepath.IsAbs(program.Replaces): // within a word: sh -c "exec java -jar /app.jar"
+		for at, word := range command {
+			i.argv[at] = pathtext.Replace(word, program.Replaces, program.File)
+		}
+		if !slices.Equal(i.argv, command) {
+			return i, nil
+		}
 	}
 	return i, fmt.Errorf("cannot replace %q: the command's words are %q; replaces must be one of them, or a shell's text must use $%s",
 		program.Replaces, command, artifactVariable)

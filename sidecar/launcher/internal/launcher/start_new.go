@@ -8,6 +8,7 @@ import (
 	"hotupgrade.io/launcher/internal/cgroup"
 	"hotupgrade.io/launcher/internal/libraries"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/workcopy"
 )
 
 // startNew starts the process generation of an upgrade, and records the upgrade. An error says why there is none. If a
@@ -84,7 +85,7 @@ func whyNotStarted(err error) protocol.TakenBack {
 		return protocol.TakenBackVerificationFailed
 	case errors.Is(err, libraries.ErrOther):
 		return protocol.TakenBackOtherLibraries
-	case errors.Is(err, errUntrappable):
+	case errors.Is(err, errUntrappable), errors.Is(err, workcopy.ErrNoCopy):
 		return protocol.TakenBackNotHotCapable
 	case errors.Is(err, errNoRoom):
 		return protocol.TakenBackMemoryHeadroom

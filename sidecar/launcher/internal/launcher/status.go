@@ -3,6 +3,7 @@ package launcher
 import (
 	"cmp"
 	"math"
+	"runtime"
 	"slices"
 	"time"
 
@@ -57,7 +58,7 @@ func (l *Launcher) Status() protocol.LauncherStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := protocol.LauncherStatus{
-		Sequence: l.sequence, Mode: l.mode, Reason: l.why, LauncherVersion: Version,
+		Sequence: l.sequence, Mode: l.mode, Reason: l.why, LauncherVersion: Version, Architecture: runtime.GOARCH,
 		Revision: imageRevision, Base: l.base, Superseded: l.super, Stopping: l.stopping, Restarts: l.restarts, V: protocol.Version,
 	}
 	if why := l.incapable(); why != "" {

@@ -111,7 +111,8 @@ func TestArtifactTakesThePlaceOfItsWord(t *testing.T) {
 		"a jar":                   {[]string{"java", "-jar", "/app.jar"}, "/app.jar", []string{"java", "-jar", "/store/x"}, "", false},
 		"a shell's text":          {[]string{"sh", "-c", "exec $HOTUPGRADE_ARTIFACT"}, "/app", []string{"sh", "-c", "exec $HOTUPGRADE_ARTIFACT"}, "", false},
 		"a text with a default":   {[]string{"sh", "-c", "exec ${HOTUPGRADE_ARTIFACT:-/app}"}, "/app", []string{"sh", "-c", "exec ${HOTUPGRADE_ARTIFACT:-/app}"}, "", false},
-		"another word":            {[]string{"sh", "-c", "exec /app"}, "/app", nil, "", true},
+		"another word":            {[]string{"sh", "-c", "exec /srv/app"}, "/app", nil, "", true},
+		"a path in a text":        {[]string{"sh", "-c", "exec /app"}, "/app", []string{"sh", "-c", "exec /store/x"}, "", false},
 	} {
 		i, err := replaceWord(c.command, protocol.Program{File: "/store/x", Replaces: c.replaces}, nil)
 		switch {

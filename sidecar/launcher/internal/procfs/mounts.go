@@ -2,8 +2,11 @@ package procfs
 
 import (
 	"fmt"
+	"io/fs"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/kernelfile"
 )
@@ -15,6 +18,15 @@ func MountPoints() ([]string, error) {
 		return nil, fmt.Errorf("cannot read the mounts: %w", err)
 	}
 	return mountPoints(string(raw)), nil
+}
+
+// MountOf returns the ID of the mount that a path is on. Device numbers do not tell: on overlayfs, files have several.
+func MountOf(name string) (uint64, error) {
+	var found unix.Statx_t
+	if err := unix.Statx(unix.AT_FDCWD, name, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_MNT_ID, &found); err != nil {
+		return 0, &fs.PathError{Op: "statx", Path: name, Err: err}
+	}
+	return found.Mnt_id, nil
 }
 
 func mountPoints(mountinfo string) (points []string) {

@@ -80,6 +80,7 @@ type Program struct {
 
 	Libraries map[string]string `json:"libraries,omitempty"` // package libraries
 	Variables map[string]string `json:"variables,omitempty"` // of the program's image
+	Writable  bool              `json:"writable,omitempty"`  // package workcopy
 }
 
 // LauncherHandoff's fields are pointers where absence means a default that is not zero.
@@ -191,6 +192,7 @@ type LauncherStatus struct {
 	Reason           string              `json:"reason,omitempty"`
 	HotCapable       *bool               `json:"hotCapable,omitempty"` // absent: true
 	LauncherVersion  string              `json:"launcherVersion,omitempty"`
+	Architecture     string              `json:"architecture,omitempty"`
 	Revision         string              `json:"revision,omitempty"`
 	Version          string              `json:"version,omitempty"`
 	Base             Base                `json:"base,omitzero"`
@@ -252,6 +254,29 @@ type ImageCopy struct {
 
 	Libraries map[string]string `json:"libraries,omitempty"` // package libraries
 	Variables map[string]string `json:"variables,omitempty"` // of the program's image
+
+	Followed bool     `json:"followed,omitempty"`
+	Writable bool     `json:"writable,omitempty"`
+	Volumes  []string `json:"volumes,omitempty"`
+}
+
+// AppContainer is what a comparison of images needs to know of the pod; api/hotupgrade_api/image_copy.py.
+type AppContainer struct {
+	Command   []string          `json:"command,omitempty"`
+	WorkDir   string            `json:"workDir,omitempty"`
+	Variables map[string]string `json:"variables,omitempty"`
+	Volumes   []string          `json:"volumes,omitempty"`
+	DiskBytes int64             `json:"diskBytes,omitempty"`
+	Path      string            `json:"path,omitempty"`
+	Replaces  string            `json:"replaces,omitempty"`
+	OnlyFile  bool              `json:"onlyFile,omitempty"`
+}
+
+// Brought is the result of a comparison that allows a hot upgrade; api/hotupgrade_api/image_copy.py.
+type Brought struct {
+	Path        string `json:"path"`
+	Replaces    string `json:"replaces,omitempty"`
+	Differences int    `json:"differences,omitempty"`
 }
 
 // DecodeCommand reads one line of the socket. Unknown fields are ignored (a newer peer), an unknown

@@ -1,0 +1,176 @@
+"""Compares a followed image with the images that the pods were created with.
+
+A hot upgrade replaces one file or folder. All other files stay those of the pod's first image. So
+one pod of each first image compares the two, and reports the path that contains the differences.
+If there is none, a rolling update brings the image.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from hotupgrade_api.image_copy import AppContainer, Brought, image_digest
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import IMAGE_REVISION, OciSource
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.revision import revision_of
+from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.model.image_source import (
+    is_resolved,
+    name_to_pull,
+    name_with_digest,
+    with_digest,
+)
+from hotupgrade_operator.model.observation import Comparison, Observation, PodObservation
+
+
+@dataclass(frozen=True)
+class Compared:
+    """image: None while it is not known yet. waiting: the comparisons without a result.
+    unavailable: why a node cannot pull the image."""
+
+    image: ResolvedImage | None
+    waiting: tuple[Comparison, ...] = ()
+    unavailable: str = ""
+
+
+@dataclass(frozen=True)
+class _Result:
+    """At most one of brought, obstacle and unavailable is set. image: as the node reports it."""
+
+    comparison: Comparison
+    image: str = ""
+    brought: Brought | None = None
+    obstacle: str = ""
+    unavailable: str = ""
+
+
+def compare(seen: Observation, source: OciSource) -> Compared:
+    """source: names the followed image."""
+    known, wanted = seen.status.image, _wanted(seen, source)
+    if not (is_resolved(source, known) and (wanted.path in ("", known.path) or known.refused)):
+        first = _resolve(seen, source.ref, wanted)
+        if first.image is None:
+            return first
+        known = first.image
+    return _compare_others(seen, known, wanted)
+
+
+def _wanted(seen: Observation, source: OciSource) -> AppContainer:
+    replaces = seen.spec.artifact.replaces if seen.spec.artifact else ""
+    path = source.path or (replaces if replaces.startswith("/") else "")
+    return AppContainer(
+        path=path, replaces=replaces, only_file=seen.spec.handoff.signal is not None
+    )
+
+
+def _resolve(seen: Observation, ref: str, wanted: AppContainer) -> Compared:
+    """All first images are compared at once, and the widest path is brought. Pods that are not
+    ready are not waited for: their node may be gone."""
+    able = _able(seen.pods)
+    pods = [pod for pod in able if not _runs(pod, ref)] or able
+    # A tag may have moved since an earlier upgrade to it.
+    results = _results(seen, pods, ref, wanted, f"{seen.generation} {seen.status.attempt}")
+    refused = ResolvedImage(ref=ref, image=ref, path=wanted.path)
+    if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
+        return Compared(msgspec.structs.replace(refused, refused=obstacle))
+    needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
+    waiting = [each for each in results if each.brought is None]
+    found = [(each.brought, each) for each in results if each.brought is not None]
+    if not found or any(each.comparison.first_image in needed for each in waiting):
+        unavailable = next((each.unavailable for each in waiting if each.unavailable), "")
+        return Compared(None, tuple(each.comparison for each in waiting), unavailable)
+    brought, widest = min(found, key=lambda each: len(each[0].path))
+    if not (name := name_with_digest(ref, widest.image)):
+        why = f"the node reports no digest of {ref}"
+        return Compared(msgspec.structs.replace(refused, refused=why))
+    same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
+    image = ResolvedImage(
+        ref=ref,
+        image=name,
+        path=brought.path,
+        replaces=brought.replaces,
+        differences=brought.differences,
+        compared=sorted(each.comparison.first_image for each in same),
+    )
+    return Compared(image)
+
+
+def _compare_others(seen: Observation, known: ResolvedImage, wanted: AppContainer) -> Compared:
+    """The path is chosen. These pods came later, or found another one. They wait for the result."""
+    if known.refused:
+        return Compared(known)
+    revision = revision_of(with_digest(seen.spec.artifact, known))
+    pods = [
+        pod
+        for pod in _able(seen.pods)
+        if not (pod.first_image_key in known.compared or pod.revision_label == revision)
+        and not _runs(pod, known.ref)
+    ]
+    replaces = wanted.replaces or known.replaces
+    fixed = msgspec.structs.replace(wanted, path=known.path, replaces=replaces)
+    results = _results(seen, pods, name_to_pull(known.image, known.ref), fixed, known.image)
+    image = msgspec.structs.replace(
+        known,
+        compared=[*known.compared, *(r.comparison.first_image for r in results if r.brought)],
+        refused=next((why for r in results if (why := r.obstacle or r.unavailable)), ""),
+    )
+    waiting = tuple(each.comparison for each in results if each.brought is None)
+    return Compared(image, () if image.refused else waiting)
+
+
+def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
+    """Those that can run a container, or still have the result of one."""
+    present = (pod for pod in pods if pod.injected and not pod.is_ending)
+    return [pod for pod in present if pod.started or pod.image_containers]
+
+
+def _runs(pod: PodObservation, ref: str) -> bool:
+    """Whether the pod was created with the image, and has got no other since."""
+    return pod.first_image == ref and pod.revision_label in ("", IMAGE_REVISION)
+
+
+def _results(
+    seen: Observation, pods: list[PodObservation], ref: str, wanted: AppContainer, occasion: str
+) -> list[_Result]:
+    """One for each first image. occasion: another one gets new containers."""
+    groups: dict[str, list[PodObservation]] = {}
+    for pod in pods:
+        groups.setdefault(pod.first_image_key, []).append(pod)
+    results = []
+    for first_image, group in sorted(groups.items()):
+        listing = _digest(first_image)
+        name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, wanted, first_image)}"
+        comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, wanted)
+        pod = next((pod for pod in group if pod.image_container(name)), None)
+        results.append(_result(comparison, pod) if pod else _Result(comparison))
+    return results
+
+
+def _result(comparison: Comparison, pod: PodObservation) -> _Result:
+    listed = pod.image_container(comparison.lister) or ImageContainer("")
+    compared = pod.image_container(comparison.container) or ImageContainer("")
+    result = _Result(comparison, compared.image)
+    # An image that cannot be pulled would stop a rolling update, too.
+    if compared.problem and not compared.finished_at:
+        return replace(result, unavailable=compared.problem)
+    first = f"{pod.first_image}, the first image of {pod.name}"
+    if listed.problem:
+        return replace(result, obstacle=f"cannot list {first}: {listed.problem}")
+    if not (listed.finished_at and compared.finished_at):
+        return result
+    if pod.image_digest and image_digest(listed.image) != pod.image_digest:
+        return replace(result, obstacle=f"cannot list {first}: the tag names another image now")
+    if compared.problem:
+        return replace(result, obstacle=f"{compared.problem} (compared with {pod.first_image})")
+    try:
+        return replace(result, brought=decode(compared.message, Brought))
+    except msgspec.DecodeError:
+        # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
+        return replace(result, obstacle=f"{pod.name} has too many containers to report a result")
+
+
+def _digest(*parts: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:16]

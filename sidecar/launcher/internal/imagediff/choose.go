@@ -1,0 +1,237 @@
+package imagediff
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"hotupgrade.io/launcher/internal/pathtext"
+)
+
+const mostLinks = 40 // path_resolution(7)
+
+// part is a file or folder that could be brought. real: its path without links. replaces: as in the HotUpgrade.
+type part struct {
+	path, real, replaces string
+	folder               bool
+}
+
+// shared are folders that hold more than one program.
+var shared = []string{
+	"/", "/home", "/mnt", "/opt", "/run", "/srv", "/usr", "/usr/local", "/usr/local/share", "/usr/local/src", "/usr/share",
+	"/usr/src", "/var", "/var/lib", "/var/opt",
+}
+
+// system are never moved, nor is a folder in them: the system finds them by their paths.
+var system = []string{
+	"/bin", "/dev", "/etc", "/lib", "/lib64", "/proc", "/sbin", "/sys", "/tmp", "/usr/bin", "/usr/lib", "/usr/lib64", "/usr/libexec",
+	"/usr/local/bin", "/usr/local/etc", "/usr/local/lib", "/usr/local/sbin", "/usr/sbin",
+}
+
+// choose returns the first part that contains all differences. Else the error names a difference outside of the part that
+// is most likely the program.
+func (c comparison) choose() (part, error) {
+	parts, err := c.parts()
+	if err != nil {
+		return part{}, err
+	}
+	for _, p := range parts {
+		if len(c.outside(p)) == 0 {
+			return p, nil
+		}
+	}
+	if len(parts) > 0 {
+		return part{}, inTheWay(c.outside(parts[0]), "outside of "+parts[0].path)
+	}
+	const unnamed = "the container's command and working directory name no file or folder that can be replaced"
+	if len(c.differing) == 0 {
+		return part{}, fmt.Errorf("%s", unnamed)
+	}
+	return part{}, inTheWay(c.differing, "and "+unnamed)
+}
+
+func inTheWay(differing []difference, where string) error {
+	more := ""
+	if len(differing) > 1 {
+		more = fmt.Sprintf(" (and %d more)", len(differing)-1)
+	}
+	return fmt.Errorf("%s %s%s, %s", differing[0].path, differing[0].how, more, where)
+}
+
+func (c comparison) outside(p part) []difference {
+	return slices.DeleteFunc(slices.Clone(c.differing), func(d difference) bool { return isIn(d.path, p.real) })
+}
+
+// parts are the candidates, the likeliest first.
+func (c comparison) parts() ([]part, error) {
+	app := c.app
+	switch {
+	case app.Path != "" || app.Replaces != "":
+		p := c.partAt(cmp.Or(app.Path, c.locate(app.Replaces)), app.Replaces)
+		if p.path == "" || !c.has(p.real) {
+			return nil, fmt.Errorf("there is no %s in the image", cmp.Or(app.Path, app.Replaces))
+		}
+		if p.folder && p.replaces == "" {
+			p.replaces = p.path
+		}
+		if p.folder && p.real != p.path {
+			return nil, fmt.Errorf("cannot replace %s: it is a link to %s", p.path, p.real)
+		}
+		if p.folder && app.OnlyFile {
+			return nil, fmt.Errorf("cannot replace the folder %s in mode Signal", p.path)
+		}
+		return []part{p}, nil
+	case app.OnlyFile:
+		return c.files(), nil
+	}
+	return append(c.folders(), c.files()...), nil
+}
+
+func (c comparison) partAt(path, replaces string) part {
+	real := c.resolve(path)
+	return part{path, real, replaces, c.isFolder(real)}
+}
+
+// folders are those of the working directory, and of what the command and the variables name. Each is the outermost one
+// that belongs to the app alone: /app/dist/server.js needs /app/node_modules.
+func (c comparison) folders() []part {
+	named := []string{c.workDir}
+	for _, word := range slices.Backward(c.words()) {
+		// Not the runtime that PATH leads to, but the app's own Python environment.
+		found := c.locate(word)
+		if strings.Contains(word, "/") || c.has(ownFolder(found)+"/pyvenv.cfg") {
+			named = append(named, found)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.variables)) {
+		if name != "PATH" && name != "JAVA_HOME" {
+			named = append(named, pathtext.Words(c.variables[name])...)
+		}
+	}
+	var found []part
+	for _, path := range named {
+		folder := ownFolder(path)
+		p := c.partAt(folder, folder)
+		if folder != "" && p.folder && p.real == folder && !c.hasOnlyProgram(folder) && !slices.Contains(found, p) {
+			found = append(found, p)
+		}
+	}
+	return found
+}
+
+// ownFolder returns the first folder of the path that is not shared; "" if there is none.
+func ownFolder(path string) string {
+	if !filepath.IsAbs(path) || isInAny(path, system) {
+		return ""
+	}
+	folder := "/"
+	for name := range strings.SplitSeq(filepath.Clean(path), "/") {
+		if folder = filepath.Join(folder, name); !slices.Contains(shared, folder) {
+			return folder
+		}
+	}
+	return ""
+}
+
+// hasOnlyProgram says whether the folder has one file, which the command starts, and is not the working directory.
+func (c comparison) hasOnlyProgram(folder string) bool {
+	entries, _ := os.ReadDir(c.Root + folder)
+	return len(entries) == 1 && len(c.app.Command) > 0 && c.workDir != folder &&
+		c.locate(c.app.Command[0]) == filepath.Join(folder, entries[0].Name())
+}
+
+// files are those that the command names, and that need no file beside them. The last word comes first: an interpreter
+// precedes its program.
+func (c comparison) files() []part {
+	var found []part
+	for at, word := range slices.Backward(c.words()) {
+		p := c.partAt(c.locate(word), word)
+		if p.path == "" || p.folder || !c.standsAlone(p.real) {
+			continue
+		}
+		if at == 0 {
+			p.replaces = ""
+		}
+		found = append(found, p)
+	}
+	return found
+}
+
+// standsAlone says whether the file works in another folder: it is a compiled program, or a script without others of its
+// kind beside it.
+func (c comparison) standsAlone(path string) bool {
+	kind := filepath.Ext(path)
+	if kind == ".jar" || kind == ".war" || c.startsWith(path, elfMagic) {
+		return true
+	}
+	beside, _ := os.ReadDir(c.Root + filepath.Dir(path))
+	return slices.Contains(programFiles, kind) && !slices.ContainsFunc(beside, func(other os.DirEntry) bool {
+		return other.Name() == "node_modules" || other.Name() != filepath.Base(path) && filepath.Ext(other.Name()) == kind
+	})
+}
+
+// words are those of the command, also those within an option or a shell's text.
+func (c comparison) words() []string {
+	var words []string
+	for at, word := range c.app.Command {
+		if at == 0 {
+			words = append(words, word)
+		} else {
+			words = append(words, pathtext.Words(word)...)
+		}
+	}
+	return words
+}
+
+// locate returns the absolute path of what a word names, from the working directory or PATH; "" if it names nothing.
+func (c comparison) locate(word string) string {
+	word = strings.TrimSuffix(word, "/*") // of a class path
+	folders := []string{c.workDir}
+	switch {
+	case word == "":
+		return ""
+	case filepath.IsAbs(word):
+		folders = []string{"/"}
+	case len(c.app.Command) > 0 && word == c.app.Command[0] && !strings.Contains(word, "/"):
+		folders = filepath.SplitList(c.variables["PATH"])
+	case !strings.Contains(word, "/"):
+		folders = append(folders, filepath.SplitList(c.variables["PATH"])...)
+	}
+	for _, folder := range folders {
+		if path := filepath.Join(folder, word); filepath.IsAbs(path) && c.has(c.resolve(path)) {
+			return path
+		}
+	}
+	return ""
+}
+
+// resolve follows the links of an absolute path within the image, as far as it exists.
+func (i Image) resolve(path string) string {
+	real, rest := "/", strings.Split(path, "/")
+	for links := 0; len(rest) > 0; {
+		next := filepath.Join(real, rest[0])
+		target, err := os.Readlink(i.Root + next)
+		if rest = rest[1:]; err != nil || links == mostLinks {
+			real = next
+			continue
+		}
+		if links++; filepath.IsAbs(target) {
+			real = "/"
+		}
+		rest = append(strings.Split(target, "/"), rest...)
+	}
+	return real
+}
+
+func (i Image) isFolder(path string) bool {
+	info, err := os.Lstat(i.Root + path)
+	return err == nil && info.IsDir()
+}
+
+func (i Image) startsWith(path, start string) bool {
+	return i.withContent(path, func(content []byte) bool { return string(content[:min(len(start), len(content))]) == start })
+}

@@ -1,0 +1,75 @@
+// Package pathtext finds an absolute path in a text: a word of a command, a variable's value, a line of a script.
+package pathtext
+
+import (
+	"iter"
+	"strings"
+)
+
+const (
+	quotesAndSpace = "'\"` \t\r\n"
+	beforePaths    = "=:,;|&<>({[@" + quotesAndSpace
+	afterPaths     = "=:,;|&<>)}]" + quotesAndSpace
+)
+
+// Starts yields where the text names the path or one below it: /app/lib/*:/app/classes, --chdir=/app, -I/app/lib.
+// /application and /srv/app are other paths.
+func Starts(text, path string) iter.Seq[int] {
+	return func(yield func(int) bool) {
+		for at := 0; ; {
+			next := strings.Index(text[at:], path)
+			if next < 0 {
+				return
+			}
+			start, end := at+next, at+next+len(path)
+			at = start + 1
+			if beginsPath(text[:start]) && endsName(text[end:]) {
+				if at = end; !yield(start) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Names says whether Starts finds the path.
+func Names(text, path string) bool {
+	for range Starts(text, path) {
+		return true
+	}
+	return false
+}
+
+// Replace replaces the path wherever Starts finds it.
+func Replace(text, path, by string) string {
+	var replaced strings.Builder
+	done := 0
+	for start := range Starts(text, path) {
+		replaced.WriteString(text[done:start] + by)
+		done = start + len(path)
+	}
+	return replaced.String() + text[done:]
+}
+
+// Words splits a text at the characters that end a path.
+func Words(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return strings.ContainsRune(beforePaths+afterPaths, r) })
+}
+
+// beginsPath says whether an absolute path can begin after this text.
+func beginsPath(before string) bool {
+	if before == "" || strings.HasSuffix(before, "://") || strings.HasSuffix(before, ":///") { // file:///app, sqlite:////app/data
+		return true
+	}
+	last := len(before) - 1
+	if strings.IndexByte(beforePaths, before[last]) >= 0 || strings.HasSuffix(before, ":-") { // ${HOME:-/app}
+		return true
+	}
+	isOption := last > 0 && before[last-1] == '-' && (last == 1 || strings.IndexByte(beforePaths, before[last-2]) >= 0)
+	return isOption && (before[last]|0x20 >= 'a' && before[last]|0x20 <= 'z') // -I/app/lib
+}
+
+// endsName says whether the name of a folder ends before this text.
+func endsName(after string) bool {
+	return after == "" || after[0] == '/' || strings.IndexByte(afterPaths, after[0]) >= 0
+}
