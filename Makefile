@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # .ci/install-packages puts Go there if the machine has none that is new enough.
 export PATH := $(CURDIR)/.go/tools:$(PATH)
 
-.PHONY: demo packages-test packages-e2e cluster-build test test-python test-go race fuzz soak e2e conformance cluster lint reference fmt bench bench-fleet bench-images bench-peers crd manifests dashboard images dockerfiles constraints
+.PHONY: demo packages-test packages-e2e cluster-build test test-python test-go race fuzz soak e2e conformance images-conformance cluster lint reference fmt bench bench-fleet bench-images bench-peers crd manifests dashboard images dockerfiles constraints
 
 INSTALL := pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
@@ -69,7 +69,16 @@ e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in 20 minutes; make conformance ONLY="nginx redis"
 	nice $(BIN)/python -m tests.conformance $(ONLY)
 
+<<<<<<< HEAD
 cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
+=======
+images-conformance: $(VENV)/stamp  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go"
+	$(BIN)/python -m tests.cluster build
+	$(BIN)/python -m tests.image_corpus $(ONLY)
+	$(IN_CLUSTER) -m tests.image_corpus $(ONLY)
+
+cluster: $(VENV)/stamp  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
+>>>>>>> a6c6548 (tests: a corpus of ordinary images, and the docs of what goes hot)
 	$(BIN)/python -m tests.cluster shell
 
 lint: $(VENV)/stamp

@@ -8,7 +8,7 @@ import urllib.error
 import urllib.request
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import yaml
@@ -37,6 +37,7 @@ class Registry:
     folder: Path
     log: Path
     address: str = ADDRESS
+    pushed: list[Image] = field(default_factory=list)
 
     def push(self, tag: str, version: str, **variables: str) -> str:
         """An image with this version of the Go server. Returns its name."""
@@ -53,11 +54,16 @@ class Registry:
         self, tag: str, files: Iterable[Entry], base: tuple[Layer, ...] = (), **variables: str
     ) -> str:
         """An image with the files on top of the base. Returns its name."""
-        layer, packed = self.folder / "layer.tar", self.folder / "image.tar"
+        layer = self.folder / "layer.tar"
         write_layer(layer, files)
         layers = (*base, layer_of(layer))
         image = Image("web", layers, ("/app/server",), environment={**ENVIRONMENT, **variables})
-        archive.write(packed, [image])
+        return self.push_image(tag, image)
+
+    def push_image(self, tag: str, image: Image) -> str:
+        """Leaves out the layers that it has. Returns the image's name."""
+        packed = self.folder / "image.tar"
+        archive.write(packed, [image], self.pushed)
         with tarfile.open(packed) as tar:
             content = {
                 member.name: found.read()
@@ -68,7 +74,9 @@ class Registry:
         manifest = content[_blob(described)]
         parts = json.loads(manifest)
         for part in (parts["config"], *parts["layers"]):
-            self.upload(part["digest"], content[_blob(part)])
+            if _blob(part) in content:
+                self.upload(part["digest"], content[_blob(part)])
+        self.pushed.append(image)
         return self.push_manifest(tag, manifest)
 
     def push_manifest(self, tag: str, manifest: bytes, kind: str = MANIFEST) -> str:

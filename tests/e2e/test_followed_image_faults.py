@@ -138,7 +138,7 @@ def test_an_image_with_another_library_is_refused_hot_and_rolled_out_if_it_is_fo
     after = workload.until_pods_are_ready(2)
     assert [response(pod) for pod in after] == [new, new]
     assert not {pod.uid for pod in after} & {pod.uid for pod in before}
-    why = [message for reason, message in namespace.events("web") if reason == "HandOverFailed"]
+    why = [message for reason, message in namespace.events("web") if reason == "RequiresRestart"]
     assert any(f"{LIBRARY} differs" in message for message in why), why
 
 

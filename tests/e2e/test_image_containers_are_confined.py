@@ -5,7 +5,7 @@ import json
 import pytest
 
 from hotupgrade_api.image_copy import SET_BY_POD
-from hotupgrade_operator.admission.image_container import image_container
+from hotupgrade_operator.admission.image_container import READS_ALL, image_container
 from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
 from tests.cluster.images import names
 from tests.e2e.cluster import Object
@@ -67,6 +67,18 @@ REFUSED: dict[str, tuple[Object, str]] = {
     "capabilities": (
         {"securityContext": {**SECURITY, "capabilities": {"drop": ["ALL"], "add": ["NET_RAW"]}}},
         "must be restricted",
+    ),
+    "root": (
+        {"securityContext": {**SECURITY, "runAsNonRoot": False, "runAsUser": 0}},
+        "no more rights",
+    ),
+    "a capability that the app has dropped": (
+        {"securityContext": {**SECURITY, "capabilities": {"drop": ["ALL"], "add": [READS_ALL]}}},
+        "no more rights",
+    ),
+    "a listing in another place": (
+        {"command": [COMMAND[0], "compare", "--list", "/hotupgrade/store/current"]},
+        "may only copy a path",
     ),
     "a writable root": (
         {"securityContext": {**SECURITY, "readOnlyRootFilesystem": False}},

@@ -38,7 +38,9 @@ def renamed(status: HotUpgradeStatus, target: Target) -> HotUpgradeStatus:
         known, artifact=target.artifact, version=target.version, image=target.image
     )
     history = [changed if e is known else e for e in status.history]
-    return msgspec.structs.replace(status, history=history)
+    is_stable = status.stable_revision == target.revision
+    stable_version = target.version if is_stable else status.stable_version
+    return msgspec.structs.replace(status, history=history, stable_version=stable_version)
 
 
 def became_stable(

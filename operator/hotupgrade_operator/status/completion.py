@@ -1,5 +1,7 @@
 """When an upgrade is complete, and when it cannot complete without help."""
 
+from dataclasses import replace
+
 from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.condition import Reason
@@ -56,6 +58,8 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
     if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
         return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
     blocker = blockers[pod.name]
+    if blocker.cause is Cause.REQUIRES_RESTART and seen.image.refused:
+        blocker = replace(blocker, message=seen.image.refused)
     # Here a deleted pod would boot the stable version, which may be what crashes.
     if hot_only and not stable:
         advice = "set spec.strategy.type to HotIfPossible to allow a rolling update"

@@ -78,6 +78,8 @@ def _config(image: Image) -> dict[str, Any]:
             "Entrypoint": list(image.entrypoint),
             "User": image.user,
             "Env": [f"{name}={value}" for name, value in image.environment.items()],
+            **({"WorkingDir": image.work_dir} if image.work_dir else {}),
+            **({"Volumes": {path: {} for path in image.volumes}} if image.volumes else {}),
         },
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{la.sha256}" for la in image.layers]},
     }

@@ -19,3 +19,5 @@ class Image:
     entrypoint: tuple[str, ...]
     user: str = UNPRIVILEGED
     environment: Mapping[str, str] = field(default_factory=lambda: ENVIRONMENT)
+    work_dir: str = ""
+    volumes: tuple[str, ...] = ()

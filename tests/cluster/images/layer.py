@@ -4,7 +4,7 @@ import hashlib
 import io
 import tarfile
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from tests.cluster.cache import cached, digest
@@ -15,12 +15,14 @@ FOLDER_MODE = 0o755
 
 @dataclass(frozen=True)
 class Entry:
-    """A file, or a symlink if `link` is set. path: in the image, without a leading slash."""
+    """A file, or a symlink if `link` is set. path: in the image, without a leading slash.
+    owner: also of the folders above it that no earlier entry is in."""
 
     path: str
     content: bytes = b""
     mode: int = 0o644
     link: str = ""
+    owner: int = 0
 
 
 @dataclass(frozen=True)
@@ -67,33 +69,32 @@ def tree(folder: Path, below: str) -> list[Entry]:
 
 
 def write_layer(target: Path, entries: Iterable[Entry], folders: Iterable[str] = ()) -> None:
-    """Everything is owned by root and dated 1970. folders: empty and writable by all, as /tmp."""
+    """Everything is dated 1970. folders: empty and writable by all, as /tmp."""
     known: set[str] = set()
     with tarfile.open(target, "w") as tar:
         for folder in folders:
             _add_parents(tar, folder, known)
-            _add(tar, folder, tarfile.DIRTYPE, 0o1777)
+            _add(tar, tarfile.DIRTYPE, Entry(folder, mode=0o1777))
             known.add(folder)
         for entry in entries:
-            _add_parents(tar, entry.path, known)
+            _add_parents(tar, entry.path, known, entry.owner)
             if entry.link:
-                _add(tar, entry.path, tarfile.SYMTYPE, 0o777, link=entry.link)
+                _add(tar, tarfile.SYMTYPE, replace(entry, mode=0o777))
             else:
-                _add(tar, entry.path, tarfile.REGTYPE, entry.mode, entry.content)
+                _add(tar, tarfile.REGTYPE, entry)
 
 
-def _add_parents(tar: tarfile.TarFile, path: str, known: set[str]) -> None:
+def _add_parents(tar: tarfile.TarFile, path: str, known: set[str], owner: int = 0) -> None:
     parts = path.split("/")[:-1]
     for depth in range(1, len(parts) + 1):
         parent = "/".join(parts[:depth])
         if parent not in known:
             known.add(parent)
-            _add(tar, parent, tarfile.DIRTYPE, FOLDER_MODE)
+            _add(tar, tarfile.DIRTYPE, Entry(parent, mode=FOLDER_MODE, owner=owner))
 
 
-def _add(
-    tar: tarfile.TarFile, path: str, kind: bytes, mode: int, content: bytes = b"", link: str = ""
-) -> None:
-    info = tarfile.TarInfo(path)
-    info.type, info.mode, info.size, info.linkname = kind, mode, len(content), link
-    tar.addfile(info, io.BytesIO(content))
+def _add(tar: tarfile.TarFile, kind: bytes, entry: Entry) -> None:
+    info = tarfile.TarInfo(entry.path)
+    info.type, info.mode, info.linkname = kind, entry.mode, entry.link
+    info.size, info.uid, info.gid = len(entry.content), entry.owner, entry.owner
+    tar.addfile(info, io.BytesIO(entry.content))

@@ -89,6 +89,18 @@ def test_reason_of_the_container_is_that_of_the_upgrade(pod: AppPod, tmp_path: P
     assert [path.name for path in (pod.store / IMAGES).iterdir()] == ["limit"]
 
 
+@pytest.mark.parametrize("obstacle", ["there is no", "no room left"])
+def test_followed_image_that_cannot_be_copied_blames_the_pod(pod: AppPod, obstacle: str) -> None:
+    """A new pod needs no copy, so the operator replaces this one."""
+    path = go_server("v2") if obstacle == "no room left" else pod.store / "none"
+    begin(pod, path)
+    (pod.store / IMAGES / "limit").write_text("100000")
+    assert take(pod.store, path, "--followed") == 1
+    progress = pod.finished("u-v2")
+    assert (progress["state"], progress["reason"]) == ("failed", "NotHotCapable"), progress
+    assert obstacle in progress["message"]
+
+
 def test_old_versions_make_room_before_the_container_copies(tmp_path: Path) -> None:
     """It cannot ask for more."""
     port, size = free_port(), max(go_server(f"v{n}").stat().st_size for n in range(1, 5))

@@ -1,0 +1,1 @@
+"""Ordinary container images and releases of them. After each, the pods must answer as a new one."""

@@ -1,0 +1,75 @@
+"""`python -m tests.image_corpus [APP...]`: tries the cases, and writes their table to the docs.
+
+With names, it tries only the apps whose names start like this, and writes nothing. Outside of the
+tests' cluster it only builds the images, because the cluster reaches no package registry.
+Exit status: 0 if every case ends as it must, else 1.
+"""
+
+import os
+import re
+import sys
+import tempfile
+from pathlib import Path
+
+from tests.cluster.layout import DATA_VARIABLE, Layout
+from tests.e2e.cluster import Cluster
+from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.registry import Registry, registry
+from tests.e2e.release import install
+from tests.functional.launcher_process import ROOT
+from tests.image_corpus.cases import CASES, Case
+from tests.image_corpus.trial import try_case
+
+PAGE = ROOT / "docs/how-to/images.md"
+HEAD = "| app | the release changes | it comes by | the status says | as a new pod |\n"
+TABLE = re.compile(re.escape(HEAD) + r"(\|.*\n)*")
+
+
+def main(names: list[str]) -> int:
+    starts = tuple(name.lower() for name in names) or ""
+    chosen = [case for case in CASES if case.app.lower().startswith(starts)]
+    if not chosen:
+        known = ", ".join(dict.fromkeys(case.app for case in CASES))
+        print(f"cannot try {' '.join(names)}: must be one of {known}", file=sys.stderr)
+        return 2
+    if DATA_VARIABLE not in os.environ:
+        for case in chosen:
+            case.images()
+        return 0
+    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
+    cluster.create_namespace(OPERATOR_NAMESPACE, {})
+    install(cluster)
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        registry(Path(folder), Path(folder, "log")) as images,
+    ):
+        results = [_try(case, f"case-{n}", cluster, images) for n, case in enumerate(chosen)]
+    if not names:
+        table = HEAD + "|---|---|---|---|---|\n" + "".join(row for row, _ in results)
+        PAGE.write_text(TABLE.sub(lambda _: table, PAGE.read_text()))
+    right = sum(is_right for _, is_right in results)
+    print(f"{right} of {len(results)} cases ended as they must")
+    return 0 if right == len(results) else 1
+
+
+def _try(case: Case, name: str, cluster: Cluster, images: Registry) -> tuple[str, bool]:
+    """Its row, and whether it has ended as it must."""
+    cluster.create_namespace(name, {})
+    try:
+        outcome = try_case(case, Namespace(cluster, name), images)
+    except (AssertionError, TimeoutError, OSError) as error:
+        problem, cells = str(error), ["-", "-", "**no**"]
+    else:
+        problem = outcome.problem(case)
+        cells = [
+            "hot upgrade" if outcome.hot else "rolling update",
+            f"`{case.says if case.says in outcome.ready else outcome.ready}`",
+            "yes" if outcome.answers == {outcome.fresh} else "**no**",
+        ]
+    cluster.delete_namespace(name)
+    print(f"{case.app}, {case.release}: {problem or cells[0]}", flush=True)
+    return f"| {' | '.join([case.app, case.release, *cells])} |\n", not problem
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,133 @@
+"""The first image of each kind of app, laid out as its guides do."""
+
+import io
+import os
+import subprocess
+import sys
+import zipfile
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from tests.cluster.cache import cached, digest
+from tests.cluster.images import debian
+from tests.cluster.images.catalogue import BUSYBOX
+from tests.cluster.images.layer import Layer, cached_layer, tree, write_layer
+
+APPS = Path(__file__).parent / "apps"
+USER = 1000
+DOTNET = "dotnet-sdk=8"  # of conda-forge
+PROJECT = """<Project Sdk="Microsoft.NET.Sdk.Web"><PropertyGroup>
+<TargetFramework>net8.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings>
+<UseAppHost>false</UseAppHost><InvariantGlobalization>true</InvariantGlobalization>
+</PropertyGroup></Project>"""
+PASSES_ON = b'#!/bin/sh\nset -e\nexec "$@"\n'
+
+
+@dataclass(frozen=True)
+class Content:
+    """Of an image. files: by absolute path. The user owns those in `home`."""
+
+    base: tuple[Layer, ...]
+    command: tuple[str, ...]
+    files: Mapping[str, bytes]
+    home: str = "/app"
+    user: int = USER
+    variables: Mapping[str, str] = field(default_factory=lambda: {"RELEASE": "1", "DEBUG": "on"})
+    volumes: tuple[str, ...] = ()
+    path: str = "/"  # of its answer
+
+
+def _source(name: str, code: int) -> bytes:
+    return (APPS / name).read_bytes().replace(b"code-1", b"code-%d" % code)
+
+
+def _with_data(home: str, files: Mapping[str, bytes], page: int) -> dict[str, bytes]:
+    """Only the app's user can read setting.txt."""
+    own = {"page.txt": b"page-%d" % page, "setting.txt": b"setting-%d" % page, "tmp/.keep": b""}
+    placed = {str(Path(home, name)): content for name, content in {**own, **files}.items()}
+    return {"/etc/release": b"system-1", **placed}
+
+
+def _built(name: str, code: int, *command: str | Path, **more: str) -> Path:
+    """The folder in which the command ran. more: other files of the build."""
+    source = _source(name, code)
+
+    def build(folder: Path) -> None:
+        for file, content in {
+            name: source,
+            **{f"Server.{k}": v.encode() for k, v in more.items()},
+        }.items():
+            (folder / file).write_bytes(content)
+        env = {**os.environ, "CGO_ENABLED": "0", "DOTNET_CLI_TELEMETRY_OPTOUT": "1"}
+        subprocess.run(command, cwd=folder, env=env, check=True, stdout=sys.stderr)
+
+    return cached(f"corpus-{name}", digest(source, *more.values()), build)
+
+
+def python(code: int, page: int) -> Content:
+    files = {"server.py": _source("server.py", code), "/entrypoint.sh": PASSES_ON}
+    command = ("/entrypoint.sh", "python3", "-m", "server")
+    return Content((debian.base(),), command, _with_data("/app", files, page))
+
+
+def node(code: int, page: int) -> Content:
+    library = b"module.exports = (words) => words.join(' ')"
+    files = {"dist/server.js": _source("server.js", code), "node_modules/joiner/index.js": library}
+    command = ("node", "dist/server.js")
+    return Content((debian.runtimes(),), command, _with_data("/app", files, page))
+
+
+def ruby(code: int, page: int) -> Content:
+    files = {"bin/server": _source("server.rb", code), "bin/docker-entrypoint": PASSES_ON}
+    command = ("/rails/bin/docker-entrypoint", "./bin/server")
+    return Content((debian.runtimes(),), command, _with_data("/rails", files, page), "/rails")
+
+
+def go(code: int, page: int) -> Content:
+    program = _built("server.go", code, "go", "build", "server.go") / "server"
+    files = _with_data("/app", {"server": program.read_bytes()}, page)
+    return Content((), ("./server",), files)
+
+
+def java(code: int, page: int) -> Content:
+    compiled = _built("Server.java", code, "javac", "--release", "17", "Server.java")
+    with zipfile.ZipFile(packed := io.BytesIO(), "w") as jar:
+        jar.writestr("META-INF/MANIFEST.MF", "Main-Class: Server\n")
+        jar.writestr("page.txt", f"page-{page}")
+        jar.write(compiled / "Server.class", "Server.class")
+    files = {"/app.jar": packed.getvalue(), "/etc/release": b"system-1"}
+    command = ("sh", "-c", "exec java $JAVA_OPTS -jar /app.jar")
+    return Content((debian.runtimes(),), command, files, "/", 0)
+
+
+def dotnet(code: int, page: int) -> Content:
+    def install(folder: Path) -> None:
+        command = ["micromamba", "create", "--yes", "--quiet", "--channel", "conda-forge", DOTNET]
+        subprocess.run([*command, "--prefix", folder / "sdk"], check=True, stdout=sys.stderr)
+
+    def pack(target: Path) -> None:
+        parts = [each for each in tree(sdk, "usr/share/dotnet") if _is_runtime(each.path)]
+        write_layer(target, parts)
+
+    sdk = cached("corpus-dotnet", digest(DOTNET), install) / "sdk/lib/dotnet"
+    publish = (sdk / "dotnet", "publish", "--output", "out", "--disable-build-servers")
+    out = _built("Server.cs", code, *publish, csproj=PROJECT) / "out"
+    files = _with_data("/app", {each.name: each.read_bytes() for each in out.iterdir()}, page)
+    base = (debian.base(), cached_layer("dotnet", digest(DOTNET), pack))
+    return Content(base, ("/usr/share/dotnet/dotnet", "Server.dll"), files)
+
+
+def _is_runtime(path: str) -> bool:
+    return path.split("/")[3] in ("dotnet", "host", "shared")
+
+
+def shell(code: int, page: int) -> Content:
+    """Small, for the tests that always run."""
+    programs = dict.fromkeys(("/bin/busybox", "/bin/sh"), BUSYBOX.read_bytes())
+    files = {"cgi-bin/answer": _source("server.sh", code), "/entrypoint.sh": PASSES_ON, **programs}
+    command = ("/entrypoint.sh", "busybox", "httpd", "-f", "-p", "8080")
+    return Content((), command, _with_data("/app", files, page), path="/cgi-bin/answer")
+
+
+Layout = Callable[[int, int], Content]
