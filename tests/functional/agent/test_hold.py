@@ -99,3 +99,11 @@ def test_held_upgrade_fails_if_the_container_restarts(pod: AppPod, artifacts: Ar
     assert (progress["state"], progress["reason"]) == ("failed", "ProcessExited"), progress
     until("the server listens", lambda: listens("127.0.0.1", pod.app_port))
     assert set(Load(pod.url, "-requests", "50").finish()["versions"]) == {"v1"}
+
+
+def test_dark_probes_have_their_own_period(pod: AppPod, artifacts: Artifacts) -> None:
+    """With the period of `health`, the third probe would come after the ready timeout."""
+    health = {"periodSeconds": 60, "successThreshold": 3}
+    more = {"health": health, "handoff": {"readyTimeoutSeconds": 30}, "darkProbeSeconds": 0.1}
+    pod.upgrade("r2", f"{artifacts.url}/v2", go_server("v2"), hold=True, **more)
+    until("hold", pod.is_holding)
