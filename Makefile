@@ -69,16 +69,11 @@ e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in 20 minutes; make conformance ONLY="nginx redis"
 	nice $(BIN)/python -m tests.conformance $(ONLY)
 
-<<<<<<< HEAD
-cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
-=======
-images-conformance: $(VENV)/stamp  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go"
-	$(BIN)/python -m tests.cluster build
+images-conformance: cluster-build  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go"
 	$(BIN)/python -m tests.image_corpus $(ONLY)
 	$(IN_CLUSTER) -m tests.image_corpus $(ONLY)
 
-cluster: $(VENV)/stamp  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
->>>>>>> a6c6548 (tests: a corpus of ordinary images, and the docs of what goes hot)
+cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
 	$(BIN)/python -m tests.cluster shell
 
 lint: $(VENV)/stamp

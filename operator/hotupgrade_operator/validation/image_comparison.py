@@ -144,8 +144,8 @@ def _results(
         listing = _digest(first_image)
         name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, wanted, first_image)}"
         comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, wanted)
-        pod = next((pod for pod in group if pod.image_container(name)), None)
-        results.append(_result(comparison, pod) if pod else _Result(comparison))
+        chosen = next((pod for pod in group if pod.image_container(name)), None)
+        results.append(_result(comparison, chosen) if chosen else _Result(comparison))
     return results
 
 
