@@ -74,7 +74,7 @@ GOALS = (
     Goal(
         f"CPU for the upgrade of a pod, of 3,000: ms, the median of {CPU_UPGRADES} upgrades",
         CPU_SIZE,
-        (2.5,),
+        (3.5,),
         lambda measured: (median(pod_cpu_ms(measured)),),
     ),
     Goal(

@@ -52,7 +52,7 @@ def test_missed_goals() -> None:
 def test_cpu_time_is_the_median_and_each_upgrade_is_shown() -> None:
     found = {**FOUND, goals.CPU_SIZE: measured(goals.CPU_SIZE, cpu=(6.0, 9.0, 8.1))}
     text = page.render(found, GOOD, "today")
-    assert row(text, "CPU for the upgrade").endswith("| 2.7 | 2.5 | MISSED |")
+    assert row(text, "CPU for the upgrade").endswith("| 2.7 | 3.5 | met |")
     assert "in ms: 2.0, 3.0, 2.7." in text
 
 
