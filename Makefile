@@ -60,9 +60,12 @@ cluster-build: packages-e2e $(VENV)/stamp
 	$(BIN)/python -m tests.cluster build
 
 CLUSTERS := 3  # at the same time; each runs one test file after the other
+OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
-	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+	mkdir -p build && $(BIN)/python -m tests.dockerfiles $(OPERATOR_ARCHIVE)
+	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
+	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
 	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
 	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
 

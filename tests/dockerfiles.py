@@ -1,10 +1,14 @@
 """Builds deploy/Dockerfile.* with buildah, without a container engine or a registry: on a base
-image that is made here, and with the Go of this machine."""
+image that is made here, and with the Go of this machine.
+
+`python -m tests.dockerfiles FILE` writes the operator's image to that file, for the e2e tests.
+"""
 
 import fcntl
 import json
 import shutil
 import subprocess
+import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -12,11 +16,12 @@ from pathlib import Path
 from typing import Any
 
 from tests.cluster.cache import cached, digest
-from tests.cluster.images import debian
+from tests.cluster.images import debian, names
 
 ROOT = Path(__file__).resolve().parents[1]
 BASE = "localhost/base:1"
 NAMES = ("launcher", "agent", "operator")
+TAG = "dockerfile"  # of the operator's image in the cluster of the e2e tests
 CERTIFICATES = "/etc/ssl/certs"
 PATH = "/usr/local/go/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -61,8 +66,21 @@ class BuiltImage:
 
 @contextmanager
 def built_images(version: str) -> Iterator[dict[str, BuiltImage]]:
-    """The images of launcher, agent and operator. As with any builder, the layers whose input has
-    not changed come from a cache."""
+    """The images of launcher, agent and operator."""
+    with _buildah() as buildah:
+        yield {name: _built(buildah, name, version) for name in NAMES}
+
+
+def write_operator_image(file: Path) -> None:
+    file.unlink(missing_ok=True)
+    with _buildah() as buildah:
+        target = f"docker-archive:{file}:{names.reference('operator', TAG)}"
+        buildah("push", "--quiet", _build(buildah, "operator", TAG), target)
+
+
+@contextmanager
+def _buildah() -> Iterator[Buildah]:
+    """As with any builder, the layers whose input has not changed come from a cache."""
     base = debian.with_pip().file
     buildah = Buildah(cached("buildah", digest(str(base), *_go_env("GOVERSION")), lambda _: None))
     with (buildah.store / "lock").open("w") as lock:
@@ -70,7 +88,7 @@ def built_images(version: str) -> Iterator[dict[str, BuiltImage]]:
         try:
             if BASE not in buildah("images", "--format={{.Name}}:{{.Tag}}").split():
                 _make_base(buildah, base)
-            yield {name: _built(buildah, name, version) for name in NAMES}
+            yield buildah
         finally:
             buildah.clean()
 
@@ -85,6 +103,12 @@ def _make_base(buildah: Buildah, files: Path) -> None:
 
 
 def _built(buildah: Buildah, name: str, version: str) -> BuiltImage:
+    container = buildah("from", "--pull-never", _build(buildah, name, version))
+    return BuiltImage(buildah, container, Path(buildah("mount", container)))
+
+
+def _build(buildah: Buildah, name: str, version: str) -> str:
+    """Returns the image's name."""
     tag, launcher = (f"localhost/hotupgrade/{image}:{version}" for image in (name, "launcher"))
     arguments = {"BASE": BASE, "VERSION": version, "LAUNCHER": launcher}
     # --layers: the common layers of agent and operator are built once.
@@ -94,8 +118,7 @@ def _built(buildah: Buildah, name: str, version: str) -> BuiltImage:
     # `clean` keeps only the layers of images with a tag.
     buildah("build", *options, "--target=build", f"--tag=localhost/build/{name}", str(ROOT))
     buildah("build", *options, f"--tag={tag}", str(ROOT))
-    container = buildah("from", "--pull-never", tag)
-    return BuiltImage(buildah, container, Path(buildah("mount", container)))
+    return tag
 
 
 def _go_env(*names: str) -> list[str]:
@@ -111,3 +134,7 @@ def _volumes() -> Sequence[str]:
         f"{modules}:/root/go/pkg/mod",
         f"{compiled}:/root/.cache/go-build",
     )
+
+
+if __name__ == "__main__":
+    write_operator_image(Path(sys.argv[1]))

@@ -30,7 +30,7 @@ class Process:
 
 
 def processes_of(pod_uid: str, word: str) -> list[Process]:
-    """The processes of the pod with this word in their command."""
+    """The processes of the pod with this word in their command, or with a path to that file."""
     found = []
     for folder in Path("/proc").iterdir():
         if not folder.name.isdigit():
@@ -41,6 +41,6 @@ def processes_of(pod_uid: str, word: str) -> list[Process]:
             command = (folder / "cmdline").read_bytes().decode(errors="replace").split("\0")
         except OSError:
             continue  # it has ended
-        if word in command:
+        if any(word in (each, Path(each).name) for each in command):
             found.append(Process(int(folder.name), tuple(command)))
     return found

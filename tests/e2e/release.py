@@ -1,7 +1,9 @@
 """Installs and uninstalls the operator with Helm."""
 
+import os
 import subprocess
 
+from tests import dockerfiles
 from tests.chart import CHART
 from tests.cluster.images import names
 from tests.e2e.cluster import Cluster
@@ -20,12 +22,22 @@ def install(cluster: Cluster) -> Namespace:
     values += ["resize.enabled=true"]
     # Less than the defaults. On a busy machine, the gateway can be more than 4 seconds behind.
     values += ["gatewayAPI.propagationSeconds=6", "istio.propagationSeconds=6"]
-    values += [f"image.{part}.tag={names.TAG}" for part in ("operator", "agent")]
+    values += [f"image.operator.tag={_operator_tag()}", f"image.agent.tag={names.TAG}"]
     done = _helm("install", NAME, str(CHART), *(f"--set={value}" for value in values))
     assert done.returncode == 0, done.stderr
     namespace = Namespace(cluster, OPERATOR_NAMESPACE)
     namespace.kubectl("rollout", "status", DEPLOYMENT, "--timeout=300s")
     return namespace
+
+
+def _operator_tag() -> str:
+    """`make e2e` builds the operator's image with its Dockerfile, and names the file. Without
+    that, the image is the cluster's own, which is built faster."""
+    file = os.environ.get("HOTUPGRADE_OPERATOR_ARCHIVE")
+    if not file:
+        return names.TAG
+    subprocess.run(["ctr", "images", "import", "--local", file], check=True, capture_output=True)
+    return dockerfiles.TAG
 
 
 def is_ready(cluster: Cluster) -> bool:

@@ -15,7 +15,7 @@ from tests.e2e.pod import Pod
 from tests.e2e.workload import Workload, response
 
 LEASE = "hotupgrade-operator"
-PROGRAM = "/usr/local/bin/hotupgrade-operator"
+PROGRAM = "hotupgrade-operator"
 KILLS = 10
 UPGRADE_SECONDS = 8.0  # about the time of one upgrade
 

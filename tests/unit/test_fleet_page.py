@@ -50,10 +50,10 @@ def test_missed_goals() -> None:
 
 
 def test_cpu_time_is_the_median_and_each_upgrade_is_shown() -> None:
-    found = {**FOUND, goals.CPU_SIZE: measured(goals.CPU_SIZE, cpu=(6.0, 9.0, 8.1))}
+    found = {**FOUND, goals.CPU_SIZE: measured(goals.CPU_SIZE, cpu=(9.0, 12.0, 11.1))}
     text = page.render(found, GOOD, "today")
-    assert row(text, "CPU for the upgrade").endswith("| 2.7 | 3.5 | met |")
-    assert "in ms: 2.0, 3.0, 2.7." in text
+    assert row(text, "CPU for the upgrade").endswith("| 3.7 | 3.5 | MISSED |")
+    assert "in ms: 3.0, 4.0, 3.7." in text
 
 
 def test_fleet_that_did_not_start_misses_its_goals() -> None:
