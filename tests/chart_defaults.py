@@ -13,8 +13,8 @@ import yaml
 
 from tests.chart import CHART, ROOT, Object
 
-RELEASED_VALUES = sorted((ROOT / "tests/contract/released_values").glob("*.yaml"))
-FIRST_VALUES = ROOT / "tests/contract/released_values/8e48dcb.yaml"
+RELEASED_VALUES = sorted((ROOT / "tests/contract/released").glob("*/values.yaml"))
+FIRST_VALUES = ROOT / "tests/contract/released/8e48dcb/values.yaml"
 HEAD = "# written by `make manifests` from values.yaml, for templates/first/defaults.yaml\n"
 
 

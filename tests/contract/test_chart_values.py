@@ -174,7 +174,9 @@ def test_added_values_are_up_to_date():
         assert file.read_text() == content, "run `make manifests`"
 
 
-@pytest.mark.parametrize("released", chart_defaults.RELEASED_VALUES, ids=lambda path: path.stem)
+@pytest.mark.parametrize(
+    "released", chart_defaults.RELEASED_VALUES, ids=lambda path: path.parent.name
+)
 @pytest.mark.parametrize(
     "values",
     [

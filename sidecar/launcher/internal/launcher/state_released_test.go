@@ -79,7 +79,7 @@ func forgotten(path string, before, now any) (paths []string) {
 	case map[string]any:
 		found, _ := now.(map[string]any)
 		for name, value := range before {
-			if name == "NoticesFD" || name == "WatchdogDue" {
+			if name == "NoticesFD" || name == "WatchdogDue" || name == "Handle" || name == "FD" && strings.HasSuffix(path, ".Program") {
 				continue // goOn takes them up
 			}
 			paths = append(paths, forgotten(path+"."+name, value, found[name])...)
