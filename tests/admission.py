@@ -27,6 +27,7 @@ class Request:
     namespace: str
     object: Object
     old: Object | None = None
+    params: Object | None = None
 
     @property
     def operation(self) -> str:
@@ -55,6 +56,7 @@ class Policy:
         values: dict[str, Any] = {
             "object": request.object,
             "oldObject": request.old,
+            "params": request.params,
             "request": {
                 "operation": request.operation,
                 "namespace": request.namespace,
@@ -74,5 +76,5 @@ class Policy:
 
     @cached_property
     def _environment(self) -> Any:
-        names = ("object", "oldObject", "request")
+        names = ("object", "oldObject", "request", "params")
         return cel.NewEnv(config=EXTENSIONS, variables=dict.fromkeys(names, cel.Type.DYN))

@@ -22,16 +22,19 @@ BUILD_VARIABLES = {"CGO_ENABLED": "0", "GOGC": "400"}
 class GoTool:
     package: str
     version: str
+    suffix: str = ""  # of its name, for a second version
 
     @property
-    def name(self) -> str:
+    def program(self) -> str:
         return self.package.rpartition("/")[2]
 
 
 TOOLS = {
-    tool.name: tool
+    tool.program + tool.suffix: tool
     for tool in (
         GoTool("helm.sh/helm/v4/cmd/helm", "v4.3.1"),
+        # It has the same Kubernetes modules as Helm 4, so most of it is compiled only once.
+        GoTool("helm.sh/helm/v3/cmd/helm", "v3.22.1", suffix="3"),
         GoTool("honnef.co/go/tools/cmd/staticcheck", "v0.8.2"),
         GoTool("github.com/versity/versitygw/cmd/versitygw", "v1.8.0"),  # an S3 server
     )
@@ -55,7 +58,9 @@ def binary(name: str) -> Path:
 
 
 def _build(tool: GoTool, target: Path) -> None:
-    print(f"building {tool.name} {tool.version} once, into {target}", file=sys.stderr, flush=True)
+    print(
+        f"building {tool.program} {tool.version} once, into {target}", file=sys.stderr, flush=True
+    )
     command = ["go", "install", *BUILD_FLAGS, "-ldflags", "-s -w", f"{tool.package}@{tool.version}"]
     # Beside the target: the rename must not cross file systems.
     with tempfile.TemporaryDirectory(dir=CACHE) as folder:
@@ -64,8 +69,8 @@ def _build(tool: GoTool, target: Path) -> None:
                 command, env={**os.environ, **BUILD_VARIABLES, "GOBIN": folder}, check=True
             )
         except (FileNotFoundError, subprocess.CalledProcessError) as error:
-            raise CannotBuild(f"cannot build {tool.name}: {error}") from error
-        (Path(folder) / tool.name).rename(target)
+            raise CannotBuild(f"cannot build {tool.program}: {error}") from error
+        (Path(folder) / tool.program).rename(target)
 
 
 if __name__ == "__main__":

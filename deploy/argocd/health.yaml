@@ -21,6 +21,16 @@ data:
     if ready.message ~= nil and ready.message ~= "" then
       message = ready.reason .. ": " .. ready.message
     end
+    -- The health of a followed workload shows its rollout. A HotUpgrade that is not healthy would keep
+    -- the next image from a workload in a later wave. Only a Deployment can show a failure, though.
+    local spec = obj.spec or {}
+    local oci = ((spec.artifact or {}).source or {}).oci
+    local has_wave = (obj.metadata.annotations or {})["argocd.argoproj.io/sync-wave"] ~= nil
+    if oci ~= nil and (oci.ref or "") == "" and ready.reason ~= "InvalidSpec" then
+      if has_wave or (spec.workloadRef.kind == "Deployment" and not is("Paused")) then
+        return {status = "Healthy", message = message}
+      end
+    end
     if is("Ready") or (missing_objects[ready.reason] and (status.pods or 0) == 0) then
       return {status = "Healthy", message = message}
     end

@@ -10,7 +10,7 @@ from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.replica_set_templates import changed_replica_sets
 from tests.admission import Policy, Request
 from tests.chart import NAMESPACE, Object, objects
-from tests.unit.test_hold import deployment, replica_set
+from tests.unit.test_hold import changed, deployment, held_by_field, replica_set
 
 OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
 HOT = {LABEL_NAME: "web"}
@@ -18,7 +18,8 @@ HOT = {LABEL_NAME: "web"}
 
 def policy(name: str) -> Policy:
     kind = "ValidatingAdmissionPolicy"
-    found = [o for o in objects() if o["kind"] == kind and o["metadata"]["name"].endswith(name)]
+    rendered = objects("images.enabled=true,images.follow=true")
+    found = [o for o in rendered if o["kind"] == kind and o["metadata"]["name"].endswith(name)]
     return Policy(found[0])
 
 
@@ -55,6 +56,13 @@ REFUSED: dict[str, tuple[Any, str]] = {
     "a volume": ({"template": {"spec": {"volumes": [{"name": "x"}]}}}, "besides their image"),
     "another node": ({"template": {"spec": {"tolerations": [{}]}}}, "besides their image"),
     "a Secret": ({"template": {"spec": {"imagePullSecrets": [{}]}}}, "besides their image"),
+    "another host": ({"template": {"spec": {"hostAliases": [{}]}}}, "besides their image"),
+    "a later field": ({"template": {"spec": {"later": True}}}, "besides their image"),
+    "a label": ({"template": {"metadata": {"labels": {"db": "x"}}}}, "besides their image"),
+    "a note": (
+        {"template": {"metadata": {"annotations": {"a": ""}}}},
+        "besides their image",
+    ),
     "another app": ({"template": {"metadata": {"labels": {LABEL_NAME: None}}}}, "HotUpgrade"),
 }
 
@@ -62,8 +70,19 @@ REFUSED: dict[str, tuple[Any, str]] = {
 @pytest.mark.parametrize("what", REFUSED)
 def test_the_operator_may_not_give_a_replica_set(what: str, replica_sets: Policy) -> None:
     change, why = REFUSED[what]
-    (refusal,) = refusals(replica_sets, merge(active(), {"spec": change}), active())
-    assert why in refusal
+    assert why in refusals(replica_sets, merge(active(), {"spec": change}), active())[0]
+
+
+def test_the_operator_may_not_make_a_replica_set_its_own(replica_sets):
+    assert "HotUpgrade" in refusals(replica_sets, active(), replica_set("a", "web:1", 3))[0]
+
+
+def test_a_new_replica_set_must_have_the_pods_of_its_deployment():
+    new, owner = policy("-new-replica-set"), changed(deployment("web:2", more=HOT), uid="u")
+    kept, _ = changed_replica_sets(owner, [active()])
+    assert new.refusals(Request(OPERATOR, "default", kept, params=owner)) == []
+    more = merge(kept, {"spec": {"template": {"spec": {"hostPID": True}}}})
+    assert new.refusals(Request(OPERATOR, "default", more, params=owner)) != []
 
 
 @pytest.mark.parametrize(
@@ -77,7 +96,7 @@ def test_the_operator_may_change_only_a_containers_image(field: str, replica_set
 
 
 def test_the_operator_may_end_a_hold_and_begin_none(workloads: Policy) -> None:
-    held, free = deployment("web:2", held=True), deployment("web:2")
+    held, free = held_by_field("web:2"), deployment("web:2")
     for each in (held, free):
         each["spec"]["selector"] = {"matchLabels": {"app": "web"}}
     annotations = {"metadata": {"annotations": {ANNOTATION_ROLLED: "token"}}}
@@ -86,3 +105,16 @@ def test_the_operator_may_end_a_hold_and_begin_none(workloads: Policy) -> None:
     assert refusals(workloads, merge(held, ended), held) == []
     assert refusals(workloads, merge(free, {"spec": {"paused": True}}), free) != []
     assert refusals(workloads, merge(held, {"spec": {"replicas": 9}}), held) != []
+
+
+def test_the_operator_may_write_the_state_of_a_hold_and_not_its_images(workloads):
+    held = changed(deployment("web:2", held=True, paused=True), "spec", selector={})
+
+    def refused(annotations, labels=None, **spec):
+        metadata = {"annotations": annotations, "labels": labels or {}}
+        return bool(refusals(workloads, merge(held, {"metadata": metadata, "spec": spec}), held))
+
+    assert not refused({"hotupgrade.io/hold-state": "Upgrading"})
+    assert not refused({"hotupgrade.io/hold": None}, {LABEL_HELD: None})
+    assert refused({"hotupgrade.io/hold": "{}"})
+    assert refused({"hotupgrade.io/hold": None}, {LABEL_HELD: None}, paused=False)

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from hotupgrade_api.resource import LABEL_HELD
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.load import Load
@@ -30,15 +31,14 @@ def set_image(namespace: Namespace, image: str) -> None:
     rolled_out(namespace)
 
 
-def rolled_out(namespace: Namespace) -> None:
-    """`rollout status` may see every pod upgraded just before the operator ends the hold."""
-    namespace.kubectl("rollout", "status", "deployment/web", "--timeout=120s")
-    namespace.until("the rollout is not held", lambda: not is_held(namespace))
+def rolled_out(namespace: Namespace, kind: str = "Deployment") -> None:
+    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
+    assert not is_held(namespace, kind)
 
 
-def is_held(namespace: Namespace) -> bool:
-    deployment = namespace.cluster.get("deployment", namespace.name, "web") or {}
-    return bool(deployment["spec"].get("paused"))
+def is_held(namespace: Namespace, kind: str = "Deployment") -> bool:
+    found = json.loads(namespace.kubectl("get", kind, "web", "--output=json"))
+    return LABEL_HELD in found["metadata"].get("labels", {})
 
 
 def test_set_image_and_undo_keep_the_pods_and_fail_no_request(
@@ -96,7 +96,7 @@ def test_variables_of_the_image_come_along_and_those_of_the_pod_win(
 
 
 @pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet"])
-def test_sets_keep_their_pods_fail_no_request_and_get_their_update_strategy_back(
+def test_sets_keep_their_pods_and_fail_no_request(
     kind: str, namespace: Namespace, images: Registry
 ) -> None:
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
@@ -109,12 +109,11 @@ def test_sets_keep_their_pods_fail_no_request_and_get_their_update_strategy_back
     )
     namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
     namespace.until_condition("web", "Ready", "Upgraded")
-    before, strategy = namespace.pods("web"), update_strategy(namespace, kind)
+    before = namespace.pods("web")
     load = Load(namespace, "web")
     namespace.kubectl("set", "image", f"{kind}/web", f"web={second}")
-    namespace.until("the pods run v4", lambda: versions(namespace) == {"v4"})
-    namespace.until("the hold ends", lambda: update_strategy(namespace, kind) == strategy)
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=60s")
+    rolled_out(namespace, kind)
+    assert versions(namespace) == {"v4"}
     namespace.until_condition("web", "Ready", "Upgraded")
     report = load.stop()
     assert [pod.identity for pod in namespace.pods("web")] == [pod.identity for pod in before]
@@ -129,11 +128,6 @@ def test_sets_keep_their_pods_fail_no_request_and_get_their_update_strategy_back
 
 def versions(namespace: Namespace) -> set[str]:
     return {response(pod) for pod in namespace.pods("web")}
-
-
-def update_strategy(namespace: Namespace, kind: str) -> Object:
-    found = json.loads(namespace.kubectl("get", kind, "web", "--output=json"))
-    return dict(found["spec"]["updateStrategy"])
 
 
 def test_a_held_rollout_goes_on_when_its_hot_upgrade_is_deleted(

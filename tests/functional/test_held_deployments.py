@@ -5,25 +5,27 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
 
+import pytest
+
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.deployment_controller import DeploymentController
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.held_rollout import HeldRollout
 from tests.functional.operator_parts import embedded_api
-from tests.unit.test_hold import deployment, images, replica_set
+from tests.unit.test_hold import deployment, held_by_field, images, replica_set
 
 Object = dict[str, Any]
 
 
 @asynccontextmanager
 async def held(
-    image: str, enabled: bool = True, **more: str
+    image: str, enabled: bool = True, by_field: bool = False, **more: str
 ) -> AsyncIterator[tuple[ApiServer, HeldRollout]]:
     """A Deployment whose pods were created with web:1. Its template has a field that the client
     library does not know."""
     async with embedded_api() as (server, api):
-        body = deployment(image, held=True, more=more)
+        body = held_by_field(image) if by_field else deployment(image, held=True, more=more)
         body["spec"]["selector"] = {"matchLabels": {"app": "web"}}
         body["spec"]["template"]["spec"]["newerThanTheLibrary"] = 1
         made = await server.put(kind_of("deployments"), "default", body)
@@ -44,12 +46,13 @@ def is_held(server: ApiServer) -> bool:
     found = server.get("deployments", "default", "web")
     assert found is not None
     label = LABEL_HELD in found["metadata"]["labels"]
-    assert label == bool(found["spec"].get("paused"))
+    assert label or not (found["spec"].get("paused") or found["metadata"].get("annotations"))
     return label
 
 
-async def test_upgraded_pods_keep_their_replica_set() -> None:
-    async with held("web:2") as (server, deployments):
+@pytest.mark.parametrize("by_field", [False, True])
+async def test_upgraded_pods_keep_their_replica_set(by_field: bool) -> None:
+    async with held("web:2", by_field=by_field) as (server, deployments):
         await deployments.release_upgraded("default", "web", "web", "web:2")
         assert not is_held(server)
         (kept,) = (each for each in server.all("replicasets") if not each["spec"]["replicas"])
@@ -90,3 +93,12 @@ async def test_a_rolling_update_starts_with_the_end_of_the_hold() -> None:
         assert not is_held(server)
         template = found["spec"]["template"]
         assert template["metadata"]["annotations"] == {ANNOTATION_ROLLED: "token"}
+
+
+async def test_what_was_decided_for_another_image_or_generation_is_not_written():
+    async with held("web:3") as (server, deployments):
+        before = server.get("deployments", "default", "web")["metadata"]
+        await deployments.report("default", "web", "web:2", "Failed: no")
+        await deployments.release("default", "web", generation=before["generation"] - 1)
+        after = server.get("deployments", "default", "web")["metadata"]
+        assert (after["labels"], after["annotations"]) == (before["labels"], before["annotations"])

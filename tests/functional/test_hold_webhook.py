@@ -1,6 +1,7 @@
 """The webhook for changed Deployments, asked over TLS as an API server asks it."""
 
 import copy
+import json
 from typing import Any
 
 import pytest
@@ -12,11 +13,11 @@ from tests.functional.test_admission import Asked, put_hot_upgrade, values, webh
 Object = dict[str, Any]
 
 FOLLOWS: Object = {"source": {"oci": {}}}
-HELD = {"/metadata/labels": {LABEL_HELD: "web"}, "/spec/paused": True}
 
 
 def deployment(image: str, held: bool = False) -> Object:
-    """As the API server sends it, with its defaults. The proxy of a service mesh comes first."""
+    """As the API server sends it, with its defaults. The proxy of a service mesh comes first.
+    held: as commit 5c3b093 did it."""
     labels = {"app": "web", LABEL_NAME: "web"}
     containers = [
         {"name": name, "image": image, "imagePullPolicy": "IfNotPresent", "resources": {}}
@@ -43,18 +44,15 @@ async def changed(asked: Asked, before: Object, after: Object) -> Object:
     return values(response) if "patch" in response else {}
 
 
-async def test_new_image_of_a_followed_deployment_is_held_and_then_resumed() -> None:
+async def test_new_image_of_a_followed_deployment_is_held_without_a_change_of_its_spec() -> None:
     async with webhook() as asked:
         await put_hot_upgrade(asked.server, artifact=FOLLOWS)
         before, after = deployment("web:1"), deployment("web:2")
-        assert await changed(asked, before, after) == HELD
         assert await changed(asked, before, copy.deepcopy(before)) == {}
-        held, resumed = deployment("web:2", held=True), deployment("web:2", held=True)
-        del resumed["spec"]["paused"]
-        assert await changed(asked, held, resumed) == {
-            "/metadata/labels": {},
-            "/spec/paused": False,
-        }
+        found = await changed(asked, before, after)
+        record = json.loads(found.pop("/metadata/annotations")["hotupgrade.io/hold"])
+        assert (record["goodImage"], record["image"]) == ("web:1", "web:2")
+        assert found == {"/metadata/labels": {LABEL_HELD: "web"}}
 
 
 async def test_held_rollout_goes_on_when_the_pods_no_longer_have_a_hot_upgrade() -> None:

@@ -11,6 +11,7 @@ from lupa.lua51 import LuaRuntime  # Argo CD's interpreter speaks Lua 5.1
 from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy
 from hotupgrade_operator.kube.workload import Container, Workload
 from tests.unit.image_world import from_image, image_world
+from tests.unit.test_followed_image import rejected
 from tests.unit.world import BAD, GOOD, World, spec, world
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -152,3 +153,18 @@ def test_image_does_not_hide_that_pods_cannot_be_created() -> None:
 
 def test_status_of_a_release_is_understood() -> None:
     assert health(msgspec.json.decode(RECORDED.read_bytes()))[0] == "Healthy"
+
+
+@pytest.mark.parametrize(
+    ("kind", "annotations", "expected"),
+    [
+        ("Deployment", {}, "Healthy"),
+        ("StatefulSet", {"argocd.argoproj.io/sync-wave": "-1"}, "Healthy"),
+        ("StatefulSet", {}, "Degraded"),
+    ],
+)
+def test_a_rejected_image_does_not_keep_the_next_one_from_a_later_wave(kind, annotations, expected):
+    w = rejected()
+    metadata = {"generation": w.seen.generation, "annotations": annotations}
+    follows = {"workloadRef": {"kind": kind}, "artifact": {"source": {"oci": {}}}}
+    assert health({"metadata": metadata, "spec": follows, "status": w.stored})[0] == expected

@@ -126,6 +126,60 @@ def test_an_image_that_was_rolled_back_is_tried_again_after_another_one() -> Non
     assert w.seen.status.stable_version == "3"
 
 
+def rejected():
+    w = upgraded()
+    w.registry["app:3"] = digest(5)
+    w.set_image("app:3")
+    until_started(w)
+    assert w.seen.workload.hold_state == "Upgrading"
+    w.request("abort/1")
+    w.settle()
+    assert w.seen.workload.hold_state == "Failed: app:3 was rolled back: aborted by request"
+    return w
+
+
+@pytest.mark.parametrize("event", ["no pods", "an edit", "no launcher", "a refused spec"])
+def test_a_rejected_image_stays_held(event):
+    w = rejected()
+    if event == "no pods":
+        w.seen = replace(w.seen, pods=())
+        w.change_workload(replicas=0)
+    elif event == "an edit":
+        w.change_workload(is_edited=True)
+    elif event == "no launcher":
+        w.put(msgspec.structs.replace(w.seen.pods[0], injected=False, agent=None))
+    else:
+        w.apply(spec(FOLLOWS, container="wbe"))
+    w.settle()
+    assert w.seen.workload.held
+    assert w.seen.workload.hold_state.startswith("Failed")
+    assert w.condition("Ready")[0] == "False"
+
+
+def test_a_retry_after_an_edit_of_the_template_is_a_rolling_update():
+    w = rejected()
+    w.change_workload(is_edited=True)
+    w.request("retry/1")
+    w.reconcile()
+    assert w.releases == [True, False]
+
+
+def test_the_way_back_needs_no_registry():
+    w = rejected()
+    w.registry.clear()
+    w.seen = replace(w.seen, generation=w.seen.generation + 1, request="")
+    w.set_image("app:2")
+    w.settle()
+    assert w.releases == [True, True]
+
+
+def test_the_label_of_a_hold_that_has_ended_is_removed():
+    w = upgraded()
+    w.change_workload(has_ended_hold=True)
+    w.reconcile()
+    assert w.releases == [True, False]
+
+
 def until_started(w: ImageWorld) -> None:
     before = len(w.started)
     while len(w.started) == before:

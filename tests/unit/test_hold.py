@@ -3,6 +3,7 @@
 import copy
 from typing import Any
 
+import msgspec
 import pytest
 
 from hotupgrade_api.resource import LABEL_HELD
@@ -11,13 +12,17 @@ from hotupgrade_operator.kube.replica_set_templates import (
     can_keep_pods,
     changed_replica_sets,
     is_seen,
+    missing_replica_set,
 )
 from hotupgrade_operator.kube.revision_labels import (
     REVISION_HASH,
+    held_revision,
     labels_to_replace,
     pods_with,
     update_revision,
 )
+from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, ANNOTATION_STATE, Hold, hold_of
+from hotupgrade_operator.kube.template_image import digest_without_image
 
 Object = dict[str, Any]
 REVISION = "deployment.kubernetes.io/revision"
@@ -30,19 +35,33 @@ def template(image: str, **more: str) -> Object:
 
 
 def deployment(
-    image: str, held: bool = False, paused: bool | None = None, more: dict[str, str] = NOTHING
+    image: str, held: bool = False, paused: bool = False, more: dict[str, str] = NOTHING
 ) -> Object:
-    labels = {"team": "a", **({LABEL_HELD: "web"} if held else {})}
-    spec = {"replicas": 3, "paused": held if paused is None else paused}
-    meta = {"name": "web", "labels": labels, "generation": 2}
-    made = {**spec, "template": template(image, **more)}
-    return {"kind": "Deployment", "metadata": meta, "spec": made}
+    """held: as the webhook stores it after a change from web:1."""
+    meta: Object = {"name": "web", "labels": {"team": "a"}, "generation": 2}
+    if held:
+        record = Hold("web", image, "web:1", digest_without_image(template("web:1"), "web"))
+        meta["labels"][LABEL_HELD] = "web"
+        meta["annotations"] = {ANNOTATION_HOLD: msgspec.json.encode(record).decode()}
+    spec = {"replicas": 3, "paused": paused, "template": template(image, **more)}
+    return {"kind": "Deployment", "metadata": meta, "spec": spec}
 
 
-def is_held(stored: Object) -> bool:
-    paused, label = stored["spec"]["paused"], stored["metadata"]["labels"].get(LABEL_HELD)
-    assert paused == (label == "web")
-    return bool(paused)
+def changed(workload, part="metadata", **fields):
+    return {**workload, part: {**workload.get(part, {}), **fields}}
+
+
+def held_by_field(image):
+    """As commit 5c3b093 held it."""
+    return changed(deployment(image, paused=True), labels={LABEL_HELD: "web"})
+
+
+def stored(before, after):
+    return hold(before, after, "web", "web")
+
+
+HELD, EDIT = deployment("web:2", held=True), {"tier": "x"}
+EDITED = deployment("web:2", held=True, more=EDIT)
 
 
 @pytest.mark.parametrize(
@@ -50,52 +69,87 @@ def is_held(stored: Object) -> bool:
     [
         (deployment("web:1"), deployment("web:2"), True),
         (deployment("web:1"), deployment("web:2", more={"app.kubernetes.io/version": "2"}), True),
-        (deployment("web:1"), deployment("web:2", more={"tier": "x"}), False),
-        (deployment("web:1"), deployment("web:1", more={"tier": "x"}), False),
+        (deployment("web:1"), deployment("web:2", more=EDIT), False),
+        (deployment("web:1"), deployment("web:1", more=EDIT), False),
         (deployment("web:1"), deployment("web:1", more={"helm.sh/chart": "web-2"}), False),
-        (deployment("web:2", held=True), deployment("web:3", held=True), True),
-        (deployment("web:2", held=True), deployment("web:3"), True),  # another controller's apply
-        (deployment("web:2", held=True), deployment("web:2", held=True, more={"tier": "x"}), False),
-        (deployment("web:2", held=True), deployment("web:2", held=True, paused=False), False),
-        (deployment("web:2", held=True), deployment("web:2"), True),  # the same apply once more
+        (deployment("web:1", paused=True), deployment("web:2", paused=True), False),
+        (changed(deployment("web:1"), "spec", replicas=0), deployment("web:2"), False),
+        (changed(deployment("web:1"), "status", replicas=4), deployment("web:2"), False),
+        (changed(HELD, "status", replicas=3), deployment("web:3"), True),
+        (HELD, HELD, True),
+        (HELD, deployment("web:2"), True),  # `kubectl replace`
+        (HELD, changed(HELD, labels={}), False),  # `kubectl label hotupgrade.io/held-`
+        (HELD, EDITED, True),  # the operator decides
+        (EDITED, deployment("web:3", more=EDIT), False),
+        (EDITED, deployment("web:1"), True),  # `kubectl rollout undo`
     ],
 )
-def test_only_a_change_of_nothing_but_the_image_is_held(
-    before: Object, after: Object, held: bool
-) -> None:
-    assert is_held(hold(before, after, "web", "web")) is held
+def test_only_a_change_of_nothing_but_the_image_is_held(before, after, held):
+    result = stored(before, after)
+    assert result["spec"] == after["spec"]
+    assert (LABEL_HELD in result["metadata"]["labels"]) is held
+    record = hold_of(result)
+    assert (record.good_image if record else None) == ("web:1" if held else None)
+
+
+def test_the_state_is_kept_for_the_same_image_only():
+    annotations = {**HELD["metadata"]["annotations"], ANNOTATION_STATE: "Failed: no"}
+    failed = changed(HELD, annotations=annotations)
+    assert stored(failed, deployment("web:2")) == failed
+    assert stored(failed, changed(failed, "spec", template=template("web:3"))) == deployment(
+        "web:3", held=True
+    )
+
+
+def test_an_image_that_was_set_without_the_webhook_is_not_held():
+    assert hold_of(changed(HELD, "spec", template=template("web:3"))) is None
 
 
 def test_another_containers_image_is_rolled() -> None:
     after = deployment("web:1")
     after["spec"]["template"]["spec"]["containers"][1]["image"] = "proxy:2"
-    assert hold(deployment("web:1"), after, "web", "web") is after
-
-
-def test_a_rolling_update_that_is_under_way_goes_on() -> None:
-    """Its new image may mend what the old pods wait for."""
-    before = {**deployment("web:1"), "status": {"replicas": 4, "updatedReplicas": 1}}
-    after = deployment("web:2")
-    assert hold(before, after, "web", "web") is after
-    held = {**deployment("web:2", held=True), "status": {"replicas": 3}}
-    assert is_held(hold(held, deployment("web:3", held=True), "web", "web"))
+    assert stored(deployment("web:1"), after) == after
 
 
 def test_what_another_webhook_changes_besides_the_image_ends_the_hold() -> None:
     """The API server calls this one again."""
-    first = hold(deployment("web:1"), deployment("web:2"), "web", "web")
-    assert is_held(first)
-    changed = {**first["spec"], "template": template("web:2", tier="x")}
-    assert not is_held(hold(deployment("web:1"), {**first, "spec": changed}, "web", "web"))
+    first = stored(deployment("web:1"), deployment("web:2"))
+    again = stored(deployment("web:1"), changed(first, "spec", template=template("web:2", **EDIT)))
+    assert (again["metadata"]["labels"], again["metadata"]["annotations"]) == ({"team": "a"}, {})
 
 
-def test_a_deployment_that_a_user_paused_is_left_alone() -> None:
-    before, after = deployment("web:1", paused=True), deployment("web:2", paused=True)
-    assert hold(before, after, "web", "web") is after
+def a_set(kind, image, strategy, **labels):
+    spec = {"updateStrategy": strategy, "template": template(image)}
+    return {"kind": kind, "metadata": {"name": "web", "labels": labels}, "spec": spec}
 
 
-STATEFUL_SET = {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}}
-DAEMON_SET = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1}}
+@pytest.mark.parametrize(
+    ("kind", "strategy"),
+    [
+        ("StatefulSet", {"type": "OnDelete"}),
+        ("StatefulSet", {"type": "RollingUpdate", "rollingUpdate": {"partition": 2}}),
+        ("DaemonSet", {"type": "OnDelete"}),
+    ],
+)
+def test_a_set_whose_rollouts_a_user_controls_is_left_alone(kind, strategy):
+    after = a_set(kind, "web:2", strategy)
+    assert stored(a_set(kind, "web:1", strategy), after) == after
+
+
+@pytest.mark.parametrize(
+    ("after", "held"),
+    [
+        (held_by_field("web:3"), True),
+        (deployment("web:2"), True),
+        (changed(held_by_field("web:2"), "spec", paused=False), False),  # `kubectl rollout resume`
+        (changed(held_by_field("web:2"), labels={}), False),
+        (deployment("web:2", paused=True, more=EDIT), False),
+    ],
+)
+def test_a_hold_of_the_release_before_keeps_its_field_until_it_ends(after, held):
+    result = stored(held_by_field("web:2"), after)
+    assert result["spec"]["paused"] is held
+    assert (LABEL_HELD in result["metadata"]["labels"]) is held
 
 
 @pytest.mark.parametrize(
@@ -103,30 +157,16 @@ DAEMON_SET = {"type": "RollingUpdate", "rollingUpdate": {"maxUnavailable": 1}}
     [
         (
             "StatefulSet",
-            STATEFUL_SET,
+            {"type": "RollingUpdate", "rollingUpdate": {"partition": 0}},
             {"type": "RollingUpdate", "rollingUpdate": {"partition": 2147483647}},
         ),
-        ("DaemonSet", DAEMON_SET, {**DAEMON_SET, "type": "OnDelete"}),
+        ("DaemonSet", {"type": "RollingUpdate"}, {"type": "OnDelete"}),
     ],
 )
-def test_the_strategy_of_a_set_is_given_back_as_it_was(
-    kind: str, free: Object, held: Object
-) -> None:
-    def made(image: str, strategy: Object, labels: Object) -> Object:
-        spec = {"updateStrategy": strategy, "template": template(image)}
-        return {"kind": kind, "metadata": {"name": "web", "labels": labels}, "spec": spec}
-
-    stored = hold(made("web:1", free, {}), made("web:2", free, {}), "web", "web")
-    assert stored == made("web:2", held, {LABEL_HELD: "web"})
-    more = copy.deepcopy(stored)
-    more["spec"]["template"]["spec"]["hostname"] = "x"
-    released = hold(stored, more, "web", "web")
-    assert released["spec"]["updateStrategy"] == free
-    assert released["metadata"]["labels"] == {}
-    own = made("web:2", {**free, "type": "OnDelete"}, {})
-    own["spec"]["updateStrategy"]["rollingUpdate"] = {"partition": 2}
-    after = made("web:3", own["spec"]["updateStrategy"], {})
-    assert hold(own, after, "web", "web") is after
+def test_the_same_manifest_does_not_end_such_a_hold_of_a_set(kind, free, held):
+    before = a_set(kind, "web:2", held, **{LABEL_HELD: "web"})
+    assert stored(before, changed(before, "spec", updateStrategy=free)) == before
+    assert stored(before, changed(before, labels={})) == a_set(kind, "web:2", free)
 
 
 def revision(number: int, label: str, image: str, **more: str) -> Object:
@@ -148,13 +188,14 @@ def test_pods_of_a_set_get_the_label_of_the_newest_revision() -> None:
         revision(1, "a", "web:1", tier="x"),
     ]
     assert update_revision(daemon_set, revisions) == "c"
-    assert update_revision({**daemon_set, "status": {"observedGeneration": 1}}, revisions) == ""
-    seen = {"observedGeneration": 2, "updateRevision": "web-c"}
-    stateful_set = {**made, "kind": "StatefulSet", "status": seen}
-    assert update_revision(stateful_set, []) == "web-c"
+    assert update_revision(daemon_set, revisions[1:]) == ""
+    stateful_set = {**made, "kind": "StatefulSet"}
+    assert update_revision(stateful_set, revisions) == "web-c"
+    new = held_revision(template("web:2"), "web")
+    assert new != held_revision(template("web:2", **EDIT), "web")
     # A pod of the first revision lacks more than the image, so it has to be replaced.
-    assert labels_to_replace(daemon_set, revisions, "web") == {"b", "c"}
-    assert labels_to_replace(stateful_set, revisions, "web") == {"web-b", "web-c"}
+    assert labels_to_replace(daemon_set, revisions, "web") == {"b", "c", new}
+    assert labels_to_replace(stateful_set, revisions, "web") == {"web-b", "web-c", new}
     pods = [{"metadata": {"name": n, "labels": {REVISION_HASH: n}}} for n in ("a", "b")]
     assert pods_with({"b", "c"}, pods) == ["b"]
 
@@ -166,6 +207,7 @@ def replica_set(name: str, image: str, replicas: int, revision: int = 1) -> Obje
     meta: Object = {"name": f"web-{name}", "namespace": "shop", "resourceVersion": "7"}
     annotations = {REVISION: str(revision), "example.com/team": "a"}
     meta |= {"annotations": annotations, "ownerReferences": [owner]}
+    meta["labels"] = pods["metadata"]["labels"]
     spec = {"replicas": replicas, "selector": selector, "template": pods}
     return {"metadata": meta, "spec": spec}
 
@@ -192,18 +234,34 @@ def test_the_pods_replica_set_gets_the_new_image_and_another_keeps_the_old_one()
     assert kept["spec"]["template"]["metadata"]["labels"]["pod-template-hash"] == hashed != "a"
 
 
-def test_an_older_replica_set_with_the_new_image_gets_the_old_one_first() -> None:
-    """Else the controller would take it for the new one, and replace every pod."""
+def test_another_replica_set_with_the_new_image_gets_the_old_one_afterwards() -> None:
+    """In between, the controller must find the template: else it creates one more."""
     sets = [replica_set("a", "web:2", 0), replica_set("b", "web:1", 3)]
-    changed = changed_replica_sets(deployment("web:2"), sets)
-    assert list(images(changed).items()) == [("web-a", "web:1"), ("web-b", "web:2")]
+    active, twin = changed_replica_sets(HELD, sets)
+    assert list(images([active, twin]).items()) == [("web-b", "web:2"), ("web-a", "web:1")]
+    # The operator was killed between the two.
+    assert changed_replica_sets(HELD, [sets[0], active]) == [twin]
+
+
+def test_pods_are_replaced_if_the_controller_prefers_an_older_replica_set():
+    """After a scale to zero and an undo, two have the good image."""
+    older = changed(replica_set("a", "web:1", 0), creationTimestamp="2026-01-01T00:00:00Z")
+    active = changed(replica_set("b", "web:1", 3), creationTimestamp="2026-01-02T00:00:00Z")
+    assert not can_keep_pods(deployment("web:1", held=True), [active, older], "web")
+
+
+def test_the_template_gets_one_replica_set_without_pods():
+    sets = [replica_set("a", "web:1", 3)]
+    (made,) = missing_replica_set(HELD, sets)
+    assert (list(images([made]).values()), made["spec"]["replicas"]) == (["web:2"], 0)
+    assert missing_replica_set(HELD, [*sets, made]) == []
 
 
 def test_undo_goes_back_to_the_version_that_ran_last() -> None:
     """It takes the highest revision below the present one."""
     sets = [replica_set("a", "web:3", 3, revision=3), replica_set("b", "web:1", 0, revision=1)]
     sets.append(replica_set("c", "web:2", 0, revision=2))
-    (kept, _) = changed_replica_sets(deployment("web:1"), sets)
+    (_, kept) = changed_replica_sets(deployment("web:1"), sets)
     assert images([kept]) == {"web-b": "web:3"}
     assert kept["metadata"]["annotations"][REVISION] == "3"
 

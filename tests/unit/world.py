@@ -18,6 +18,7 @@ from hotupgrade_operator.model.actions import (
     MoveTraffic,
     ReleaseAutoscaler,
     ReleaseWorkload,
+    ReportHold,
     StartRollingUpdate,
 )
 from hotupgrade_operator.model.observation import Observation
@@ -74,6 +75,8 @@ class World(SimulatedAgents, SimulatedWorkload):
                 self.patched.append(action.patch)
             case ReleaseWorkload():
                 self.release(upgraded=action.upgraded)
+            case ReportHold():
+                self.change_workload(hold_state=action.state)
             case HoldAutoscaler() | ReleaseAutoscaler():
                 pass  # see AutoscaledWorld
             case StartRollingUpdate():

@@ -46,6 +46,26 @@
   message: the operator may change of {{ .object }} metadata only what holds it
 {{- end }}
 
+{{/* The two pod templates in variables.templates may differ only in images and version labels. It
+names no other field, so it also covers those that Kubernetes adds later. */}}
+{{- define "hotupgrade.onlyImages" -}}
+- expression: >-
+    variables.templates.all(one, variables.templates.all(other,
+      one.spec.containers.map(each, each.name) == other.spec.containers.map(each, each.name) &&
+      one.spec.containers.all(mine, other.spec.containers.all(theirs, mine.name != theirs.name ||
+        mine.all(key, key == 'image' || key in theirs && mine[key] == theirs[key])))))
+  message: the operator may change only the image of a ReplicaSet's containers
+- expression: >-
+    variables.templates.all(one, variables.templates.all(other,
+      one.spec.all(key, key == 'containers' || key in other.spec && one.spec[key] == other.spec[key]) &&
+      one.metadata.?annotations == other.metadata.?annotations &&
+      one.metadata.?finalizers == other.metadata.?finalizers &&
+      one.metadata.?labels.orValue({}).all(key,
+        key in ['app.kubernetes.io/version', 'helm.sh/chart', 'pod-template-hash'] ||
+        other.metadata.?labels[?key] == one.metadata.labels[?key])))
+  message: the operator may not change a ReplicaSet's pods besides their image
+{{- end }}
+
 {{/* (dict "root" $ "policy" SUFFIX): the binding of the policy with this suffix in its name. */}}
 {{- define "hotupgrade.binding" -}}
 apiVersion: admissionregistration.k8s.io/v1

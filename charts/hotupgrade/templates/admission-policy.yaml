@@ -87,9 +87,10 @@ spec:
     expression: object.spec.template.metadata.?annotations.orValue({})
   - name: oldAnnotations
     expression: oldObject.spec.template.metadata.?annotations.orValue({})
-  - name: releases  # the operator ends the hold of a rollout
+  - name: releases  # the operator ends a hold that an earlier release made by a field
     expression: >-
       'hotupgrade.io/held' in oldObject.metadata.?labels.orValue({}) &&
+      !('hotupgrade.io/hold' in oldObject.metadata.?annotations.orValue({})) &&
       !('hotupgrade.io/held' in object.metadata.?labels.orValue({})) &&
       !object.spec.?paused.orValue(false) && object.spec.?updateStrategy.type.orValue('') != 'OnDelete'
   validations:
@@ -126,10 +127,12 @@ spec:
         object.metadata.labels[key] == oldObject.metadata.labels[key]) &&
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
-      object.metadata.?annotations.orValue({}).all(key, key == 'deprecated.daemonset.template.generation' ||
+      object.metadata.?annotations.orValue({}).all(key,
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key]) &&
-      oldObject.metadata.?annotations.orValue({}).all(key, key in object.metadata.?annotations.orValue({})) &&
+      oldObject.metadata.?annotations.orValue({}).all(key, key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state'] ||
+        key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
     message: the operator may not change a workload's metadata

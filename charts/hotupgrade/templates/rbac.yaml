@@ -62,7 +62,7 @@ rules:
   resources: [replicasets]
   verbs:
   - list  # those of a held Deployment
-  - create  # keeps the template before for `kubectl rollout undo`; an admission policy refuses others
+  - create  # keeps a template for `kubectl rollout undo`; an admission policy refuses others
   - update  # gives the upgraded pods' ReplicaSet the new image; an admission policy refuses other changes
 {{- end }}
 - apiGroups: [networking.k8s.io]

@@ -5,6 +5,47 @@ metadata:
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
 webhooks:
+{{- if .Values.images.follow }}
+{{- $controllers := list "system:kube-controller-manager" }}
+{{- range list "deployment" "statefulset" "daemon-set" }}
+{{- $controllers = append $controllers (printf "system:serviceaccount:kube-system:%s-controller" .) }}
+{{- end }}
+# Keeps the controller of a held workload from replacing pods. It comes before the injection,
+# because it gives new pods the last good image.
+- name: controllers.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: {{ include "hotupgrade.operator" . }}
+      namespace: {{ .Release.Namespace | quote }}
+      path: /controllers
+      port: 443
+  rules:
+  - apiGroups: [""]
+    apiVersions: [v1]
+    operations: [CREATE, DELETE]
+    resources: [pods]
+    scope: Namespaced
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [CREATE, UPDATE]
+    resources: [replicasets, deployments/status, statefulsets/status, daemonsets/status]
+    scope: Namespaced
+  matchConditions:
+  - name: by-a-controller
+    expression: request.userInfo.username in {{ toJson $controllers }}
+  - name: has-a-hot-upgrade
+    expression: >-
+      (request.resource.resource in ['pods', 'replicasets'] ? 'hotupgrade.io/name' : 'hotupgrade.io/held') in
+      (object == null ? oldObject : object).metadata.?labels.orValue({})
+  - name: not-a-pod-of-a-replica-set
+    expression: >-
+      !(object == null ? oldObject : object).metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'ReplicaSet')
+  failurePolicy: Ignore  # without the operator, nothing is held
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10
+{{- end }}
 - name: inject.hotupgrade.io
   admissionReviewVersions: [v1]
   clientConfig:
@@ -51,8 +92,7 @@ webhooks:
   - name: rollout-changes
     expression: >-
       object.spec.template != oldObject.spec.template ||
-      object.spec.?paused != oldObject.spec.?paused ||
-      object.spec.?updateStrategy != oldObject.spec.?updateStrategy
+      'hotupgrade.io/held' in oldObject.metadata.?labels.orValue({})
   - name: not-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:{{ .Release.Namespace }}:{{ include "hotupgrade.serviceAccount" . }}'
   failurePolicy: Ignore  # without the operator, every rollout goes on as usual

@@ -1,6 +1,7 @@
 """The requests and answers of an admission webhook: admission.k8s.io/v1 AdmissionReview."""
 
 import base64
+from http import HTTPStatus
 from typing import Annotated, Any
 
 import msgspec
@@ -16,26 +17,48 @@ Name = Annotated[str, msgspec.Meta(max_length=253)]  # the longest that Kubernet
 
 
 class Request(msgspec.Struct, rename="camel"):
-    """old_object: None if the object is created."""
+    """object: also one that is deleted. old_object: None if the object is created."""
 
     uid: Name
     namespace: Name
     object: Object
     old_object: Object | None = None
+    operation: str = ""
+
+
+class _Sent(Request):
+    object: Object | None  # type: ignore[assignment]
 
 
 class _Review(msgspec.Struct):
-    request: Request
+    request: _Sent
 
 
 async def read_request(incoming: web.Request, shape: type) -> Request:
     """shape: what the object has if an API server sent it. Raises HTTPBadRequest."""
     try:
-        request = decode(await incoming.read(), _Review).request
-        msgspec.convert(request.object, shape)
-        return request
+        sent = decode(await incoming.read(), _Review).request
+        found = (sent.old_object if sent.operation == "DELETE" else sent.object) or {}
+        msgspec.convert(found, shape)
+        return Request(sent.uid, sent.namespace, found, sent.old_object, sent.operation)
     except msgspec.DecodeError as error:
         raise web.HTTPBadRequest(text=f"cannot read the AdmissionReview: {error}") from error
+
+
+def changes(before: Object, after: Object) -> list[Object]:
+    """The JSON patch (RFC 6902) for the fields of metadata, spec and status that were set."""
+    return [
+        {"op": "add", "path": f"/{part}/{name}", "value": value}
+        for part in ("metadata", "spec", "status")
+        if after.get(part) != before.get(part)
+        for name, value in after[part].items()
+        if value != before[part].get(name)
+    ]
+
+
+def denied(request: Request, why: str) -> web.Response:
+    status = {"code": HTTPStatus.FORBIDDEN.value, "message": why}
+    return _answer({"uid": request.uid, "allowed": False, "status": status})
 
 
 def allowed(request: Request, operations: list[Object], warning: str = "") -> web.Response:
@@ -46,6 +69,10 @@ def allowed(request: Request, operations: list[Object], warning: str = "") -> we
         response |= {"patchType": "JSONPatch", "patch": base64.b64encode(raw).decode()}
     if warning:
         response["warnings"] = [plain(f"hotupgrade: {warning}")[:MAX_WARNING_CHARACTERS]]
+    return _answer(response)
+
+
+def _answer(response: Object) -> web.Response:
     answer = {"apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview"}
     body = msgspec.json.encode({**answer, "response": response})
     return web.Response(body=body, content_type="application/json")

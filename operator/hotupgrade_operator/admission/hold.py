@@ -1,62 +1,96 @@
 """What the webhook does with a changed workload whose image a HotUpgrade follows.
 
-A rollout that changes only the image is held: the webhook keeps the workload's controller from
-replacing pods, and labels the workload. The operator then upgrades the pods hot. Any other rollout
-goes on as usual.
+A rollout that changes only the image is held: the webhook marks the workload, and
+held_controllers.py keeps its controller from replacing pods. The operator then upgrades the pods
+hot. Any other rollout goes on as usual.
 """
 
 from typing import Any
 
+import msgspec
+
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.kube.revision_labels import updated_pods
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, HoldField
-from hotupgrade_operator.kube.template_image import differ_only_in_image
+from hotupgrade_operator.kube.revision_labels import has_old_pods
+from hotupgrade_operator.kube.rollout_hold import (
+    ANNOTATION_HOLD,
+    ANNOTATION_STATE,
+    HOLD_FIELDS,
+    Hold,
+    annotations_of,
+    hold_of,
+    is_held_by_field,
+    is_labelled,
+    is_stopped_by_user,
+    state_of,
+)
+from hotupgrade_operator.kube.template_image import (
+    differ_only_in_image,
+    digest_without_image,
+    image_of,
+    version_labels,
+)
 
 Object = dict[str, Any]
 
 
 def hold(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
-    """The workload to store in place of `after`, which is unchanged if nothing is to be done.
-    container: the app's."""
-    field, held = HOLD_FIELDS[after["kind"]], LABEL_HELD in _labels(before)
-    # The label is also there if another webhook changed more since this one was called.
-    is_labelled = held or LABEL_HELD in _labels(after)
-    if not (held or field.is_free(before)) or not (is_labelled or field.is_free(after)):
-        return after  # a user controls the rollout
+    """The workload to store in place of `after`. container: the app's. hot_upgrade: empty if the
+    template no longer names one."""
+    if is_held_by_field(before):
+        return _of_hold_by_field(before, after, hot_upgrade, container)
+    held = hold_of(before)
+    if held and not is_labelled(after) and ANNOTATION_HOLD in annotations_of(after):
+        return after  # a user removed the label. A manifest that replaces the object lacks both
     old, new = before["spec"]["template"], after["spec"]["template"]
-    if old != new and not held and _is_rolling(before):
-        return after  # its old pods lack more than the image, or could not be upgraded hot
-    if old != new:
-        only_image = differ_only_in_image(old, new, container)
-        if only_image and old["spec"] != new["spec"]:
-            return _with_hold(after, hot_upgrade, field)
-        return _without_hold(after, field) if is_labelled and not only_image else after
-    if not held or field.is_held(after):
-        return after
-    if LABEL_HELD in _labels(after):
-        return _without_hold(after, field)  # `kubectl rollout resume`
-    return _with_hold(after, hot_upgrade, field)  # somebody applied a manifest without both fields
+    image = image_of(new, container)
+    if held and hot_upgrade and image == held.image:
+        # Also after an edit of the template: the operator knows whether the image was rejected.
+        return _marked(after, hot_upgrade, held, state_of(before))
+    good = image_of(old, container)
+    if held is None and good != image and _can_begin(before):
+        rest = digest_without_image(old, container)
+        held = Hold(container, image, good, rest, version_labels(old))
+    if held is None or not hot_upgrade or held.is_edited(new) or is_stopped_by_user(after):
+        return _marked(after, "")
+    return _marked(after, hot_upgrade, msgspec.structs.replace(held, image=image))
 
 
-def _is_rolling(workload: Object) -> bool:
-    """Whether it has pods of an older template."""
-    pods = "currentNumberScheduled" if workload["kind"] == "DaemonSet" else "replicas"
-    return updated_pods(workload) < int((workload.get("status") or {}).get(pods, 0))
+def _can_begin(workload: Object) -> bool:
+    """Not during a rolling update: its old pods lack more than the image, or could not be upgraded
+    hot."""
+    has_pods = workload["spec"].get("replicas") != 0
+    return has_pods and not has_old_pods(workload) and not is_stopped_by_user(workload)
 
 
-def _with_hold(workload: Object, hot_upgrade: str, field: HoldField) -> Object:
-    labels = {**_labels(workload), LABEL_HELD: hot_upgrade}
-    return _changed(workload, labels, field.spec(field.held))
+def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
+    """Such a hold keeps its field until it ends."""
+    field = HOLD_FIELDS[after["kind"]]
+    old, new = before["spec"]["template"], after["spec"]["template"]
+    is_held = field.is_held(after)
+    if not is_held and is_stopped_by_user(after):
+        return _marked(after, "")
+    resumed = after["kind"] == "Deployment" and is_labelled(after) and not is_held and old == new
+    unlabelled = is_held and not is_labelled(after)
+    ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
+    spec = _merged(after["spec"], field.spec(field.free if ends else field.held))
+    return _marked({**after, "spec": spec}, "" if ends else hot_upgrade)
 
 
-def _without_hold(workload: Object, field: HoldField) -> Object:
-    labels = {key: value for key, value in _labels(workload).items() if key != LABEL_HELD}
-    return _changed(workload, labels, field.spec(field.free))
-
-
-def _changed(workload: Object, labels: Object, patch: Object) -> Object:
-    metadata = {**workload["metadata"], "labels": labels}
-    return {**workload, "metadata": metadata, "spec": _merged(workload["spec"], patch)}
+def _marked(
+    workload: Object, hot_upgrade: str, held: Hold | None = None, state: str = ""
+) -> Object:
+    """Removes what is empty. `kubectl rollout undo` may bring the annotations of an old hold."""
+    record = msgspec.json.encode(held).decode() if held else ""
+    metadata = dict(workload["metadata"])
+    for part, wanted in (
+        ("labels", {LABEL_HELD: hot_upgrade}),
+        ("annotations", {ANNOTATION_HOLD: record, ANNOTATION_STATE: state}),
+    ):
+        found = metadata.get(part) or {}
+        changed = {k: v for k, v in {**found, **wanted}.items() if v or k not in wanted}
+        if changed != found:
+            metadata[part] = changed
+    return {**workload, "metadata": metadata}
 
 
 def _merged(value: Object, patch: Object) -> Object:
@@ -65,7 +99,3 @@ def _merged(value: Object, patch: Object) -> Object:
         for key, part in patch.items()
     }
     return {**value, **changed}
-
-
-def _labels(workload: Object) -> dict[str, str]:
-    return workload["metadata"].get("labels") or {}

@@ -6,7 +6,6 @@ import msgspec
 from aiohttp import web
 
 from hotupgrade_api.resource import (
-    LABEL_HELD,
     LABEL_NAME,
     ArtifactRequires,
     HotUpgradeSpec,
@@ -17,13 +16,14 @@ from hotupgrade_operator.admission.admission_review import (
     Object,
     Request,
     allowed,
+    changes,
     read_request,
 )
 from hotupgrade_operator.admission.hold import hold
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.kube.app_container import app_container
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
+from hotupgrade_operator.kube.rollout_hold import is_labelled
 from hotupgrade_operator.model.image_source import follows_workload
 
 log = logging.getLogger("hotupgrade.operator")
@@ -59,17 +59,11 @@ class RolloutWebhook:
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a rollout in namespace %s: %s", request.namespace, error)
             after = request.object
-        if after is request.object:
-            return allowed(request, [])
-        kind, labels = after["kind"], after["metadata"]["labels"]
-        name = f"{kind} {request.namespace}/{after['metadata']['name']}"
-        verb = "holds" if LABEL_HELD in labels else "releases"
-        log.info("audit: %s the rollout of %s", verb, name)
-        changed = HOLD_FIELDS[kind].path[0]
-        operations = [
-            {"op": "add", "path": "/metadata/labels", "value": labels},
-            {"op": "add", "path": f"/spec/{changed}", "value": after["spec"][changed]},
-        ]
+        operations = changes(request.object, after)
+        if operations:
+            name = f"{after['kind']} {request.namespace}/{after['metadata']['name']}"
+            verb = "holds" if is_labelled(after) else "releases"
+            log.info("audit: %s the rollout of %s", verb, name)
         return allowed(request, operations)
 
     async def _held(self, request: Request) -> Object:

@@ -20,6 +20,7 @@ from hotupgrade_operator.admission.admission_review import (
     allowed,
     read_request,
 )
+from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
 from hotupgrade_operator.admission.pod_patch import pod_patch
@@ -33,7 +34,7 @@ from hotupgrade_operator.telemetry import metrics
 
 log = logging.getLogger("hotupgrade.operator")
 
-PATH, HOLD_PATH = "/inject", "/hold"
+PATH, HOLD_PATH, CONTROLLERS_PATH = "/inject", "/hold", "/controllers"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
 MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
@@ -58,6 +59,7 @@ class Webhook:
         self._precedence = precedence
         self._reader = InjectionReader(cluster, settings)
         self._rollouts = RolloutWebhook(cluster)
+        self._controllers = ControllerWebhook(cluster)
         self._settings = settings
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -72,6 +74,7 @@ class Webhook:
         """Serves until it is cleaned up. `set_identity` comes first."""
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
         app.add_routes([web.post(PATH, self._review), web.post(HOLD_PATH, self._rollouts.review)])
+        app.add_routes([web.post(CONTROLLERS_PATH, self._controllers.review)])
         return await start_server(
             app,
             (self._settings.bind_address, self._settings.webhook_port),

@@ -1,6 +1,7 @@
-"""Lets the rollouts go on that the webhook holds."""
+"""Reads the rollouts that the webhook holds, writes their state, and lets them go on."""
 
 import asyncio
+import logging
 from typing import Any
 
 from kubernetes.aio import client
@@ -12,8 +13,16 @@ from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.replica_set_writer import ReplicaSetWriter
 from hotupgrade_operator.clients.revision_label_writer import RevisionLabelWriter
 from hotupgrade_operator.kube.resource import workloads
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
+from hotupgrade_operator.kube.rollout_hold import (
+    ANNOTATION_HOLD,
+    ANNOTATION_STATE,
+    HOLD_FIELDS,
+    hold_of,
+    is_held_by_field,
+)
 from hotupgrade_operator.kube.template_image import image_of
+
+log = logging.getLogger("hotupgrade.operator")
 
 LOOK_SECONDS, MAX_LOOKS = 0.1, 20
 
@@ -21,7 +30,7 @@ Object = dict[str, Any]
 
 
 class HeldRollout:
-    """kind: of the workloads, one of HOLD_FIELDS."""
+    """kind: of the workloads, one of HOLD_FIELDS. Every method raises ApiError."""
 
     def __init__(self, api: client.ApiClient, kind: str, *, enabled: bool) -> None:
         """enabled: whether the operator may write what the workload's controller compares."""
@@ -31,20 +40,44 @@ class HeldRollout:
             ReplicaSetWriter(api) if kind == "Deployment" else RevisionLabelWriter(api)
         )
 
+    async def read(self, namespace: str, name: str) -> Object | None:
+        """The workload, without a cache. None if it does not exist."""
+        raw = await self._workloads.get(namespace, name)
+        return None if raw is None else {"kind": self._kind, **await decode_answer(raw, Object)}
+
+    async def owned(self, workload: Object) -> list[Object]:
+        """The ReplicaSets of a Deployment, or the pods of another workload."""
+        return await self._writer.owned(workload)
+
     @api_call()
-    async def release(self, namespace: str, name: str, token: str = "") -> None:
-        """Its controller replaces the pods that do not have the template. Raises ApiError.
+    async def report(self, namespace: str, name: str, image: str, state: str) -> None:
+        """Writes the state of the hold, unless another image is held by now."""
+        workload = await self.read(namespace, name)
+        hold = hold_of(workload) if workload else None
+        if workload is None or hold is None or hold.image != image:
+            return
+        if self._enabled and isinstance(self._writer, ReplicaSetWriter):
+            await self._writer.add_revision(workload)
+        await self._patch(workload, {"annotations": {ANNOTATION_STATE: state}}, {})
+
+    @api_call()
+    async def release(
+        self, namespace: str, name: str, token: str = "", generation: int | None = None
+    ) -> None:
+        """Its controller replaces the pods that do not have the template.
 
         token: of the rolling update, for the template's annotation. One write has both, because the
-        operator may be killed between two.
+        operator may be killed between two. generation: does nothing if it has another one by now.
         """
-        await self._release(namespace, name, token=token)
+        workload = await self.read(namespace, name)
+        if workload is not None and generation in (None, workload["metadata"].get("generation")):
+            await self._release(workload, token)
 
     @api_call()
     async def release_upgraded(self, namespace: str, name: str, container: str, image: str) -> None:
         """Releases it when its controller knows that no pod is left to replace. If that takes long,
         or somebody sets another image, it ends before: call it until the workload is released.
-        image: that the pods were upgraded to. Raises ApiError."""
+        image: that the pods were upgraded to."""
         for _ in range(MAX_LOOKS):
             try:
                 if await self._try_to_release(namespace, name, container, image):
@@ -55,29 +88,33 @@ class HeldRollout:
             await asyncio.sleep(LOOK_SECONDS)
 
     async def _try_to_release(self, namespace: str, name: str, container: str, image: str) -> bool:
-        """Returns whether nothing is left to do. Raises ApiError."""
-        raw = await self._workloads.get(namespace, name)
-        if raw is None:
+        """Returns whether nothing is left to do."""
+        workload = await self.read(namespace, name)
+        if workload is None or image_of(workload["spec"]["template"], container) != image:
             return True
-        workload = {"kind": self._kind, **await decode_answer(raw, Object)}
-        if image_of(workload["spec"]["template"], container) != image:
-            return True
-        # Without the right to write, a rolling update replaces the pods.
-        if self._enabled and not await self._writer.keep_pods(workload, container):
-            return False
-        await self._release(namespace, name, workload["metadata"]["resourceVersion"])
+        try:
+            if self._enabled and not await self._writer.keep_pods(workload, container):
+                return False
+        except ApiError as error:
+            # Without the right to write, a rolling update replaces the pods.
+            if not error.refused:
+                raise
+            log.warning("cannot keep the upgraded pods of %s/%s: %s", namespace, name, error)
+        await self._release(workload)
         return True
 
-    async def _release(
-        self, namespace: str, name: str, version: str | None = None, token: str = ""
-    ) -> None:
-        """version: raises a conflict if the workload has another one."""
-        metadata: Object = {"labels": {LABEL_HELD: None}}
-        if version:
-            metadata["resourceVersion"] = version
+    async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]
-        spec = field.spec(field.free)
+        spec = field.spec(field.free) if is_held_by_field(workload) else {}
         if token:
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
-        body = {"metadata": metadata, "spec": spec}
-        await self._workloads.patch(namespace, name, body)
+        annotations = {ANNOTATION_HOLD: None, ANNOTATION_STATE: None}
+        await self._patch(
+            workload, {"labels": {LABEL_HELD: None}, "annotations": annotations}, spec
+        )
+
+    async def _patch(self, workload: Object, metadata: Object, spec: Object) -> None:
+        """Raises a conflict if the workload has changed since it was read."""
+        meta = workload["metadata"]
+        body = {"metadata": {**metadata, "resourceVersion": meta["resourceVersion"]}, "spec": spec}
+        await self._workloads.patch(meta["namespace"], meta["name"], body)

@@ -25,13 +25,16 @@ class RevisionLabelWriter:
         self._revisions = ObjectClient(api, CONTROLLER_REVISIONS)
         self._pods = ObjectClient(api, PODS)
 
+    async def owned(self, workload: Object) -> list[Object]:
+        return await list_owned(self._pods, workload)
+
     async def keep_pods(self, workload: Object, container: str) -> bool:
         """See ReplicaSetWriter."""
         revisions = await list_owned(self._revisions, workload)
         revision = update_revision(workload, revisions)
         if not revision:
             return False
-        pods = await list_owned(self._pods, workload)
+        pods = await self.owned(workload)
         outdated = labels_to_replace(workload, revisions, container) - {revision}
         upgraded = pods_with(outdated, pods)
         for pod in upgraded:

@@ -11,6 +11,7 @@ from hotupgrade_operator.model.actions import (
     HoldAutoscaler,
     MoveTraffic,
     ReleaseWorkload,
+    ReportHold,
     StartRollingUpdate,
     WorkloadAction,
 )
@@ -35,6 +36,9 @@ class WorkloadActions:
             case ReleaseWorkload():
                 await self._release_workload(action, seen)
                 self._cluster.workloads.forget(seen.namespace, seen.spec.workload_ref)
+            case ReportHold():
+                await self._report_hold(action, seen)
+                self._cluster.workloads.forget(seen.namespace, seen.spec.workload_ref)
             case MoveTraffic():
                 await self._patch_route(action, seen)
             case _:
@@ -47,7 +51,7 @@ class WorkloadActions:
         try:
             if seen.workload.held:
                 held = self._cluster.held_rollouts[ref.kind]
-                await held.release(seen.namespace, ref.name, action.token)
+                await held.release(seen.namespace, ref.name, action.token, seen.workload.generation)
             else:
                 await self._cluster.start_rolling_update(seen.namespace, ref, action.token)
         except ApiError as error:
@@ -68,9 +72,20 @@ class WorkloadActions:
                 image = seen.followed_image
                 await held.release_upgraded(seen.namespace, ref.name, container, image)
             else:
-                await held.release(seen.namespace, ref.name)
+                await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
         except ApiError as error:
             log.warning("cannot release the held rollout of %s: %s", workload, error)
+            result = "error"
+        metrics.COMMANDS.labels(action.command, result).inc()
+
+    async def _report_hold(self, action: ReportHold, seen: Observation) -> None:
+        ref, result = seen.spec.workload_ref, "ok"
+        held = self._cluster.held_rollouts[ref.kind]
+        try:
+            await held.report(seen.namespace, ref.name, action.image, action.state)
+        except ApiError as error:
+            workload = f"{ref.kind} {seen.namespace}/{ref.name}"
+            log.warning("cannot write the state of the held rollout of %s: %s", workload, error)
             result = "error"
         metrics.COMMANDS.labels(action.command, result).inc()
 

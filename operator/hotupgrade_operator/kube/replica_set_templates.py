@@ -12,7 +12,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.kube.template_image import differ_only_in_image
+from hotupgrade_operator.kube.rollout_hold import hold_of
+from hotupgrade_operator.kube.template_image import differ_only_in_image, with_version
 
 Object = dict[str, Any]
 
@@ -24,19 +25,37 @@ def active_replica_set(replica_sets: Sequence[Object]) -> Object | None:
 
 
 def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
-    """What to write, in this order; one without a resourceVersion is new. Empty if the active
+    """What to write, in this order; one without a resourceVersion is new. Empty if only the active
     ReplicaSet has the template. replica_sets: all that the Deployment owns; one is active."""
     active = active_replica_set(replica_sets)
-    template = deployment["spec"]["template"]
-    if active is None or _has(active, template):
+    if active is None:
         return []
-    old = active["spec"]["template"]
+    template, old = deployment["spec"]["template"], _old_template(deployment, active)
+    if _without_hash(old) == _without_hash(template):
+        return []
     others = [each for each in replica_sets if each is not active]
-    # The controller takes the oldest ReplicaSet with the template, so only one may have it.
-    twins = [_in_place_of(active, each) for each in others if _has(each, template)]
-    if not twins and not any(_has(each, old) for each in others):
-        twins = [_empty_replica_set(deployment, active)]
-    return [*twins, _with_template(active, template)]
+    # The controller takes the oldest ReplicaSet with the template, so only one may have it. They
+    # come last, because it creates another one whenever none has the template.
+    annotations = active["metadata"].get("annotations") or {}
+    twins = [
+        _with_annotations(_with_template(e, old), annotations) for e in others if _has(e, template)
+    ]
+    if _has(active, template):
+        return twins
+    if twins or any(_has(each, old) for each in others):
+        return [_with_template(active, template), *twins]
+    # `kubectl rollout undo` goes back to the highest revision, which is one of the annotations, and
+    # gives the Deployment all others.
+    kept = _with_annotations(_empty_replica_set(deployment, active, old), annotations)
+    return [kept, _with_template(active, template)]
+
+
+def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
+    """One without pods for the template, if none has it."""
+    active, template = active_replica_set(replica_sets), deployment["spec"]["template"]
+    if active is None or any(_has(each, template) for each in replica_sets):
+        return []
+    return [_empty_replica_set(deployment, active, template)]
 
 
 def is_seen(deployment: Object) -> bool:
@@ -44,7 +63,8 @@ def is_seen(deployment: Object) -> bool:
     another ReplicaSet if the rollout goes on before. Pods that a quota forbids do not count."""
     status = deployment.get("status") or {}
     generation: int = deployment["metadata"].get("generation", 0)
-    current: bool = status.get("observedGeneration", 0) >= generation
+    # The webhook keeps the observed generation of a complete rollout one behind while it is held.
+    current: bool = status.get("observedGeneration", 0) >= generation - bool(hold_of(deployment))
     updated: int = status.get("updatedReplicas", 0)
     return current and updated > 0 and updated >= status.get("replicas", 0)
 
@@ -52,11 +72,23 @@ def is_seen(deployment: Object) -> bool:
 def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container: str) -> bool:
     """Whether the pods need nothing but the image that they were upgraded to. Else a change that
     was made just before is still to be rolled out."""
-    active = active_replica_set(replica_sets)
-    if active is None:
+    active, new = active_replica_set(replica_sets), deployment["spec"]["template"]
+    if active is None or not differ_only_in_image(active["spec"]["template"], new, container):
         return False
-    old, new = active["spec"]["template"], deployment["spec"]["template"]
-    return differ_only_in_image(old, new, container)
+    # The controller prefers an older ReplicaSet with the template, unless that gets another one.
+    same = [each for each in replica_sets if _has(each, new)]
+    oldest = min(
+        same, key=lambda each: each["metadata"].get("creationTimestamp", ""), default=active
+    )
+    return oldest is active or bool(changed_replica_sets(deployment, replica_sets))
+
+
+def _old_template(deployment: Object, active: Object) -> Object:
+    """The hold still knows it if the active ReplicaSet was written already."""
+    template, hold = deployment["spec"]["template"], hold_of(deployment)
+    if hold is None or not _has(active, template):
+        return dict(active["spec"]["template"])
+    return with_version(template, hold.container, hold.good_image, hold.good_labels)
 
 
 def _has(replica_set: Object, template: Object) -> bool:
@@ -76,12 +108,8 @@ def _with_template(replica_set: Object, template: Object) -> Object:
     return {**replica_set, "spec": {**spec, "template": _with_hash(template, own)}}
 
 
-def _in_place_of(active: Object, replica_set: Object) -> Object:
-    """It gets the active one's template and annotations, among them its revision: `kubectl rollout
-    undo` goes back to the highest one, and gives the Deployment all other annotations."""
-    after = _with_template(replica_set, active["spec"]["template"])
-    annotations = active["metadata"].get("annotations") or {}
-    return {**after, "metadata": {**after["metadata"], "annotations": annotations}}
+def _with_annotations(replica_set: Object, annotations: Object) -> Object:
+    return {**replica_set, "metadata": {**replica_set["metadata"], "annotations": annotations}}
 
 
 def _with_hash(template: Object, value: str) -> Object:
@@ -96,8 +124,8 @@ def _selected(replica_set: Object) -> dict[str, str]:
     return replica_set["spec"]["selector"].get("matchLabels") or {}
 
 
-def _empty_replica_set(deployment: Object, active: Object) -> Object:
-    template, meta = active["spec"]["template"], active["metadata"]
+def _empty_replica_set(deployment: Object, active: Object, template: Object) -> Object:
+    meta = active["metadata"]
     identity = json.dumps([_without_hash(template), deployment["metadata"]["generation"]])
     value = hashlib.sha256(identity.encode()).hexdigest()[:10]
     selector = {
@@ -117,4 +145,4 @@ def _empty_replica_set(deployment: Object, active: Object) -> Object:
         },
         "spec": {"replicas": 0, "selector": selector},
     }
-    return _in_place_of(active, empty)
+    return _with_template(empty, template)

@@ -7,7 +7,7 @@ StatefulSet, with its hash for a DaemonSet.
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from hotupgrade_operator.kube.template_image import differ_only_in_image
+from hotupgrade_operator.kube.template_image import differ_only_in_image, digest_without_image
 
 REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSets, of revisions
 
@@ -17,19 +17,21 @@ Object = dict[str, Any]
 def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
     """What the label of a pod with the present template must be; empty until the controller has
     seen the template. revisions: the ControllerRevisions that the workload owns."""
-    status, meta = workload.get("status") or {}, workload["metadata"]
-    if status.get("observedGeneration", 0) < meta.get("generation", 0):
-        return ""
-    if workload["kind"] == "StatefulSet":
-        return str(status.get("updateRevision", ""))
-    newest = max(revisions, key=lambda each: each.get("revision", 0), default=None)
+    template = _template({"data": workload})
+    same = [each for each in revisions if _template(each) == template]
+    newest = max(same, key=lambda each: each.get("revision", 0), default=None)
     return _label(workload, newest) if newest else ""
+
+
+def held_revision(template: Object, container: str) -> str:
+    """The label of a pod that was created from this template, but with the last good image."""
+    return f"held-{digest_without_image(template, container)}"
 
 
 def labels_to_replace(workload: Object, revisions: Iterable[Object], container: str) -> set[str]:
     """The labels of the pods that lack nothing but the new image. container: whose image it is."""
     template = workload["spec"]["template"]
-    return {
+    return {held_revision(template, container)} | {
         _label(workload, each)
         for each in revisions
         if differ_only_in_image(_template(each), template, container)
@@ -50,6 +52,12 @@ def updated_pods(workload: Object) -> int:
     the rollout goes on."""
     updated = "updatedNumberScheduled" if workload["kind"] == "DaemonSet" else "updatedReplicas"
     return int((workload.get("status") or {}).get(updated, 0))
+
+
+def has_old_pods(workload: Object) -> bool:
+    """Whether its controller has seen pods of an older template."""
+    pods = "currentNumberScheduled" if workload["kind"] == "DaemonSet" else "replicas"
+    return updated_pods(workload) < int((workload.get("status") or {}).get(pods, 0))
 
 
 def _label(workload: Object, revision: Object) -> str:

@@ -1,6 +1,7 @@
-"""The field of each workload that keeps its controller from replacing pods.
+"""The hold of a rollout, as it is written on the workload: a label and two annotations.
 
-The webhook sets it together with the label LABEL_HELD, and the operator sets it back.
+No field of the spec changes, so deploy tools see an ordinary rollout that has not finished. The
+webhook writes the label and the `Hold`. The operator writes the state, and removes all three.
 """
 
 from collections.abc import Mapping
@@ -8,13 +9,77 @@ from dataclasses import dataclass
 from types import MappingProxyType
 from typing import Any
 
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.kube.template_image import digest_without_image, image_of
+
 Object = dict[str, Any]
+
+ANNOTATION_HOLD = "hotupgrade.io/hold"
+ANNOTATION_STATE = "hotupgrade.io/hold-state"
+
+# The states. A new hold has none.
+WAITING = "Waiting"  # nothing progresses, so a Deployment's own deadline runs
+UPGRADING = "Upgrading"
+FAILED = "Failed: "  # followed by the reason
+
+
+class Hold(msgspec.Struct, frozen=True, rename="camel"):
+    """good_image, good_labels: the image and the version labels of the template that the pods had
+    when the hold began. rest: the digest of everything else in that template."""
+
+    container: str
+    image: str  # that is held
+    good_image: str
+    rest: str
+    good_labels: dict[str, str] = {}
+
+    def is_edited(self, template: Object) -> bool:
+        """Whether the pods lack more of this template than its image."""
+        return digest_without_image(template, self.container) != self.rest
+
+
+def hold_of(workload: Object) -> Hold | None:
+    """None also if the image was changed while the webhook did not answer."""
+    if not is_labelled(workload):
+        return None
+    try:
+        hold = decode(annotations_of(workload).get(ANNOTATION_HOLD, ""), Hold)
+    except msgspec.DecodeError:
+        return None
+    return hold if image_of(workload["spec"]["template"], hold.container) == hold.image else None
+
+
+def state_of(workload: Object) -> str:
+    return annotations_of(workload).get(ANNOTATION_STATE, "")
+
+
+def is_labelled(workload: Object) -> bool:
+    return LABEL_HELD in (workload["metadata"].get("labels") or {})
+
+
+def annotations_of(workload: Object) -> dict[str, str]:
+    return workload["metadata"].get("annotations") or {}
+
+
+def is_held_by_field(workload: Object) -> bool:
+    """Whether it has the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
+    without_record = is_labelled(workload) and ANNOTATION_HOLD not in annotations_of(workload)
+    return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
+
+
+def is_stopped_by_user(workload: Object) -> bool:
+    """Whether its controller would not replace every pod anyway."""
+    strategy = (workload["spec"].get("updateStrategy") or {}).get("type")
+    return strategy == "OnDelete" or not HOLD_FIELDS[workload["kind"]].is_free(workload)
 
 
 @dataclass(frozen=True)
 class HoldField:
-    """A field below `spec`. free: the value of a workload that replaces its pods, also if the field
-    is missing. Workloads with another value are never held: a user controls their rollouts."""
+    """A field below `spec` that keeps the controller from replacing pods. free: the value of a
+    workload that replaces its pods, also if the field is missing."""
 
     path: tuple[str, ...]
     held: object

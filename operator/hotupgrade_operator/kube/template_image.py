@@ -1,5 +1,8 @@
 """The image in a pod template, and whether two templates differ in nothing else."""
 
+import hashlib
+import json
+from collections.abc import Mapping
 from typing import Any
 
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
@@ -21,11 +24,31 @@ def differ_only_in_image(one: Object, other: Object, container: str) -> bool:
     return _without_image(one, container) == _without_image(other, container)
 
 
-def _without_image(template: Object, container: str) -> Object:
-    metadata, spec = template.get("metadata") or {}, template["spec"]
-    ignored = (*HARMLESS_LABELS, TEMPLATE_HASH)
-    labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k not in ignored}
+def digest_without_image(template: Object, container: str) -> str:
+    """The same for templates that differ only in the container's image."""
+    text = json.dumps(_without_image(template, container), sort_keys=True)
+    return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+
+def version_labels(template: Object) -> dict[str, str]:
+    labels = template["metadata"].get("labels") or {}
+    return {key: labels[key] for key in HARMLESS_LABELS if key in labels}
+
+
+def with_version(template: Object, container: str, image: str, labels: Mapping[str, str]) -> Object:
+    """template: or a pod. labels: take the place of its version labels."""
+    metadata, spec = template["metadata"], template["spec"]
+    kept = {k: v for k, v in (metadata.get("labels") or {}).items() if k not in HARMLESS_LABELS}
     containers = [
-        {**each, "image": ""} if each["name"] == container else each for each in spec["containers"]
+        {**each, "image": image} if each["name"] == container else each
+        for each in spec["containers"]
     ]
-    return {"metadata": {**metadata, "labels": labels}, "spec": {**spec, "containers": containers}}
+    metadata = {**metadata, "labels": {**kept, **labels}}
+    return {**template, "metadata": metadata, "spec": {**spec, "containers": containers}}
+
+
+def _without_image(template: Object, container: str) -> Object:
+    metadata = template.get("metadata") or {}
+    labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != TEMPLATE_HASH}
+    unhashed = {"metadata": {**metadata, "labels": labels}, "spec": template["spec"]}
+    return with_version(unhashed, container, "", {})

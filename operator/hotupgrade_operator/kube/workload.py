@@ -4,6 +4,7 @@ from dataclasses import dataclass, field
 
 from hotupgrade_operator.kube.env_expansion import Environment
 from hotupgrade_operator.kube.pod_template import PodTemplate
+from hotupgrade_operator.kube.rollout_hold import Hold
 
 
 @dataclass(frozen=True)
@@ -30,6 +31,10 @@ class Workload:
 
     found: bool = True
     held: bool = False  # the webhook holds its rollout, so that the pods are upgraded hot
+    hold: Hold | None = None  # None for a hold that commit 5c3b093 made
+    hold_state: str = ""
+    is_edited: bool = False  # more than the image has changed during the hold
+    has_ended_hold: bool = False  # it has only the label of one
     generation: int = 0
     replicas: int | None = None
     rolling: bool = False

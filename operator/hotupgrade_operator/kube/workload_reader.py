@@ -1,5 +1,7 @@
 """Reads a Deployment, StatefulSet, DaemonSet or ReplicaSet of the API server."""
 
+from typing import Any
+
 import msgspec
 
 from hotupgrade_api.json_input import decode
@@ -7,7 +9,7 @@ from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
 from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
 from hotupgrade_operator.kube.pod_template import Present
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
+from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, hold_of, is_held_by_field, state_of
 from hotupgrade_operator.kube.workload import Container, Workload
 
 ROLLABLE = ("Deployment", "StatefulSet", "DaemonSet")
@@ -130,25 +132,26 @@ class _Object(msgspec.Struct):
         current = self.status.observed_generation == self.metadata.generation
         return self.status.desired_number_scheduled if current else None
 
-    def is_held(self, kind: str) -> bool:
-        """Whether the webhook keeps its controller from replacing pods."""
-        field = HOLD_FIELDS.get(kind)
-        if field is None or LABEL_HELD not in self.metadata.labels:
-            return False
-        return field.is_held({"spec": msgspec.to_builtins(self.spec)})
-
 
 def read_workload(raw: bytes, kind: str) -> Workload:
     """Raises msgspec.DecodeError."""
     found = decode(raw, _Object)
-    held = found.is_held(kind)
+    labelled = kind in HOLD_FIELDS and LABEL_HELD in found.metadata.labels
+    whole = {**decode(raw, dict[str, Any]), "kind": kind} if labelled else {}
+    hold = hold_of(whole) if labelled else None
+    by_field = labelled and is_held_by_field(whole)
+    held = hold is not None or by_field
     return Workload(
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else found.spec.replicas,
         held=held,
+        hold=hold,
+        hold_state=state_of(whole) if hold else "",
+        is_edited=hold is not None and hold.is_edited(whole["spec"]["template"]),
+        has_ended_hold=labelled and not held,
         rolling=not held and _rolling(found, kind),
         token=found.spec.template.metadata.annotations.token,
-        unrollable="" if held else _unrollable(found.spec, kind),
+        unrollable="" if by_field else _unrollable(found.spec, kind),
         containers=found.spec.template.spec.read(),
         creation_failure=found.status.creation_failure,
         template_writers=found.metadata.template_writers,

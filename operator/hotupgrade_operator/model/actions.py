@@ -137,6 +137,15 @@ class ReleaseWorkload:
 
 
 @dataclass(frozen=True)
+class ReportHold:
+    """PATCH the state of the hold of this image into the workload, whose status then shows it."""
+
+    command: ClassVar[str] = "ReportHold"
+    image: str
+    state: str
+
+
+@dataclass(frozen=True)
 class MoveTraffic:
     """PATCH a route's weights, or the selector of its Services or subsets."""
 
@@ -163,5 +172,5 @@ class ReleaseAutoscaler:
 AgentCommand = StartUpgrade | SetWeight | Promote | RollBack | Adopt | PushTrust
 PodAction = AgentCommand | PublishRevision | AddImageContainer | Enlarge | GiveBack
 AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
-WorkloadAction = StartRollingUpdate | ReleaseWorkload | MoveTraffic | AutoscalerAction
+WorkloadAction = StartRollingUpdate | ReleaseWorkload | ReportHold | MoveTraffic | AutoscalerAction
 Action = PodAction | WorkloadAction

@@ -38,7 +38,7 @@ def list_actions(
         actions += image_copies.with_copiers(seen, target, _upgrade(seen, decision, state, now))
     elif goal is Goal.ROLL_BACK:
         actions += pod_commands.roll_back(seen, status, state.standings, now)
-    actions += held_rollout.release(seen, decision, status.stable_revision, state.standings)
+    actions += held_rollout.actions(seen, decision, state, now)
     actions += image_copies.check_image(seen)
     actions += image_copies.compare_images(seen)
     actions += image_copies.copy_images(seen, status, target, state.standings)

@@ -49,6 +49,8 @@ def find_fallback(
     left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
     if not left or seen.spec.strategy.type is StrategyType.HOT_ONLY:
         return None
+    if rollback and seen.workload.held:
+        return None  # a rolling update would bring the rejected image
     token = token_of(seen.uid, status, target)
     rollout = repeated_rollout.current(seen.workload, status.rollout, token)
     rolled = seen.workload.token == token or rollout.ended

@@ -1,32 +1,78 @@
-"""Decides when a rollout goes on that the webhook holds."""
+"""Decides when a rollout goes on that the webhook holds, and what it reports until then."""
 
+from datetime import datetime
+
+from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.resource import StrategyType
-from hotupgrade_operator.model.actions import ReleaseWorkload
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.kube.rollout_hold import FAILED, UPGRADING, WAITING
+from hotupgrade_operator.model.actions import ReleaseWorkload, ReportHold
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.decision import Decision, Goal
+from hotupgrade_operator.rollout.upgrade_state import UpgradeState
+
+MAX_REASON_CHARACTERS = 500
 
 
-def release(
-    seen: Observation, decision: Decision, stable_revision: str, standings: Standings
-) -> list[ReleaseWorkload]:
-    """When every pod runs the new image's program, or when there is nothing to upgrade hot."""
-    if not seen.workload.held:
+def actions(
+    seen: Observation, decision: Decision, state: UpgradeState, now: datetime
+) -> list[ReleaseWorkload | ReportHold]:
+    workload = seen.workload
+    if not workload.held:
+        return [ReleaseWorkload(upgraded=False)] if workload.has_ended_hold else []
+    # A rejected image stays held, whatever happens to the pods or to the rest of the template.
+    if failure := _failure(seen, decision, state.status):
+        wanted = FAILED + one_line(failure)[:MAX_REASON_CHARACTERS]
+    elif release := _release(seen, decision, state.status.stable_revision, state.standings):
+        return [release]
+    else:
+        overdue = is_overdue(seen.spec, state.status, seen.generation, state.standings, now)
+        is_stuck = seen.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
+        wanted = WAITING if is_stuck else UPGRADING
+    if workload.hold is None or workload.hold_state == wanted:
         return []
-    # A workload that was restored from a copy may be held, and has no pods until it is released.
+    return [ReportHold(workload.hold.image, wanted)]
+
+
+def _failure(seen: Observation, decision: Decision, status: HotUpgradeStatus) -> str:
+    """Why the held image was rejected; empty if it was not."""
+    new, hold = decision.rejection, seen.workload.hold
+    known = entry(status, new.revision if new else status.rejected_revision)
+    image = hold.image if hold else seen.followed_image
+    if decision.goal is not Goal.ROLL_BACK or known is None or not seen.can_follow:
+        return ""
+    # While the next image is checked, the rejection of the one before is still in force.
+    if not image or (known.image != image and seen.refusal is not None):
+        return ""
+    return f"{image} was rolled back: {new.message if new else known.message}"
+
+
+def _release(
+    seen: Observation, decision: Decision, stable_revision: str, standings: Standings
+) -> ReleaseWorkload | None:
+    """When every pod runs the new image's program, or when there is nothing to upgrade hot."""
     # Without a followed image, the HotUpgrade names another artifact, or its spec is refused.
-    if not seen.pods or not seen.followed_image:
-        return [ReleaseWorkload(upgraded=False)]
+    if not seen.pods or not seen.followed_image or seen.workload.is_edited:
+        return ReleaseWorkload(upgraded=False)
     is_new = seen.refusal is not None and seen.refusal.temporary  # no pod has checked the image yet
     if is_new and _none_can_be_upgraded(seen, standings):
-        return [ReleaseWorkload(upgraded=False)]
-    target = decision.target
+        return ReleaseWorkload(upgraded=False)
+    target, hold = decision.target, seen.workload.hold
     present = [standing for _, standing in standings if standing is not Standing.ABSENT]
     done = bool(present) and all(standing is Standing.DONE for standing in present)
-    brought = target.image == seen.followed_image and target.revision == stable_revision
-    if decision.goal is Goal.UPGRADE and brought and done:
-        return [ReleaseWorkload(upgraded=True)]
-    return []
+    if not done or target.revision != stable_revision:
+        return None
+    brought = decision.goal is Goal.UPGRADE and target.image == seen.followed_image
+    # The way back needs no registry: the pods run this image already.
+    is_back = (
+        hold is not None and hold.image == hold.good_image and target.image in ("", hold.image)
+    )
+    if brought or (is_back and seen.refusal is not None and not is_new):
+        return ReleaseWorkload(upgraded=True)
+    return None
 
 
 def _none_can_be_upgraded(seen: Observation, standings: Standings) -> bool:

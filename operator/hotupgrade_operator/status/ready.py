@@ -93,7 +93,7 @@ def _rolled_back(
     name = version_name(rejected.revision, rejected.version, after)
     text = f"version {name} was rolled back: {rejected.message}; {progress}"
     if seen.workload.held:
-        text += "; the workload's rollout is held: set another image, or the one before"
+        text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
     if plan.refusal is not None:
         now = "waits" if plan.refusal.temporary else "is refused"
         text += f"; the current spec {now}: {plan.refusal.message}"

@@ -1,0 +1,77 @@
+"""Answers for what the controller of a workload writes: ReplicaSets, pods and the status."""
+
+import logging
+from datetime import UTC, datetime
+
+import msgspec
+from aiohttp import web
+
+from hotupgrade_operator.admission import held_controllers
+from hotupgrade_operator.admission.admission_review import (
+    Object,
+    Request,
+    allowed,
+    changes,
+    denied,
+    read_request,
+)
+from hotupgrade_operator.admission.held_status import held_status
+from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, hold_of
+
+log = logging.getLogger("hotupgrade.operator")
+
+HELD = "the rollout is held, and this is no error: hotupgrade upgrades the running pods"
+
+
+class _Object(msgspec.Struct):
+    kind: str
+    metadata: Object
+    spec: Object
+
+
+class ControllerWebhook:
+    """Reads only, because any client in the cluster can call it. It uses no cache: the controller
+    acts at once when a hold begins or ends."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._rollouts = cluster.held_rollouts
+
+    async def review(self, incoming: web.Request) -> web.Response:
+        request = await read_request(incoming, _Object)
+        try:
+            after = await self._admitted(request)
+        except (ApiError, LookupError, TypeError, AttributeError, ValueError) as error:
+            # The rollout goes on as without hotupgrade.
+            log.warning("cannot hold a controller in namespace %s: %s", request.namespace, error)
+            after = request.object
+        if after is None:
+            return denied(request, HELD)
+        return allowed(request, changes(request.object, after))
+
+    async def _admitted(self, request: Request) -> Object | None:
+        """None: the request is denied."""
+        made, before = request.object, request.old_object
+        if made["kind"] in HOLD_FIELDS:
+            is_held = before is not None and hold_of(made) is not None
+            return held_status(before, made, datetime.now(UTC)) if before and is_held else made
+        owners = made["metadata"].get("ownerReferences") or []
+        owner: Object = next((each for each in owners if each.get("controller")), {})
+        rollout = self._rollouts.get(owner.get("kind", ""))
+        workload = await rollout.read(request.namespace, owner["name"]) if rollout else None
+        if rollout is None or workload is None or (hold := hold_of(workload)) is None:
+            return made
+        meta = workload["metadata"]
+        if meta["uid"] != owner["uid"] or "deletionTimestamp" in meta:
+            return made
+        owned = [] if workload["kind"] == "StatefulSet" else await rollout.owned(workload)
+        if workload["kind"] == "Deployment":
+            name = made["metadata"].get("name")
+            others = [each for each in owned if each["metadata"]["name"] != name]
+            return held_controllers.replica_set(before, made, workload, hold, others)
+        if request.operation == "DELETE":
+            return made if held_controllers.may_delete(made, workload, owned) else None
+        if held_controllers.is_surge(made, owned):
+            return None
+        return held_controllers.new_pod(made, workload, hold)

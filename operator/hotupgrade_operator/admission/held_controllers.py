@@ -1,0 +1,90 @@
+"""What the controller of a held workload may do: scale, and replace pods that have ended.
+
+It may not replace a running pod, and its new pods get the last good image.
+"""
+
+from collections.abc import Sequence
+from typing import Any
+
+from hotupgrade_operator.kube.revision_labels import REVISION_HASH, held_revision
+from hotupgrade_operator.kube.rollout_hold import Hold
+from hotupgrade_operator.kube.template_image import with_version
+
+Object = dict[str, Any]
+
+DESIRED_REPLICAS = "deployment.kubernetes.io/desired-replicas"
+TEMPLATE_GENERATION = "pod-template-generation"  # a DaemonSet takes it in place of the revision
+
+
+def replica_set(
+    before: Object | None, after: Object, deployment: Object, hold: Hold, others: Sequence[Object]
+) -> Object:
+    """The ReplicaSet to store in place of `after`. others: the Deployment's other ones.
+
+    It is changed and not refused, because the controller writes no status after an error.
+    """
+    spec, had = after["spec"], before["spec"].get("replicas", 0) if before else 0
+    is_alone = not any(each["spec"].get("replicas") for each in others)
+    if is_alone and had:
+        replicas = deployment["spec"].get("replicas", 1)
+    elif is_alone and spec.get("replicas"):
+        # After a scale to zero, the controller starts pods in the template's ReplicaSet. With the
+        # good image it is an old one, so the rollout is still not complete.
+        good = with_version(spec["template"], hold.container, hold.good_image, hold.good_labels)
+        return {**after, "spec": {**spec, "template": good}}
+    elif before and had and _desired(before) != _desired(after):
+        return after  # several have pods, because the webhook did not answer, and a user scales
+    else:
+        replicas = had
+    return {**after, "spec": {**spec, "replicas": replicas}}
+
+
+def new_pod(pod: Object, workload: Object, hold: Hold) -> Object:
+    """The pod of a StatefulSet or DaemonSet, with the good image. Its labels tell the controller
+    that it does not have the template."""
+    if hold.good_image == hold.image:
+        return pod
+    after = with_version(pod, hold.container, hold.good_image, hold.good_labels)
+    labels = {k: v for k, v in after["metadata"]["labels"].items() if k != TEMPLATE_GENERATION}
+    labels[REVISION_HASH] = held_revision(workload["spec"]["template"], hold.container)
+    return {**after, "metadata": {**after["metadata"], "labels": labels}}
+
+
+def is_surge(pod: Object, pods: Sequence[Object]) -> bool:
+    """Whether a DaemonSet starts this pod beside the one that it is to replace."""
+    return any(_node(each) == _node(pod) and not _has_ended(each) for each in pods)
+
+
+def may_delete(pod: Object, workload: Object, pods: Sequence[Object]) -> bool:
+    """Whether the controller has another reason than the rollout. pods: those of a DaemonSet."""
+    if _has_ended(pod):
+        return True
+    spec = workload["spec"]
+    if workload["kind"] == "StatefulSet":
+        first = (spec.get("ordinals") or {}).get("start", 0)
+        ordinal = int(pod["metadata"]["name"].rpartition("-")[2])
+        return ordinal not in range(first, first + spec.get("replicas", 1))
+    # The controller deletes the pods on nodes that no longer fit before any other.
+    misplaced: int = (workload.get("status") or {}).get("numberMisscheduled", 0)
+    return misplaced > sum(_has_ended(each) for each in pods)
+
+
+def _has_ended(pod: Object) -> bool:
+    status = pod.get("status") or {}
+    evicted = any(
+        (each["type"], each["status"]) == ("DisruptionTarget", "True")
+        for each in status.get("conditions") or []
+    )
+    deleted = "deletionTimestamp" in pod["metadata"]
+    return deleted or evicted or status.get("phase") in ("Failed", "Succeeded")
+
+
+def _node(pod: Object) -> object:
+    """A DaemonSet names the node in each term of the pod's affinity."""
+    affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
+    required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
+    return [term.get("matchFields") for term in required.get("nodeSelectorTerms") or []][:1]
+
+
+def _desired(replica_set: Object) -> object:
+    return (replica_set["metadata"].get("annotations") or {}).get(DESIRED_REPLICAS)

@@ -1,0 +1,136 @@
+"""Deploy tools wait for a held rollout, fail after a rollback, and can always go back."""
+
+import json
+import subprocess
+from dataclasses import replace
+
+import pytest
+
+from hotupgrade_api.resource import LABEL_HELD
+from tests.e2e import manifests
+from tests.e2e.manifests import GO, Options
+from tests.e2e.registry import PULL_SECRET, pull_secret
+from tests.e2e.test_followed_image import FOLLOWS, is_held, rolled_out, versions
+from tests.go_tools import binary
+
+OPTIONS = Options(replicas=1, pull_secrets=(PULL_SECRET,))
+
+
+def objects(image, kind="Deployment", **spec):
+    server = replace(GO, image=image)
+    workload = manifests.deployment("web", server, OPTIONS, kind)
+    workload["spec"] |= spec
+    return manifests.hot_upgrade("web", server, OPTIONS, FOLLOWS, kind), workload
+
+
+def run(namespace, *command):
+    command = [*map(str, command), "--namespace", namespace.name]
+    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=300)
+
+
+def identities(namespace):
+    return [pod.identity for pod in namespace.pods("web")]
+
+
+@pytest.mark.parametrize(
+    ("helm", "atomic"), [("helm3", "--atomic"), ("helm", "--rollback-on-failure")]
+)
+def test_helm_rolls_a_broken_image_back_and_brings_the_fix_hot(
+    helm, atomic, namespace, images, tmp_path
+):
+    (tmp_path / "templates").mkdir()
+    (tmp_path / "Chart.yaml").write_text("{apiVersion: v2, name: web, version: 1.0.0}")
+
+    def release(image, seconds=120):
+        for each in objects(image):
+            (tmp_path / f"templates/{each['kind']}.yaml").write_text(json.dumps(each))
+        options = ("--install", atomic, f"--timeout={seconds}s")
+        return run(namespace, binary(helm), "upgrade", "web", tmp_path, *options)
+
+    namespace.apply(pull_secret())
+    installed = release(images.push("follow-1", "v2"))
+    assert installed.returncode == 0, installed.stderr
+    namespace.until_condition("web", "Ready", "Upgraded")
+    before = identities(namespace)
+    # Helm 3 fails only by its timeout, as for every Deployment.
+    broken = release(images.push("follow-exits", "exit"), 40 if helm == "helm3" else 120)
+    assert broken.returncode != 0
+    assert "has been rolled back" in broken.stderr, broken.stderr
+    assert versions(namespace) == {"v2"}
+    fixed = release(images.push("follow-2", "v4"))
+    assert fixed.returncode == 0, fixed.stderr
+    assert versions(namespace) == {"v4"}
+    assert identities(namespace) == before
+
+
+STRATEGIES = {
+    "recreate": ("Deployment", {"strategy": {"type": "Recreate"}}),
+    "ordered": ("StatefulSet", {"updateStrategy": {"rollingUpdate": {"partition": 0}}}),
+    "surge": (
+        "DaemonSet",
+        {"updateStrategy": {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 0}}},
+    ),
+}
+
+
+@pytest.mark.parametrize("strategy", STRATEGIES)
+def test_a_rejected_image_stays_rejected_until_it_is_undone(strategy, namespace, images):
+    kind, spec = STRATEGIES[strategy]
+    name = f"{kind}/web"
+    good, bad = images.push("follow-1", "v2"), images.push("follow-exits", "exit")
+    namespace.apply(pull_secret(), *objects(good, kind, **spec))
+    rolled_out(namespace, kind)
+    namespace.until_condition("web", "Ready", "Upgraded")
+    before = identities(namespace)
+    namespace.apply(*objects(bad, kind, **spec))
+    namespace.until_condition("web", "Ready", "ProcessExited")
+    namespace.apply(*objects(bad, kind, **spec))
+    assert identities(namespace) == before
+
+    if kind == "DaemonSet":
+        namespace.kubectl("delete", "pods", "--all")
+    else:
+        namespace.kubectl("scale", name, "--replicas=0")
+        namespace.until("no pod is left", lambda: not namespace.cluster.list("pod", namespace.name))
+        namespace.kubectl("scale", name, "--replicas=1")
+    namespace.ready_pod("web")
+    assert versions(namespace) == {"v2"}
+    seconds = 60 if kind == "Deployment" else 2  # the others have no status for a failure
+    status = run(namespace, "kubectl", "rollout", "status", name, f"--timeout={seconds}s")
+    assert ("progress deadline" if kind == "Deployment" else "timed out") in status.stderr, status
+
+    namespace.kubectl("rollout", "undo", name)
+    rolled_out(namespace, kind)
+    namespace.until_condition("web", "Ready", "Upgraded")
+    assert good in namespace.kubectl("get", name, "--output=jsonpath={.spec.template}")
+    assert versions(namespace) == {"v2"}
+
+
+def test_a_hold_outlasts_the_deployments_deadline_and_ends_with_its_label(namespace, images):
+    first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
+    no_surge = {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}
+    resource, workload = objects(first, strategy=no_surge)
+    resource["spec"]["strategy"]["steps"] = [{"pause": {}}]
+    namespace.apply(pull_secret(), resource, workload)
+    rolled_out(namespace)
+    namespace.until_condition("web", "Ready", "Upgraded")
+    before = identities(namespace)
+    namespace.kubectl("set", "image", "deployment/web", f"web={second}")
+    namespace.until_condition("web", "Ready", "Paused")
+
+    def set_deadline(seconds):
+        patch = json.dumps({"spec": {"progressDeadlineSeconds": seconds}})
+        namespace.kubectl("patch", "deployment/web", "--patch", patch)
+
+    namespace.until("Upgrading", lambda: "Upgrading" in namespace.kubectl("describe", "deploy/web"))
+    set_deadline(2)
+    status = run(namespace, "kubectl", "rollout", "status", "deployment/web", "--timeout=6s")
+    assert "timed out" in status.stderr, status
+    set_deadline(600)
+    assert is_held(namespace)
+    assert identities(namespace) == before
+
+    namespace.kubectl("label", "deployment/web", f"{LABEL_HELD}-")
+    rolled_out(namespace)
+    assert versions(namespace) == {"v4"}
+    assert identities(namespace) != before

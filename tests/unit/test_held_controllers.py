@@ -1,0 +1,96 @@
+"""What the controller of a held workload may write."""
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from hotupgrade_operator.admission import held_controllers as rules
+from hotupgrade_operator.admission.held_status import TIMED_OUT, held_status
+from hotupgrade_operator.kube.revision_labels import REVISION_HASH, labels_to_replace
+from hotupgrade_operator.kube.rollout_hold import ANNOTATION_STATE, hold_of
+from tests.unit.test_hold import HELD, changed, images, replica_set, template
+
+HOLD = hold_of(HELD)
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+
+
+@pytest.mark.parametrize(
+    ("had", "asked", "others", "replicas", "image"),
+    [
+        (None, 1, 3, 0, "web:2"),  # the template's ReplicaSet is created
+        (0, 1, 3, 0, "web:2"),
+        (3, 0, 0, 3, "web:2"),  # Recreate, or no surge
+        (2, 3, 0, 3, "web:2"),  # a user scales
+        (0, 3, 0, 3, "web:1"),  # from zero
+        (None, 0, 0, 0, "web:2"),
+        (1, 2, 2, 1, "web:2"),  # the webhook had missed a request
+    ],
+)
+def test_a_deployment_scales_and_replaces_no_pod(had, asked, others, replicas, image):
+    before = None if had is None else replica_set("a", "web:2", had)
+    after, rest = replica_set("a", "web:2", asked), [replica_set("b", "web:1", others)]
+    stored = rules.replica_set(before, after, HELD, HOLD, rest)
+    assert (stored["spec"]["replicas"], images([stored])) == (replicas, {"web-a": image})
+
+
+def pod(name="web-0", node="a", **status):
+    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
+    made = template("web:2", **{REVISION_HASH: "new", "pod-template-generation": "2"})
+    made = changed(changed(made, name=name), "spec", affinity={"nodeAffinity": required})
+    return {**made, "status": status}
+
+
+def test_a_new_pod_of_a_set_has_the_good_image_and_counts_as_an_old_one():
+    made = rules.new_pod(pod(), HELD, HOLD)
+    assert [each["image"] for each in made["spec"]["containers"]] == ["web:1", "proxy:1"]
+    (label,) = labels_to_replace(HELD, [], "web")
+    assert made["metadata"]["labels"] == {"app": "web", REVISION_HASH: label}
+
+
+def test_a_daemon_set_gets_one_pod_for_each_node():
+    assert rules.is_surge(pod(), [pod()])
+    assert not rules.is_surge(pod(node="b"), [pod()])
+    assert not rules.is_surge(pod(), [changed(pod(), deletionTimestamp="now")])
+
+
+def test_a_set_deletes_pods_for_other_reasons_than_the_rollout():
+    stateful = {**HELD, "kind": "StatefulSet"}
+    assert [rules.may_delete(pod(f"web-{n}"), stateful, []) for n in (2, 3)] == [False, True]
+    assert rules.may_delete(pod(), changed(stateful, "spec", ordinals={"start": 1}), [])
+    assert rules.may_delete(pod(phase="Failed"), stateful, [])
+    daemon = {**HELD, "kind": "DaemonSet"}
+    assert not rules.may_delete(pod(), daemon, [pod()])
+    moved = changed(daemon, "status", numberMisscheduled=1)
+    assert rules.may_delete(pod(), moved, [pod()])
+    assert not rules.may_delete(pod(), moved, [pod(), changed(pod(), deletionTimestamp="now")])
+
+
+def with_status(state, reason, observed=2, updated=0):
+    made = changed(HELD, annotations={ANNOTATION_STATE: state})
+    conditions = [{"type": "Progressing", "reason": reason}]
+    counts = {"replicas": 3, "updatedReplicas": updated}
+    return changed(made, "status", observedGeneration=observed, conditions=conditions, **counts)
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "fails"),
+    [
+        (with_status("", "x"), with_status("Failed: no", "x"), True),
+        (with_status("", "x"), with_status("Upgrading", TIMED_OUT), False),
+        (with_status("", "x"), with_status("Waiting", TIMED_OUT), True),
+        (with_status("", TIMED_OUT), with_status("Waiting", TIMED_OUT), True),
+        (with_status("", TIMED_OUT, observed=1), with_status("", TIMED_OUT), False),
+    ],
+)
+def test_a_deployment_fails_after_a_rollback_or_without_progress(before, after, fails):
+    stored = held_status(before, after, NOW)
+    (condition,) = stored["status"]["conditions"]
+    assert (condition["reason"] == TIMED_OUT) is fails
+    if "Failed" in after["metadata"]["annotations"][ANNOTATION_STATE]:
+        assert held_status(stored, after, NOW + timedelta(seconds=5)) == stored
+
+
+def test_a_rollout_is_not_complete_while_it_is_held():
+    complete = with_status("Upgrading", "NewReplicaSetAvailable", updated=3)
+    assert held_status(complete, complete, NOW)["status"]["observedGeneration"] == 1
