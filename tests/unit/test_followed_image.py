@@ -164,6 +164,19 @@ def test_a_retry_after_an_edit_of_the_template_is_a_rolling_update():
     assert w.releases == [True, False]
 
 
+def test_pods_that_run_a_rejected_image_are_not_ready_until_a_user_accepts_it():
+    w = rejected()
+    w.release(upgraded=False)
+    while w.roll_one():
+        w.reconcile()
+    w.settle()
+    assert w.condition("Ready") == ("False", "Aborted")
+    assert "its hold was ended" in w.message("Ready")
+    w.request("retry/2")
+    w.settle()
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
 def test_the_way_back_needs_no_registry():
     w = rejected()
     w.registry.clear()

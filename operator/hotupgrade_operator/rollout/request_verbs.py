@@ -83,7 +83,8 @@ def abort(
 
 def retry(status: HotUpgradeStatus, desired: Desired) -> HotUpgradeStatus:
     """The upgrade begins again, with its first step."""
-    if not desired.is_rejected(status):
+    # A followed image that a user rolled out in spite of its rejection is no longer the target.
+    if not status.rejected_revision or status.rejected_generation != desired.generation:
         name = version_name(desired.target.revision, desired.target.version, status)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
     return msgspec.structs.replace(

@@ -9,10 +9,11 @@ import msgspec
 from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
 from hotupgrade_operator.model.agent_activity import is_failed
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired, Target, desired_revision
+from hotupgrade_operator.model.revisions import Desired, Target, desired_revision, entry
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.rollout import image_rollout, status_recovery
+from hotupgrade_operator.validation.followed_image import template_image
 
 
 def read_spec(seen: Observation, now: datetime) -> tuple[Desired, HotUpgradeStatus]:
@@ -36,6 +37,9 @@ def _forget_other_image(
     back comes again, it is tried again."""
     if not seen.follows_workload or status.rejected_revision in ("", target.revision):
         return status
+    known = entry(status, status.rejected_revision)
+    if known is not None and not seen.workload.held and known.image == template_image(seen):
+        return status  # a user ended the hold: pods run the rejected image
     return msgspec.structs.replace(status, rejected_revision="", rejected_generation=0)
 
 

@@ -94,6 +94,8 @@ def _rolled_back(
     text = f"version {name} was rolled back: {rejected.message}; {progress}"
     if seen.workload.held:
         text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
+    elif seen.follows_workload and plan.refusal is None:
+        text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
     if plan.refusal is not None:
         now = "waits" if plan.refusal.temporary else "is refused"
         text += f"; the current spec {now}: {plan.refusal.message}"
