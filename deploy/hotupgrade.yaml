@@ -2463,9 +2463,10 @@ spec:
     expression: object.spec.template.metadata.?annotations.orValue({})
   - name: oldAnnotations
     expression: oldObject.spec.template.metadata.?annotations.orValue({})
-  - name: releases  # the operator ends the hold of a rollout
+  - name: releases  # the operator ends a hold that an earlier release made by a field
     expression: >-
       'hotupgrade.io/held' in oldObject.metadata.?labels.orValue({}) &&
+      !('hotupgrade.io/hold' in oldObject.metadata.?annotations.orValue({})) &&
       !('hotupgrade.io/held' in object.metadata.?labels.orValue({})) &&
       !object.spec.?paused.orValue(false) && object.spec.?updateStrategy.type.orValue('') != 'OnDelete'
   validations:
@@ -2502,10 +2503,12 @@ spec:
         object.metadata.labels[key] == oldObject.metadata.labels[key]) &&
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
-      object.metadata.?annotations.orValue({}).all(key, key == 'deprecated.daemonset.template.generation' ||
+      object.metadata.?annotations.orValue({}).all(key,
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key]) &&
-      oldObject.metadata.?annotations.orValue({}).all(key, key in object.metadata.?annotations.orValue({})) &&
+      oldObject.metadata.?annotations.orValue({}).all(key, key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state'] ||
+        key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
     message: the operator may not change a workload's metadata
@@ -2539,46 +2542,38 @@ spec:
     - name: by-the-operator
       expression: request.userInfo.username == 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
   variables:
-  - name: pod
-    expression: object.spec.template.spec
-  - name: oldPod
-    expression: "request.operation == 'CREATE' ? object.spec.template.spec : oldObject.spec.template.spec"
+  - name: before
+    expression: "request.operation == 'CREATE' ? dyn(object) : dyn(oldObject)"
+  - name: templates
+    expression: "[dyn(object.spec.template), variables.before.spec.template]"
   validations:
   - expression: >-
-      'hotupgrade.io/name' in object.spec.template.metadata.?labels.orValue({}) &&
+      variables.templates.all(each, 'hotupgrade.io/name' in each.metadata.?labels.orValue({})) &&
+      'hotupgrade.io/name' in object.metadata.?labels.orValue({}) &&
       object.metadata.?ownerReferences.orValue([]).exists(owner, owner.kind == 'Deployment' && owner.?controller.orValue(false))
     message: the operator may write only ReplicaSets of a Deployment whose pods have a HotUpgrade
   - expression: "request.operation == 'CREATE' ? object.spec.?replicas.orValue(1) == 0 : object.spec.?replicas == oldObject.spec.?replicas"
     message: the operator may not scale a ReplicaSet, or create one with pods
   - expression: >-
-      variables.pod.containers.size() == variables.oldPod.containers.size() &&
-      variables.pod.containers.all(new, variables.oldPod.containers.exists(old, new.name == old.name &&
-        new.?command == old.?command && new.?args == old.?args && new.?env == old.?env &&
-        new.?envFrom == old.?envFrom && new.?volumeMounts == old.?volumeMounts &&
-        new.?volumeDevices == old.?volumeDevices && new.?securityContext == old.?securityContext &&
-        new.?lifecycle == old.?lifecycle && new.?resources == old.?resources &&
-        new.?livenessProbe == old.?livenessProbe && new.?readinessProbe == old.?readinessProbe &&
-        new.?startupProbe == old.?startupProbe && new.?workingDir == old.?workingDir &&
-        new.?ports == old.?ports))
+      object.metadata.?labels == variables.before.metadata.?labels &&
+      object.metadata.?ownerReferences == variables.before.metadata.?ownerReferences &&
+      object.metadata.?finalizers == variables.before.metadata.?finalizers &&
+      object.spec.?minReadySeconds == variables.before.spec.?minReadySeconds
+    message: the operator may not change a ReplicaSet's labels, owners, finalizers or minReadySeconds
+  - expression: >-
+      variables.templates.all(one, variables.templates.all(other,
+        one.spec.containers.map(each, each.name) == other.spec.containers.map(each, each.name) &&
+        one.spec.containers.all(mine, other.spec.containers.all(theirs, mine.name != theirs.name ||
+          mine.all(key, key == 'image' || key in theirs && mine[key] == theirs[key])))))
     message: the operator may change only the image of a ReplicaSet's containers
   - expression: >-
-      variables.pod.?initContainers == variables.oldPod.?initContainers &&
-      variables.pod.?volumes == variables.oldPod.?volumes &&
-      variables.pod.?securityContext == variables.oldPod.?securityContext &&
-      variables.pod.?serviceAccountName == variables.oldPod.?serviceAccountName &&
-      variables.pod.?hostNetwork == variables.oldPod.?hostNetwork &&
-      variables.pod.?hostPID == variables.oldPod.?hostPID &&
-      variables.pod.?hostIPC == variables.oldPod.?hostIPC &&
-      variables.pod.?hostUsers == variables.oldPod.?hostUsers &&
-      variables.pod.?nodeName == variables.oldPod.?nodeName &&
-      variables.pod.?nodeSelector == variables.oldPod.?nodeSelector &&
-      variables.pod.?affinity == variables.oldPod.?affinity &&
-      variables.pod.?tolerations == variables.oldPod.?tolerations &&
-      variables.pod.?priorityClassName == variables.oldPod.?priorityClassName &&
-      variables.pod.?imagePullSecrets == variables.oldPod.?imagePullSecrets &&
-      variables.pod.?automountServiceAccountToken == variables.oldPod.?automountServiceAccountToken &&
-      variables.pod.?shareProcessNamespace == variables.oldPod.?shareProcessNamespace &&
-      variables.pod.?runtimeClassName == variables.oldPod.?runtimeClassName
+      variables.templates.all(one, variables.templates.all(other,
+        one.spec.all(key, key == 'containers' || key in other.spec && one.spec[key] == other.spec[key]) &&
+        one.metadata.?annotations == other.metadata.?annotations &&
+        one.metadata.?finalizers == other.metadata.?finalizers &&
+        one.metadata.?labels.orValue({}).all(key,
+          key in ['app.kubernetes.io/version', 'helm.sh/chart', 'pod-template-hash'] ||
+          other.metadata.?labels[?key] == one.metadata.labels[?key])))
     message: the operator may not change a ReplicaSet's pods besides their image
 
 ---

@@ -177,6 +177,15 @@ def test_pods_that_run_a_rejected_image_are_not_ready_until_a_user_accepts_it():
     assert w.condition("Ready") == ("True", "Upgraded")
 
 
+def test_the_next_image_is_not_stalled_while_it_is_checked():
+    w = rejected()
+    w.set_image("app:4")
+    w.reconcile()
+    assert w.condition("Ready") == ("False", "ResolvingImage")
+    assert w.condition("Stalled")[0] == "False"
+    assert w.seen.workload.hold_state == "Waiting"
+
+
 def test_the_way_back_needs_no_registry():
     w = rejected()
     w.registry.clear()

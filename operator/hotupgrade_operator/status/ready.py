@@ -63,7 +63,10 @@ def rejected_entry(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> Hi
         return None  # the spec has changed since, and no pod is left to roll back
     if not is_rejected(after, after.rejected_revision, plan.generation):
         return None
-    return entry(after, after.rejected_revision)
+    known = entry(after, after.rejected_revision)
+    # A pipeline that waits for the next followed image must not fail because of the one before.
+    is_over = known is not None and seen.followed_image not in ("", known.image)
+    return None if is_over and plan.refusal is not None else known
 
 
 def step_waits(seen: Observation, after: HotUpgradeStatus) -> bool:
