@@ -13,7 +13,6 @@ from hotupgrade_operator.model.revisions import Desired, Target, desired_revisio
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.rollout import image_rollout, status_recovery
-from hotupgrade_operator.validation.followed_image import template_image
 
 
 def read_spec(seen: Observation, now: datetime) -> tuple[Desired, HotUpgradeStatus]:
@@ -38,7 +37,8 @@ def _forget_other_image(
     if not seen.follows_workload or status.rejected_revision in ("", target.revision):
         return status
     known = entry(status, status.rejected_revision)
-    if known is not None and not seen.workload.held and known.image == template_image(seen):
+    images = {container.image for container in seen.workload.containers}
+    if known is not None and not seen.workload.held and known.image in images:
         return status  # a user ended the hold: pods run the rejected image
     return msgspec.structs.replace(status, rejected_revision="", rejected_generation=0)
 
