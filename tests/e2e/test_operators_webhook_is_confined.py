@@ -17,7 +17,7 @@ REFUSED: dict[str, tuple[str, str, Any, str]] = {
     "another server": ("replace", CLIENT, {"url": "https://example.com/"}, ONLY_THE_BUNDLE),
     "another namespace": ("replace", f"{CLIENT}/service/namespace", "default", ONLY_THE_BUNDLE),
     "all objects": ("replace", "/webhooks/0/rules/0/resources", ["*"], ONLY_THE_BUNDLE),
-    "all pods": ("replace", "/webhooks/0/objectSelector", {}, ONLY_THE_BUNDLE),
+    "all pods": ("replace", "/webhooks/1/objectSelector", {}, ONLY_THE_BUNDLE),
     "no pod without it": ("replace", "/webhooks/0/failurePolicy", "Fail", ONLY_THE_BUNDLE),
     "none": ("replace", "/webhooks", [], ONLY_THE_BUNDLE),
     "a label": ("add", "/metadata/labels/team", "x", "the metadata of its webhook"),
