@@ -105,6 +105,7 @@ def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRec
             f"Goes hot: a new image of {app.name} that changes only the app's code or assets.",
             f"Gets a rolling update: a new base image or runtime{containers}, and other changes of "
             "the pod template.",
+            "So does code that names its own files by an absolute path. The status then says why.",
         ]
     if record.health and not (spec.health.http_get or spec.health.tcp_socket):
         lines.append(f"Warn: {record.health}")

@@ -24,6 +24,7 @@ from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
 from hotupgrade_operator.rollout import plan as planner
 from hotupgrade_operator.rollout.held_autoscalers import with_held_autoscalers
 from hotupgrade_operator.rollout.plan import Plan
+from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.status.events import events
 from hotupgrade_operator.status.metrics import hot_upgrade_metrics
 from hotupgrade_operator.status.render import render
@@ -102,7 +103,9 @@ class Reconciler:
         reported = watched and plan.route is None  # nothing reports that proxies know a change
         least = min(len(seen.pods) * POD_SECONDS, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
-            return max(CHANGING_SECONDS, least)
+            # The first wave may be as short as this pause, so the next one does not wait for both.
+            wave = first_wave_left(seen.spec, status, datetime.now(UTC)) or CHANGING_SECONDS
+            return max(min(CHANGING_SECONDS, wave), least)
         return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
 
     async def _act(self, seen: Observation, plan: Plan, addresses: dict[str, str]) -> bool:
