@@ -2,8 +2,10 @@
 
 import io
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
 import zipfile
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -13,9 +15,12 @@ from tests.cluster.cache import cached, digest
 from tests.cluster.images import debian
 from tests.cluster.images.catalogue import BUSYBOX
 from tests.cluster.images.layer import Layer, cached_layer, tree, write_layer
+from tests.conformance.pins import Debian
+from tests.installed import installed
 
 APPS = Path(__file__).parent / "apps"
 USER = 1000
+RUBY = ("ruby", "ruby3.1", "libruby3.1", "ruby-rubygems", "libyaml-0-2")
 DOTNET = "dotnet-sdk=8"  # of conda-forge
 PROJECT = """<Project Sdk="Microsoft.NET.Sdk.Web"><PropertyGroup>
 <TargetFramework>net8.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings>
@@ -65,6 +70,23 @@ def _built(name: str, code: int, *command: str | Path, **more: str) -> Path:
     return cached(f"corpus-{name}", digest(source, *more.values()), build)
 
 
+def _with_runtime(
+    name: str, key: str, below: str, fill: Callable[[Path], object]
+) -> tuple[Layer, ...]:
+    """Debian, and the files that fill() writes. below: their folder in the image."""
+
+    def pack(target: Path) -> None:
+        with tempfile.TemporaryDirectory() as folder:
+            fill(Path(folder))
+            write_layer(target, tree(Path(folder), below))
+
+    return debian.base(), cached_layer(f"corpus-{name}", digest(key), pack)
+
+
+def _copy(folder: Path, to: Path) -> None:
+    shutil.copytree(folder, to, symlinks=True, dirs_exist_ok=True)
+
+
 def python(code: int, page: int) -> Content:
     files = {"server.py": _source("server.py", code), "/entrypoint.sh": PASSES_ON}
     command = ("/entrypoint.sh", "python3", "-m", "server")
@@ -74,14 +96,18 @@ def python(code: int, page: int) -> Content:
 def node(code: int, page: int) -> Content:
     library = b"module.exports = (words) => words.join(' ')"
     files = {"dist/server.js": _source("server.js", code), "node_modules/joiner/index.js": library}
+    program = Path(installed("node"))
+    base = _with_runtime("node", str(program), "usr/local/bin", lambda to: shutil.copy(program, to))
     command = ("node", "dist/server.js")
-    return Content((debian.runtimes(),), command, _with_data("/app", files, page))
+    return Content(base, command, _with_data("/app", files, page))
 
 
 def ruby(code: int, page: int) -> Content:
     files = {"bin/server": _source("server.rb", code), "bin/docker-entrypoint": PASSES_ON}
+    packages = Debian("Ruby", RUBY)
+    base = _with_runtime("ruby", str(RUBY), "usr", lambda to: _copy(packages.get() / "usr", to))
     command = ("/rails/bin/docker-entrypoint", "./bin/server")
-    return Content((debian.runtimes(),), command, _with_data("/rails", files, page), "/rails")
+    return Content(base, command, _with_data("/rails", files, page), "/rails")
 
 
 def go(code: int, page: int) -> Content:
@@ -91,14 +117,20 @@ def go(code: int, page: int) -> Content:
 
 
 def java(code: int, page: int) -> Content:
-    compiled = _built("Server.java", code, "javac", "--release", "17", "Server.java")
+    compiled = _built("Server.java", code, "javac", "Server.java")
     with zipfile.ZipFile(packed := io.BytesIO(), "w") as jar:
         jar.writestr("META-INF/MANIFEST.MF", "Main-Class: Server\n")
         jar.writestr("page.txt", f"page-{page}")
         jar.write(compiled / "Server.class", "Server.class")
     files = {"/app.jar": packed.getvalue(), "/etc/release": b"system-1"}
-    command = ("sh", "-c", "exec java $JAVA_OPTS -jar /app.jar")
-    return Content((debian.runtimes(),), command, files, "/", 0)
+    jlink = Path(installed("javac")).resolve().with_name("jlink")
+
+    def link(to: Path) -> None:
+        subprocess.run([jlink, "--add-modules=jdk.httpserver", "--output", to / "java"], check=True)
+
+    base = _with_runtime("java", str(jlink), "opt", link)
+    command = ("sh", "-c", "exec /opt/java/bin/java $JAVA_OPTS -jar /app.jar")
+    return Content(base, command, files, "/", 0)
 
 
 def dotnet(code: int, page: int) -> Content:
@@ -106,20 +138,17 @@ def dotnet(code: int, page: int) -> Content:
         command = ["micromamba", "create", "--yes", "--quiet", "--channel", "conda-forge", DOTNET]
         subprocess.run([*command, "--prefix", folder / "sdk"], check=True, stdout=sys.stderr)
 
-    def pack(target: Path) -> None:
-        parts = [each for each in tree(sdk, "usr/share/dotnet") if _is_runtime(each.path)]
-        write_layer(target, parts)
+    def runtime(to: Path) -> None:
+        shutil.copy(sdk / "dotnet", to)
+        for part in ("host", "shared"):
+            _copy(sdk / part, to / part)
 
     sdk = cached("corpus-dotnet", digest(DOTNET), install) / "sdk/lib/dotnet"
     publish = (sdk / "dotnet", "publish", "--output", "out", "--disable-build-servers")
     out = _built("Server.cs", code, *publish, csproj=PROJECT) / "out"
     files = _with_data("/app", {each.name: each.read_bytes() for each in out.iterdir()}, page)
-    base = (debian.base(), cached_layer("dotnet", digest(DOTNET), pack))
+    base = _with_runtime("dotnet", DOTNET, "usr/share/dotnet", runtime)
     return Content(base, ("/usr/share/dotnet/dotnet", "Server.dll"), files)
-
-
-def _is_runtime(path: str) -> bool:
-    return path.split("/")[3] in ("dotnet", "host", "shared")
 
 
 def shell(code: int, page: int) -> Content:

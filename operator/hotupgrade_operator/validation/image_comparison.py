@@ -159,12 +159,12 @@ def _result(comparison: Comparison, pod: PodObservation) -> _Result:
     first = f"{pod.first_image}, the first image of {pod.name}"
     if listed.problem:
         return replace(result, obstacle=f"cannot list {first}: {listed.problem}")
-    if not (listed.finished_at and compared.finished_at):
-        return result
-    if pod.image_digest and image_digest(listed.image) != pod.image_digest:
+    if listed.finished_at and pod.image_digest not in ("", image_digest(listed.image)):
         return replace(result, obstacle=f"cannot list {first}: the tag names another image now")
     if compared.problem:
         return replace(result, obstacle=f"{compared.problem} (compared with {pod.first_image})")
+    if not (listed.finished_at and compared.finished_at):
+        return result
     try:
         return replace(result, brought=decode(compared.message, Brought))
     except msgspec.DecodeError:

@@ -26,11 +26,6 @@ def nginx() -> Layer:
     return _layer("nginx", "nginx-light")
 
 
-def runtimes() -> Layer:
-    """For `make images-conformance`."""
-    return _layer("runtimes", "nodejs", "ruby", "openjdk-17-jre-headless")
-
-
 def _layer(name: str, *packages: str) -> Layer:
     def build(target: Path) -> None:
         command = ["nice", "mmdebstrap", "--quiet", "--variant=essential"]

@@ -32,6 +32,9 @@ var system = []string{
 	"/usr/local/bin", "/usr/local/etc", "/usr/local/lib", "/usr/local/sbin", "/usr/sbin",
 }
 
+// ofTheApp are variables that lead to its code. Others may name a folder that programs also find without them.
+var ofTheApp = []string{"APP*", "BUNDLE_GEMFILE", "CLASSPATH", "NODE_PATH", "PYTHONPATH", "RUBYLIB", "VIRTUAL_ENV"}
+
 // choose returns the first part that contains all differences. Else the error names a difference outside of the part that
 // is most likely the program.
 func (c comparison) choose() (part, error) {
@@ -108,7 +111,7 @@ func (c comparison) folders() []part {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.variables)) {
-		if name != "PATH" && name != "JAVA_HOME" {
+		if matchesAny(ofTheApp, name) {
 			named = append(named, pathtext.Words(c.variables[name])...)
 		}
 	}

@@ -49,6 +49,9 @@ func (c comparison) findOldPaths(p part) error {
 	var started []string
 	words := c.words()
 	for at, word := range words {
+		if strings.HasPrefix(filepath.Base(word), "php-fpm") && !slices.Contains(words, "doc_root") {
+			return fmt.Errorf("%s runs the files at the paths that the web server names, unless it gets -d doc_root", word)
+		}
 		if path := c.locate(word); path != "" {
 			started = append(started, c.resolve(path))
 		}
