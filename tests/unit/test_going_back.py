@@ -80,6 +80,14 @@ def test_image_that_the_pods_were_created_with_was_stable_too() -> None:
     assert [each.key for each in stable_images(w.seen.status)] == ["app:1", "app:2"]
 
 
+def test_rolling_update_back_to_a_stable_image_waits_at_no_step() -> None:
+    w = followed()
+    w.differences["app:1"] = "the base image differs"
+    w.set_image("app:1")
+    w.settle()
+    assert len(w.rolls) == 1
+
+
 def test_first_image_is_recorded_also_if_the_next_one_is_set_at_once() -> None:
     w = image_world(FOLLOWS)
     w.set_image("app:2")

@@ -33,8 +33,12 @@ def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> b
     if known is not None and known.result == STABLE:
         return (known.base.image if known.base else "") == target.base_image
     source = image_source(target.artifact)
-    digest = image_digest(source.ref) if source and target.image else ""
-    return bool(digest) and any(each.digest == digest for each in status.stable_images)
+    if source is None or not target.image:
+        return False
+    if digest := image_digest(source.ref):
+        return any(each.digest == digest for each in status.stable_images)
+    # Only a rolling update can bring this image, so its tag was not resolved.
+    return any(each.ref == target.image for each in status.stable_images)
 
 
 def with_stable_image(
