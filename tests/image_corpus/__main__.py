@@ -15,7 +15,7 @@ from tests.cluster.layout import DATA_VARIABLE, Layout
 from tests.e2e.cluster import Cluster
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
 from tests.e2e.registry import Registry, registry
-from tests.e2e.release import install
+from tests.e2e.release import install, is_ready
 from tests.functional.launcher_process import ROOT
 from tests.image_corpus.cases import CASES, Case
 from tests.image_corpus.trial import try_case
@@ -37,8 +37,9 @@ def main(names: list[str]) -> int:
             case.images()
         return 0
     cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    cluster.create_namespace(OPERATOR_NAMESPACE, {})
-    install(cluster)
+    if not is_ready(cluster):
+        cluster.create_namespace(OPERATOR_NAMESPACE, {})
+        install(cluster)
     with (
         tempfile.TemporaryDirectory() as folder,
         registry(Path(folder), Path(folder, "log")) as images,

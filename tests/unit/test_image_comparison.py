@@ -12,7 +12,7 @@ from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.model.actions import AddImageContainer, StartUpgrade
 from hotupgrade_operator.model.observation import Comparison
-from tests.unit.image_world import ImageWorld, digest, image_world
+from tests.unit.image_world import ImageWorld, digest, fail_with_other_libraries, image_world
 from tests.unit.test_followed_image import FOLLOWS, assert_one_rolling_update_ends, upgraded
 from tests.unit.world import pod, spec
 
@@ -52,6 +52,13 @@ def test_each_first_image_is_compared_once_and_the_status_names_the_path() -> No
     assert len(w.added) == 2 + 3
 
 
+def test_the_status_names_no_path_if_the_pods_were_replaced_after_all() -> None:
+    w = following()
+    fail_with_other_libraries(w)
+    assert_one_rolling_update_ends(w)
+    assert "hot upgrade" not in w.message("Ready")
+
+
 def test_the_copier_comes_with_the_upgrade_command() -> None:
     w = following()
     w.reconcile()
@@ -69,6 +76,11 @@ def test_an_obstacle_in_one_first_image_rolls_and_is_named(strategy: Strategy) -
     assert w.started == []
     assert_one_rolling_update_ends(w)
     assert w.seen.status.rejected_revision == ""
+    assert f"app:2 could not come hot: {OBSTACLE}" in w.message("Ready")
+    w.registry["app:3"] = digest(5)
+    w.set_image("app:3")
+    w.settle()
+    assert w.message("Ready").endswith("a hot upgrade brought /app/server")
 
 
 def test_without_rolling_updates_the_obstacle_is_named_too() -> None:

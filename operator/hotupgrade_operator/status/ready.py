@@ -40,7 +40,8 @@ def ready_condition(
         return failed
     if replaces_pods(seen):
         text = "the workload is rolling out its image: its controller replaces the pods"
-        return false(Reason.WORKLOAD_ROLLING, text)
+        why = _brought(seen, plan) if seen.image.refused else ""
+        return false(Reason.WORKLOAD_ROLLING, text + why)
     if plan.waits_for_rollout:
         text = "the workload is rolling out another image; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
@@ -111,11 +112,12 @@ def _rolled_back(
 def _brought(seen: Observation, plan: Plan) -> str:
     """How the followed image came to the pods."""
     image = seen.image
+    if seen.follows_workload and image.refused:
+        return f"; {image.ref} could not come hot: {image.refused}"
     if not plan.target.image or plan.target.image != image.ref:
         return ""
-    if image.refused:
-        return f"; a rolling update brought it: {image.refused}"
-    return f"; a hot upgrade brought {image.path}" if image.compared else ""
+    hot = any(pod.committed_revision == plan.target.revision for pod in seen.pods)
+    return f"; a hot upgrade brought {image.path}" if hot else ""
 
 
 def _complete_reason(plan: Plan) -> str:

@@ -41,7 +41,7 @@ def with_resolved_image(seen: Observation) -> Observation:
         return _refused(seen, seen.refusal)
     source = image_source(seen.spec.artifact)
     if source is None:
-        return replace(seen, image=ResolvedImage())  # so that the same tag is resolved again later
+        return replace(seen, image=_rolled_out(seen))
     if seen.followed_image:
         found = _with_compared_image(seen, source)
     elif is_resolved(source, seen.status.image):
@@ -50,6 +50,14 @@ def with_resolved_image(seen: Observation) -> Observation:
         found = _with_checked_image(seen, _check(seen, source), source)
     name = version_of(seen.spec.artifact) or source.ref
     return replace(found, unresolved_name=name[:MOST_NAME_CHARACTERS]) if found.refusal else found
+
+
+def _rolled_out(seen: Observation) -> ResolvedImage:
+    """The status goes on saying why the template's image did not come hot. Any other image is
+    forgotten, so that its tag is resolved again later."""
+    known = seen.status.image
+    in_template = any(each.image == known.ref for each in seen.workload.containers)
+    return known if seen.follows_workload and known.refused and in_template else ResolvedImage()
 
 
 def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
