@@ -45,8 +45,8 @@ def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
     load = Load(namespace, "web")
     namespace.kubectl("set", "image", "deployment/web", f"web={second}")
     steps = {
-        "the rollout is held": lambda: is_held(namespace),
-        "the tag is resolved": lambda: bool(namespace.status("web").image.image),
+        "the rollout is held": lambda: bool(observed_hold_state(namespace)),
+        "the tag is resolved": lambda: observed_hold_state(namespace) == "Upgrading",
         "a pod runs the new version": lambda: "v4" in versions(namespace),
         "the ReplicaSet of the pods has the new image": lambda: is_adopted(namespace, second),
     }
@@ -63,6 +63,15 @@ def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
     # The first process generation runs the program of the pod's own image.
     assert [max(g.number for g in generations(pod, cluster)) for pod in after] == [2, 2]
     assert report.failed == 0, report
+
+
+def observed_hold_state(namespace: Namespace) -> str:
+    """Empty until the controller has reacted to it. The webhook fails open, so a request of the
+    controller that meets a killed replica would start a pod."""
+    found = json.loads(namespace.kubectl("get", "deployment/web", "--output=json"))
+    meta = found["metadata"]
+    is_observed = found["status"]["observedGeneration"] == meta["generation"]
+    return meta["annotations"].get("hotupgrade.io/hold-state", "") if is_observed else ""
 
 
 def is_adopted(namespace: Namespace, image: str) -> bool:
