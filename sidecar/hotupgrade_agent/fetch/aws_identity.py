@@ -23,6 +23,13 @@ ROLE, ROLE_TOKEN = "AWS_ROLE_ARN", "AWS_WEB_IDENTITY_TOKEN_FILE"
 POD_IDENTITY = "AWS_CONTAINER_CREDENTIALS_FULL_URI"
 POD_TOKEN = "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"  # noqa: S105  (a variable's name)
 STS = "AWS_ENDPOINT_URL_STS"
+# Codes that STS sends with the status 400, and that the AWS SDKs retry.
+PASSING = (
+    ": Throttling",
+    ": ThrottlingException",
+    ": RequestLimitExceeded",
+    ": IDPCommunicationError",
+)
 SECONDS, MOST_BYTES = 10.0, 64 << 10
 ELEMENT = re.compile(rb"<(AccessKeyId|SecretAccessKey|SessionToken)>\s*([!-;=-~]+)\s*</")
 
@@ -77,8 +84,9 @@ async def _get(url: str, headers: Mapping[str, str], outbound: Outbound) -> byte
     async with asyncio.timeout(SECONDS), outbound.get(where, headers) as response:
         status = response.head.status
         if status != 200:
-            kind = OSError if status >= 500 or status == 429 else ValueError
             why = await reason(response)
+            passes = status >= 500 or status in (408, 429) or why.endswith(PASSING)
+            kind = OSError if passes else ValueError
             raise kind(f"cannot get AWS credentials: {where} answered {why}")
         while len(body) < MOST_BYTES and (data := await response.read(MOST_BYTES)):
             body += data

@@ -147,8 +147,10 @@ async def test_role_of_the_service_account_gives_credentials(
         "</Credentials></AssumeRoleWithWebIdentityResult></AssumeRoleWithWebIdentityResponse>"
     )
     refused = b"<ErrorResponse><Error><Code>ExpiredTokenException</Code></Error></ErrorResponse>"
+    throttled = refused.replace(b"ExpiredTokenException", b"Throttling")  # it is tried again
     answers = [
         answer(refused, "Content-Type: text/xml", status="400 Bad Request"),
+        answer(throttled, "Content-Type: text/xml", status="400 Bad Request"),
         answer(said.encode()),
     ]
     monkeypatch.setenv("AWS_REGION", CREDENTIALS["AWS_REGION"])
