@@ -2263,8 +2263,16 @@ spec:
     message: a container of the operator must have no arguments or target
   - expression: >-
       variables.added.all(container, container.?env.orValue([]).all(variable,
-          variable.name.startsWith('HOTUPGRADE_POD_SETS_') && variable.?value.orValue('') == '' &&
-          !has(variable.valueFrom)) &&
+          variable.name == 'HOTUPGRADE_POD_SETTINGS' && !has(variable.valueFrom) ||
+          variable.name.startsWith('HOTUPGRADE_POD_SETS_') && variable.?value.orValue('') == '' && (
+            !has(variable.valueFrom) ||
+            (has(variable.valueFrom.configMapKeyRef) || has(variable.valueFrom.secretKeyRef)) &&
+            object.spec.containers.exists(other, other.?env.orValue([]).exists(own,
+              'HOTUPGRADE_POD_SETS_' + own.name == variable.name &&
+              own.?valueFrom.configMapKeyRef.name == variable.?valueFrom.configMapKeyRef.name &&
+              own.?valueFrom.configMapKeyRef.key == variable.?valueFrom.configMapKeyRef.key &&
+              own.?valueFrom.secretKeyRef.name == variable.?valueFrom.secretKeyRef.name &&
+              own.?valueFrom.secretKeyRef.key == variable.?valueFrom.secretKeyRef.key)))) &&
         container.?envFrom.orValue([]).all(source, source.?prefix.orValue('').startsWith('HOTUPGRADE_POD_SETS_') &&
           object.spec.containers.exists(other, other.?envFrom.orValue([]).exists(own,
             own.?configMapRef.name == source.?configMapRef.name && own.?secretRef.name == source.?secretRef.name))))
@@ -2406,6 +2414,10 @@ spec:
     expression: object.metadata.?annotations.orValue({})
   - name: oldAnnotations
     expression: oldObject.metadata.?annotations.orValue({})
+  - name: versionLabels
+    expression: >-
+      false && 'hotupgrade.io/name' in variables.oldLabels ?
+        ['app.kubernetes.io/version', 'helm.sh/chart'] : []
   validations:
   - expression: object.spec == oldObject.spec
     message: the operator may not change a pod's spec
@@ -2419,10 +2431,12 @@ spec:
   - expression: >-
       variables.labels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key == 'controller-revision-hash' ||
+        key in variables.versionLabels ||
         key in variables.oldLabels && variables.labels[key] == variables.oldLabels[key]) &&
       variables.oldLabels.all(key,
-        key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key in variables.labels)
-    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name
+        key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' ||
+        key in variables.versionLabels || key in variables.labels)
+    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; for a followed image also the version labels
   - expression: >-
       variables.annotations.all(key,
         key.startsWith('hotupgrade.io/') ||

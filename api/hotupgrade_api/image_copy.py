@@ -16,6 +16,7 @@ import re
 import msgspec
 
 from hotupgrade_api.artifact import OciSource
+from hotupgrade_api.launcher_commands import PodSettings
 from hotupgrade_api.wire import Wire
 
 IMAGES = "images"  # in the store
@@ -23,14 +24,16 @@ LIMIT = f"{IMAGES}/limit"
 LISTING = ".list"
 # Begins a variable of that container: the rest is the name of one that the pod sets for the app.
 SET_BY_POD = "HOTUPGRADE_POD_SETS_"
+# A variable of the container that copies a followed image: PodSettings as JSON, without the values.
+POD_SETTINGS = "HOTUPGRADE_POD_SETTINGS"
 
 _DIGEST = re.compile(r"@(sha256:[0-9a-f]{64})\Z")
 
 
 class ImageCopy(Wire, frozen=True, kw_only=True):
-    """sha256, size_bytes: of the copy. libraries, variables, writable: as in Program. error: why
-    nothing was copied. followed: it is of the workload's image, so a new pod needs no copy.
-    volumes: the image's VOLUMEs below the folder."""
+    """sha256, size_bytes: of the copy. libraries, variables, writable, settings: as in Program.
+    error: why nothing was copied. followed: it is of the workload's image, so a new pod needs no
+    copy. volumes: the image's VOLUMEs below the folder."""
 
     folder: bool = False
     sha256: str = ""
@@ -41,6 +44,7 @@ class ImageCopy(Wire, frozen=True, kw_only=True):
     followed: bool = False
     writable: bool = False
     volumes: list[str] = []
+    settings: PodSettings | None = None
     v: int = 1
 
 

@@ -11,6 +11,21 @@ from hotupgrade_api.wire import Wire
 Id = Annotated[str, msgspec.Meta(min_length=1, max_length=128)]
 
 
+class PodSettings(Wire, frozen=True, kw_only=True):
+    """What a new pod would get from ConfigMaps and Secrets now."""
+
+    literal: list[str] = []
+    """The variables of `env` that come from neither."""
+    keys: list[str] = []
+    """The variables of `env` that come from one of them."""
+    prefixes: list[str] = []
+    """The prefix of each entry of `envFrom`."""
+    expanded: list[str] = []
+    """The variables that the command or `env` uses as $(NAME). These must not change."""
+    values: dict[str, str] = {}
+    """Today's values of `keys` and of `envFrom`."""
+
+
 class Program(Wire, frozen=True, kw_only=True):
     """The file of a new version, and the word of the command that it replaces."""
 
@@ -25,6 +40,9 @@ class Program(Wire, frozen=True, kw_only=True):
     writable: bool = False
     """Of a folder: the program runs from a copy that it can write to. Entries that everybody may
     write to are writable there."""
+    settings: PodSettings | None = None
+    """Of a followed image. The program is not started if it cannot get them, or if a file that is
+    mounted with subPath is out of date."""
 
 
 class LauncherHandoff(Wire, frozen=True, kw_only=True):

@@ -21,7 +21,7 @@ from hotupgrade_api.request import Verb
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands import enable_options, show
+from hotupgrade_kubectl.commands import enable_options, exec_command, show
 from hotupgrade_kubectl.commands.request import new_request, request
 from hotupgrade_kubectl.commands.undo import undo
 from hotupgrade_kubectl.commands.wait import wait
@@ -120,6 +120,9 @@ def parser() -> argparse.ArgumentParser:
     enabler = verbs.add_parser("enable", parents=[options], help=enable_options.HELP)
     enable_options.add_to(enabler)
     enabler.add_argument("--timeout", type=_seconds, default=TIMEOUT_SECONDS, metavar="SECONDS")
+    exec_command.add_options(
+        verbs.add_parser("exec", parents=[name, options], help=exec_command.HELP)
+    )
     linter = verbs.add_parser(
         "lint", parents=[options, output], help="check manifests without a cluster"
     )
@@ -196,6 +199,8 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
             from hotupgrade_kubectl.commands.enable import enable  # noqa: PLC0415  (loads slowly)
 
             await enable(cluster, console, enable_options.read(arguments))
+        case "exec":
+            await exec_command.run(cluster, arguments)
         case "undo":
             seconds = 0.0 if arguments.no_wait else arguments.timeout
             await undo(cluster, console, arguments.name, arguments.to, seconds)

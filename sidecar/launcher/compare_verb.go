@@ -13,6 +13,7 @@ import (
 	"hotupgrade.io/launcher/internal/cli"
 	"hotupgrade.io/launcher/internal/imagecopy"
 	"hotupgrade.io/launcher/internal/imagediff"
+	"hotupgrade.io/launcher/internal/podsettings"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -45,7 +46,7 @@ func mainCompare(args []string) int {
 }
 
 func compare(root, list, with string, app protocol.AppContainer) (message string, err error) {
-	brought, staying := imagecopy.Variables(os.Environ())
+	brought, staying := podsettings.Variables(os.Environ())
 	image, err := ownImage(root, slices.Sorted(maps.Keys(brought)), staying)
 	if err != nil {
 		return "", err

@@ -24,6 +24,7 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
   weight N | promote | rollback       act on the upgrade that is under way
   reexec FILE                         replace the launcher itself, in its process; the server runs on
   reopen                              the app opens its log files anew (run --reopen-signal)
+  exec -- COMMAND [ARG...]            run a command with the files and variables of the serving version
   supervise [OPTIONS] -- COMMAND...   restart a command whenever it ends
   take --to FILE PATH                 copy a file or folder of a container image to the store
   compare --list FILE | --with FILE JSON
@@ -59,6 +60,8 @@ func dispatch(args []string) int {
 		return mainUpgrade(rest)
 	case "reexec":
 		return mainReexec(rest)
+	case "exec":
+		return mainExec(rest)
 	case "take":
 		return mainTake(rest)
 	case "compare":
@@ -72,6 +75,6 @@ func dispatch(args []string) int {
 		fmt.Print(usage)
 		return 0
 	}
-	fmt.Fprintf(os.Stderr, "hotupgrade-launcher: cannot do %q: run, upgrade, status, weight, promote, rollback, reopen, reexec, supervise, take, compare and version are the verbs\n", verb)
+	fmt.Fprintf(os.Stderr, "hotupgrade-launcher: cannot do %q: run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare and version are the verbs\n", verb)
 	return 2
 }

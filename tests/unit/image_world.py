@@ -61,8 +61,8 @@ class ImageWorld(World):
             if any(c.finished_at >= began and c.name in copiers for c in done):
                 self.progress(pod, state=PodState.WATCHING)
 
-    def settle(self) -> None:
-        for _ in range(30):
+    def settle(self, rounds: int = 30) -> None:
+        for _ in range(rounds):
             self.reconcile()
             self.run_containers()
             self.finish()

@@ -84,7 +84,7 @@ def test_a_failed_version_is_rolled_back_and_the_rollout_stays_held() -> None:
     w = upgraded()
     before = w.revisions()
     w.set_image("app:gone")
-    w.settle()
+    w.settle(rounds=10)
     assert w.condition("Ready") == ("False", "ImageUnavailable")
     assert w.revisions() == before
     assert w.releases == [True]

@@ -91,8 +91,8 @@ def test_image_that_was_rolled_back_does_not_come_when_the_pods_start_again() ->
 def test_image_that_does_not_exist_does_not_come_when_the_pods_start_again() -> None:
     w = followed()
     w.set_image("app:gone")
-    w.settle()
+    w.settle(rounds=10)  # after a minute, the hold ends in any case
     assert w.condition("Ready") == ("False", "ImageUnavailable")
     have_not_started(w)
-    w.settle()
+    w.settle(rounds=10)
     assert w.releases == []

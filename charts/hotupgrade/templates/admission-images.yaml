@@ -34,8 +34,16 @@ spec:
     message: a container of the operator must have no arguments or target
   - expression: >-
       variables.added.all(container, container.?env.orValue([]).all(variable,
-          variable.name.startsWith('HOTUPGRADE_POD_SETS_') && variable.?value.orValue('') == '' &&
-          !has(variable.valueFrom)) &&
+          variable.name == 'HOTUPGRADE_POD_SETTINGS' && !has(variable.valueFrom) ||
+          variable.name.startsWith('HOTUPGRADE_POD_SETS_') && variable.?value.orValue('') == '' && (
+            !has(variable.valueFrom) ||
+            (has(variable.valueFrom.configMapKeyRef) || has(variable.valueFrom.secretKeyRef)) &&
+            object.spec.containers.exists(other, other.?env.orValue([]).exists(own,
+              'HOTUPGRADE_POD_SETS_' + own.name == variable.name &&
+              own.?valueFrom.configMapKeyRef.name == variable.?valueFrom.configMapKeyRef.name &&
+              own.?valueFrom.configMapKeyRef.key == variable.?valueFrom.configMapKeyRef.key &&
+              own.?valueFrom.secretKeyRef.name == variable.?valueFrom.secretKeyRef.name &&
+              own.?valueFrom.secretKeyRef.key == variable.?valueFrom.secretKeyRef.key)))) &&
         container.?envFrom.orValue([]).all(source, source.?prefix.orValue('').startsWith('HOTUPGRADE_POD_SETS_') &&
           object.spec.containers.exists(other, other.?envFrom.orValue([]).exists(own,
             own.?configMapRef.name == source.?configMapRef.name && own.?secretRef.name == source.?secretRef.name))))

@@ -28,6 +28,10 @@ spec:
     expression: object.metadata.?annotations.orValue({})
   - name: oldAnnotations
     expression: oldObject.metadata.?annotations.orValue({})
+  - name: versionLabels
+    expression: >-
+      {{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
+        ['app.kubernetes.io/version', 'helm.sh/chart'] : []
   validations:
   - expression: object.spec == oldObject.spec
     message: the operator may not change a pod's spec
@@ -41,10 +45,12 @@ spec:
   - expression: >-
       variables.labels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key == 'controller-revision-hash' ||
+        key in variables.versionLabels ||
         key in variables.oldLabels && variables.labels[key] == variables.oldLabels[key]) &&
       variables.oldLabels.all(key,
-        key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key in variables.labels)
-    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name
+        key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' ||
+        key in variables.versionLabels || key in variables.labels)
+    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; for a followed image also the version labels
   - expression: >-
       variables.annotations.all(key,
         key.startsWith('hotupgrade.io/') ||

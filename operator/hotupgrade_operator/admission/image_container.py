@@ -9,7 +9,7 @@ from hotupgrade_api.image_copy import IMAGES, LISTING, AppContainer, image_diges
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_operator.admission.agent_user import IMAGE_UID
 from hotupgrade_operator.admission.containers import SECURITY
-from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
+from hotupgrade_operator.admission.pod_variables import variables_set_by_pod, variables_with_values
 from hotupgrade_operator.admission.removal import as_written
 from hotupgrade_operator.kube.env_expansion import literal
 from hotupgrade_operator.kube.quantity import parse_quantity
@@ -39,7 +39,7 @@ def image_container(
 def followed_copier(name: str, image: str, path: str, copy: str, app: Object) -> Object:
     """Copies the path of a followed image. app: the pod's container."""
     words = ["take", "--to", f"{STORE_IMAGES}/{copy}", "--followed", literal(path)]
-    return _as_app(name, image, words, app)
+    return {**_as_app(name, image, words, app), **variables_with_values(app)}
 
 
 def lister(comparison: Comparison, app: Object) -> Object:

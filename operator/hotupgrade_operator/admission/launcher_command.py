@@ -1,6 +1,6 @@
 """The app's container with the launcher before its command."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from typing import Any
 
 from hotupgrade_api import pod_layout as layout
@@ -11,6 +11,10 @@ from hotupgrade_operator.admission.mode_options import activation_options, signa
 Object = dict[str, Any]
 
 RUN, END = (f"{layout.STORE_PATH}/{LAUNCHER}", "run"), "--"  # the launcher's options are between
+# Before the command of a probe or hook. A launcher that does not respond must not make it fail.
+EXEC = [RUN[0], "exec", "--or-image", END]
+PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
+HOOKS = ("postStart", "preStop")
 APP_ENV = (layout.ENV_SOCKET, layout.ENV_STORE, layout.ENV_IMAGE, layout.ENV_PEER_UIDS)
 
 
@@ -25,11 +29,28 @@ def with_launcher(app: Object, command: list[str], spec: HotUpgradeSpec) -> Obje
         {"name": layout.SOCKET_VOLUME, "mountPath": layout.SOCKET_DIR},
     ]
     return {
-        **app,
+        **with_exec_commands(app, lambda own: [*EXEC, *own]),
         "command": [*RUN, *options, END, *command],
         "env": [*(app.get("env") or []), *env],
         "volumeMounts": [*(app.get("volumeMounts") or []), *mounts],
     }
+
+
+def with_exec_commands(container: Object, change: Callable[[list[str]], list[str]]) -> Object:
+    """Changes the commands of its probes and hooks."""
+
+    def changed(parent: Object, names: tuple[str, ...]) -> Object:
+        commands = {n: ((parent.get(n) or {}).get("exec") or {}).get("command") for n in names}
+        return parent | {
+            name: {**parent[name], "exec": {"command": change(command)}}
+            for name, command in commands.items()
+            if command
+        }
+
+    after = changed(container, PROBES)
+    if hooks := container.get("lifecycle"):
+        after["lifecycle"] = changed(hooks, HOOKS)
+    return after
 
 
 def _on_exit(app: Object) -> str:

@@ -7,7 +7,13 @@ from typing import Any
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_operator.admission import scale_down
 from hotupgrade_operator.admission.containers import CONTAINERS, VOLUMES, VOLUMES_ON_DISK
-from hotupgrade_operator.admission.launcher_command import APP_ENV, END, RUN
+from hotupgrade_operator.admission.launcher_command import (
+    APP_ENV,
+    END,
+    EXEC,
+    RUN,
+    with_exec_commands,
+)
 from hotupgrade_operator.admission.record import annotations_of
 from hotupgrade_operator.kube import service_mesh
 
@@ -50,7 +56,7 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
 def as_written(container: Object) -> Object:
     """Any container without the launcher: other webhooks wrap the app's command, or copy its mounts
     into their own."""
-    after = {**container}
+    after = with_exec_commands(container, _without_exec)
     if mounts := container.get("volumeMounts"):
         after["volumeMounts"] = [mount for mount in mounts if mount["name"] not in VOLUMES]
     if env := container.get("env"):
@@ -60,6 +66,10 @@ def as_written(container: Object) -> Object:
         if container.get(part):
             after[part] = freed
     return after
+
+
+def _without_exec(command: list[str]) -> list[str]:
+    return command[len(EXEC) :] if command[: len(EXEC)] == EXEC else command
 
 
 def _with_own_command(container: Object, record: InjectionRecord) -> Object:

@@ -12,6 +12,12 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain
 
 MAX_MESSAGE_CHARACTERS = 500
+PASSING = (
+    HTTPStatus.NOT_FOUND,
+    HTTPStatus.REQUEST_TIMEOUT,
+    HTTPStatus.CONFLICT,
+    HTTPStatus.TOO_MANY_REQUESTS,
+)
 
 
 class ApiError(Exception):
@@ -33,8 +39,7 @@ class ApiError(Exception):
     @property
     def refused(self) -> bool:
         """The same call again would get the same answer, for a while."""
-        later = (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT, HTTPStatus.TOO_MANY_REQUESTS)
-        return 400 <= self.status < 500 and self.status not in later
+        return 400 <= self.status < 500 and self.status not in PASSING
 
     @property
     def not_found(self) -> bool:

@@ -14,6 +14,7 @@ from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import PODS
 
 ERROR_SECONDS = 60.0
+RETRY_SECONDS = 2.0  # after an error that passes
 
 
 class _Spec(msgspec.Struct, frozen=True):
@@ -34,11 +35,12 @@ class EphemeralContainers:
         try:
             return await self._patch(pod, list(containers))
         except ApiError as error:
-            self._errors.put(pod.metadata.uid, error)
+            retry = min(max(error.retry_after_seconds, RETRY_SECONDS), ERROR_SECONDS)
+            self._errors.put(pod.metadata.uid, error, ERROR_SECONDS if error.refused else retry)
             raise
 
     def error(self, pod_uid: str) -> ApiError | None:
-        """Why the API server refused a container of this pod in the last minute."""
+        """Why the last container of this pod was not added, until it is time to try again."""
         return self._errors.get(pod_uid)
 
     async def read(self, pod: Pod, container: str) -> dict[str, Any]:

@@ -13,10 +13,11 @@ class Expiring(Generic[T]):
         self._seconds = seconds
         self._values: dict[str, tuple[T, float]] = {}  # with their end by the monotonic clock
 
-    def put(self, pod_uid: str, value: T) -> None:
+    def put(self, pod_uid: str, value: T, seconds: float = 0.0) -> None:
+        """seconds: 0 for the usual time."""
         now = time.monotonic()
         self._values = {uid: each for uid, each in self._values.items() if now < each[1]}
-        self._values[pod_uid] = (value, now + self._seconds)
+        self._values[pod_uid] = (value, now + (seconds or self._seconds))
 
     def get(self, pod_uid: str) -> T | None:
         value, until = self._values.get(pod_uid, (None, 0.0))

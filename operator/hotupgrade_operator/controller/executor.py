@@ -43,7 +43,7 @@ class Executor:
         self._pods = pods
         self._routes = routes
         self._pod_actions = PodActions(cluster, agents, pods, certificates)
-        self._workload_actions = WorkloadActions(cluster, routes)
+        self._workload_actions = WorkloadActions(cluster, pods, routes)
         self._orphans = OrphanCleanup(cluster, agents, pods)
         self._publishing: dict[str, asyncio.Task[None]] = {}  # by the pod's UID
         self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the same

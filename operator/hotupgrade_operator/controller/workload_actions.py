@@ -4,8 +4,10 @@ import logging
 
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.autoscaler import name_of
+from hotupgrade_operator.kube.template_image import HARMLESS_LABELS
 from hotupgrade_operator.model.actions import (
     AutoscalerAction,
     HoldAutoscaler,
@@ -15,16 +17,20 @@ from hotupgrade_operator.model.actions import (
     StartRollingUpdate,
     WorkloadAction,
 )
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.workers import for_each
 
 log = logging.getLogger("hotupgrade.operator")
 
+MAX_CONCURRENT_LABELS = 10
+
 
 class WorkloadActions:
-    def __init__(self, cluster: Cluster, routes: RouteController) -> None:
+    def __init__(self, cluster: Cluster, pods: PodCache, routes: RouteController) -> None:
         self._cluster = cluster
+        self._pods = pods
         self._routes = routes
 
     async def execute(self, action: WorkloadAction, seen: Observation) -> None:
@@ -66,7 +72,7 @@ class WorkloadActions:
         log.info("audit: release the held rollout of %s", workload)
         held = self._cluster.held_rollouts[ref.kind]
         try:
-            if action.upgraded:
+            if action.upgraded and await self._label_pods(seen):
                 names = [container.name for container in seen.workload.containers]
                 container = app_container(names, seen.spec.container)
                 image = seen.followed_image
@@ -77,6 +83,28 @@ class WorkloadActions:
             log.warning("cannot release the held rollout of %s: %s", workload, error)
             result = "error"
         metrics.COMMANDS.labels(action.command, result).inc()
+
+    async def _label_pods(self, seen: Observation) -> bool:
+        """Gives them the version labels of the template. Returns False if that is not allowed: then
+        only new pods get them. Raises ApiError."""
+        template = seen.workload.template
+        wanted = template.template.metadata.labels if template else {}
+
+        async def label(observed: PodObservation) -> None:
+            pod = self._pods.find(seen.namespace, observed.name)
+            own = pod.metadata.labels if pod else wanted
+            changed = {k: wanted.get(k) for k in HARMLESS_LABELS if own.get(k) != wanted.get(k)}
+            if pod and changed and not observed.is_ending:
+                self._pods.update(await self._cluster.label_pod(pod.key, changed))
+
+        try:
+            await for_each(seen.pods, label, MAX_CONCURRENT_LABELS)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            log.warning("%s/%s: cannot label the pods: %s", seen.namespace, seen.name, error)
+            return False
+        return True
 
     async def _report_hold(self, action: ReportHold, seen: Observation) -> None:
         ref, result = seen.spec.workload_ref, "ok"

@@ -25,6 +25,12 @@ def literal(text: str) -> str:
     return text.replace("$", "$$")
 
 
+def references(text: str) -> list[str]:
+    """The names that it uses as $(NAME)."""
+    parts = PARTS.findall(text, 0, text.rfind(")") + 1)
+    return [part[2:-1] for part in parts if part.startswith("$(")]
+
+
 class Variable(msgspec.Struct, frozen=True, rename="camel"):
     """One of a container's `env`."""
 

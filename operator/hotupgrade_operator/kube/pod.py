@@ -33,6 +33,7 @@ from hotupgrade_operator.kube.ownership import (
 )
 
 ENDED = ("Failed", "Succeeded")  # phases
+NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")  # why a container waits
 
 
 class _Annotations(msgspec.Struct, frozen=True, gc=False):
@@ -156,6 +157,15 @@ class Pod(ObjectName, frozen=True, gc=False):
             each.name
             for each in self.status.container_statuses
             if each.state.waiting and each.state.waiting.reason == "CrashLoopBackOff"
+        )
+
+    @property
+    def without_image(self) -> tuple[str, ...]:
+        """The containers that cannot start, because their node cannot pull the image."""
+        return tuple(
+            each.name
+            for each in self.status.container_statuses
+            if each.state.waiting and each.state.waiting.reason in NO_IMAGE
         )
 
     @property

@@ -40,7 +40,7 @@ def _metadata(pod: Pod) -> object:
 
 def _state(pod: Pod) -> tuple[object, ...]:
     status = pod.status
-    how = (pod.ready, pod.crashing, pod.restarts, status.phase, status.pod_ip)
+    how = (pod.ready, pod.crashing, pod.without_image, pod.restarts, status.phase, status.pod_ip)
     return (*how, status.ephemeral_container_statuses, pod.resize_problem, pod.boot_problem)
 
 

@@ -29,6 +29,7 @@ class Hook(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Lifecycle(msgspec.Struct, frozen=True, rename="camel"):
+    post_start: Hook = Hook()
     pre_stop: Hook = Hook()
 
 

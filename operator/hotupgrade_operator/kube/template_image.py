@@ -9,7 +9,7 @@ from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 
 Object = dict[str, Any]
 
-# Labels that charts change with each version. No program depends on them.
+# Labels that charts change with each version. Running pods get them when the hold ends.
 HARMLESS_LABELS = ("app.kubernetes.io/version", "helm.sh/chart")
 
 
@@ -51,4 +51,11 @@ def _without_image(template: Object, container: str) -> Object:
     metadata = template.get("metadata") or {}
     labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != TEMPLATE_HASH}
     unhashed = {"metadata": {**metadata, "labels": labels}, "spec": template["spec"]}
-    return with_version(unhashed, container, "", {})
+    # A running container cannot get a new value of a variable, and a file would change too late.
+    spec = json.dumps(template["spec"])
+    read = {
+        key: value
+        for key, value in version_labels(template).items()
+        if f"metadata.labels['{key}']" in spec or '"fieldPath": "metadata.labels"' in spec
+    }
+    return with_version(unhashed, container, "", read)

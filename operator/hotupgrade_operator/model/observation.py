@@ -41,6 +41,7 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     created: str = ""  # RFC 3339
     ready: bool = True
     crash_looping: bool = False  # CrashLoopBackOff of the app
+    lacks_image: bool = False  # its node cannot pull the app's first image again
     terminating: bool = False
     started: bool = True  # its containers run, and it has an IP
     injected: bool = True

@@ -136,6 +136,11 @@ def found_other_libraries(pod: PodObservation) -> Progress | None:
     return _failed_with(pod, FailureReason.OTHER_LIBRARIES)
 
 
+def fetch_failed(pod: PodObservation) -> Progress | None:
+    """The pod's last upgrade, where it did not get the program."""
+    return _failed_with(pod, FailureReason.FETCH_FAILED, FailureReason.STORE_FULL)
+
+
 def lacked_resources(pod: PodObservation) -> Progress | None:
     """The pod's last upgrade, where the launcher had no memory or kernel resources for a second
     process. That says nothing about the new version."""

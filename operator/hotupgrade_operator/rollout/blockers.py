@@ -88,6 +88,8 @@ def _of_pod(spec: HotUpgradeSpec, pod: PodObservation, standing: Standing) -> Bl
         return Blocker(Cause.NOT_CAPABLE, f"{pod.name}: {why}", lasting=False)
     if standing is Standing.UNREACHABLE and pod.needs_replacement:
         why = pod.agent.reason if pod.agent else pod.agent_error
+        if pod.lacks_image:
+            why = f"its container cannot restart, because the node cannot pull {pod.first_image}"
         text = f"{pod.name} does not respond: {why}"
         return Blocker(Cause.UNREACHABLE, text, lasting=False)
     return None

@@ -6,12 +6,15 @@ from hotupgrade_api.plain_text import one_line
 from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.rollout_hold import FAILED, UPGRADING, WAITING
+from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import ReleaseWorkload, ReportHold
+from hotupgrade_operator.model.condition import ConditionType, Reason
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.decision import Decision, Goal
+from hotupgrade_operator.rollout.image_copies import PULL_SECONDS
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
 
 MAX_REASON_CHARACTERS = 500
@@ -26,6 +29,8 @@ def actions(
     # A rejected image stays held, whatever happens to the pods or to the rest of the template.
     if failure := _failure(seen, decision, state.status):
         wanted = FAILED + one_line(failure)[:MAX_REASON_CHARACTERS]
+    elif _cannot_be_pulled(seen, now):
+        return [ReleaseWorkload(upgraded=False)]
     elif release := _release(seen, decision, state.status.stable_revision, state.standings):
         return [release]
     else:
@@ -48,6 +53,21 @@ def _failure(seen: Observation, decision: Decision, status: HotUpgradeStatus) ->
     if not image or (known.image != image and seen.refusal is not None):
         return ""
     return f"{image} was rolled back: {new.message if new else known.message}"
+
+
+def _cannot_be_pulled(seen: Observation, now: datetime) -> bool:
+    """New pods may get the image all the same: from a mirror that a webhook sets, or because their
+    nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
+    if seen.refusal is None or seen.refusal.reason is not Reason.IMAGE_UNAVAILABLE:
+        return False
+    hold = seen.workload.hold
+    if seen.spec.strategy.type is StrategyType.HOT_ONLY or (hold and hold.image == hold.good_image):
+        return False
+    return any(
+        (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
+        and seconds_since(each.last_transition_time, now) >= PULL_SECONDS
+        for each in seen.status.conditions
+    )
 
 
 def _release(

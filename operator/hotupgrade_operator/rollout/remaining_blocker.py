@@ -34,7 +34,8 @@ def remaining_blocker(
     lacking = tuple(
         (pod, standing)
         for pod, standing in left
-        if not _has_revision(pod, standing, targets[pod.name].revision)
+        if lacks_former_image(seen, pod)
+        or not _has_revision(pod, standing, targets[pod.name].revision)
     )
     short = {
         pod.name: Blocker(Cause.RESOURCE_SHORTAGE, f"{pod.name}: {message}", lasting=False)
@@ -58,6 +59,13 @@ def _hot_upgrades_continue(seen: Observation, left: Standings) -> bool:
     if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
         return False
     return not (lacked_resources(left[0][0]) or find_blockers(seen.spec, left[:1]))
+
+
+def lacks_former_image(seen: Observation, pod: PodObservation) -> bool:
+    """Whether its container cannot restart, and a new pod would have another image."""
+    if not pod.lacks_image or not seen.followed_image or seen.workload.held:
+        return False
+    return pod.first_image != seen.followed_image
 
 
 def _has_revision(pod: PodObservation, standing: Standing, revision: str) -> bool:

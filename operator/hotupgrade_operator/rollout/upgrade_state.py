@@ -11,6 +11,7 @@ from hotupgrade_operator.model.standings import find_rollback_standings, find_st
 from hotupgrade_operator.rollout import steps
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.fallback import Fallback, find_fallback
+from hotupgrade_operator.rollout.remaining_blocker import lacks_former_image
 
 
 @dataclass(frozen=True)
@@ -37,8 +38,10 @@ def advance_upgrade(
     else:
         standings = find_standings(seen, status, target)
     fallback = None
-    # One pod that lacks the stable revision is no reason to replace all others.
-    if rollback or desired.target.revision != status.stable_revision:
+    # One pod that lacks the stable revision is no reason to replace all others. One whose
+    # first image is gone is a reason: no pod with that image could restart.
+    cannot_restart = any(lacks_former_image(seen, pod) for pod in seen.pods)
+    if rollback or cannot_restart or desired.target.revision != status.stable_revision:
         fallback = find_fallback(seen, status, target, standings, rollback, now)
     if goal is Goal.UPGRADE:
         status = steps.advance(seen, status, target, standings, now)

@@ -11,8 +11,9 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, OciSource
+from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, OciSource, StrategyType
 from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import (
@@ -24,6 +25,7 @@ from hotupgrade_operator.model.image_source import (
 )
 from hotupgrade_operator.model.observation import ImageCheck, Observation, Refusal
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.validation import hot_obstacles
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.followed_image import with_followed_image
 from hotupgrade_operator.validation.image_comparison import compare
@@ -64,11 +66,17 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     if source.path and not source.path.startswith("/"):
         return _refused(seen, _without_path(seen, source))
     compared, check = compare(seen, source), _check(seen, source)
+    if seen.workload.held and (why := hot_obstacles.of_template(seen)):
+        return _for_new_pods(seen, check, why)
     if compared.waiting and any(pod.image_container_forbidden for pod in seen.pods):
         return _forbidden(seen, check)
     seen = replace(seen, comparisons=compared.waiting)
     if compared.image is not None:
-        return _resolved(seen, compared.image)
+        resolved = _resolved(seen, compared.image)
+        may_roll = seen.workload.held and seen.spec.strategy.type is not StrategyType.HOT_ONLY
+        goes_hot = may_roll and not compared.image.refused and not _is_rejected(resolved)
+        why = hot_obstacles.of_pods(seen, resolved.spec.artifact) if goes_hot else ""
+        return _for_new_pods(replace(seen, comparisons=()), check, why) if why else resolved
     if compared.unavailable:
         return _refused(seen, _unavailable(check, compared.unavailable))
     pod = "a pod" if seen.pods else "the first pod"
@@ -76,6 +84,11 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
         text += f"; the last try failed: {error}"
     return _refused(seen, Refusal(Reason.RESOLVING_IMAGE, text, temporary=True))
+
+
+def _is_rejected(seen: Observation) -> bool:
+    """Then no obstacle must lead to a rolling update."""
+    return seen.status.rejected_revision == revision_of(seen.spec.artifact)
 
 
 def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource) -> Observation:

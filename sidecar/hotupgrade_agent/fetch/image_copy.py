@@ -30,9 +30,12 @@ async def stage_copy(
     artifact: Artifact, source: OciSource, store: Store, name: str, wait_seconds: float
 ) -> Program:
     """name: of the file or folder on the store. wait_seconds: for the copy. Raises Failed."""
-    if (staged := await asyncio.to_thread(recorded_program, artifact, store)) is not None:
+    staged = await asyncio.to_thread(recorded_program, artifact, store)
+    if staged is not None and not _reads_objects(staged):
         return staged
     copy = await _finished(source, store, wait_seconds)
+    if staged is not None and copy.settings is not None:
+        return msgspec.structs.replace(staged, settings=copy.settings)
     try:
         return await _stage(artifact, source, copy, store, name)
     except Failed as error:
@@ -40,6 +43,11 @@ async def stage_copy(
             raise
         # This says nothing about the version, and a new pod has it without a copy.
         raise Failed(FailureReason.NOT_HOT_CAPABLE, str(error)) from error
+
+
+def _reads_objects(program: Program) -> bool:
+    """Whether it has values of ConfigMaps or Secrets. Only a new container knows today's."""
+    return program.settings is not None and bool(program.settings.keys or program.settings.prefixes)
 
 
 async def _stage(
@@ -60,7 +68,11 @@ async def _stage(
     finally:
         is_wanted = False
     return msgspec.structs.replace(
-        program, libraries=copy.libraries, variables=copy.variables, writable=copy.writable
+        program,
+        libraries=copy.libraries,
+        variables=copy.variables,
+        writable=copy.writable,
+        settings=copy.settings,
     )
 
 

@@ -57,7 +57,36 @@ func isEnd(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, unix.EPIPE) || errors.Is(err, unix.ECONNRESET)
 }
 
+// Describe returns how the serving process differs from one that the container's command starts.
+func (c *Client) Describe(deadline time.Time) (*protocol.Serving, error) {
+	if err := c.connection.SetDeadline(deadline); err != nil {
+		return nil, err
+	}
+	a, err := c.exchange(protocol.Command{Command: "describe"})
+	if err != nil {
+		return nil, err
+	}
+	if a.Serving == nil {
+		return nil, errors.New("cannot read the launcher's answer: it does not describe a process")
+	}
+	return a.Serving, nil
+}
+
+// Close ends the connection.
+func (c *Client) Close() error { return c.connection.Close() }
+
 func (c *Client) send(command protocol.Command) (*protocol.LauncherStatus, error) {
+	a, err := c.exchange(command)
+	if err != nil {
+		return nil, err
+	}
+	if a.Status == nil {
+		return nil, errors.New("cannot read the launcher's answer: neither status nor error in it")
+	}
+	return a.Status, nil
+}
+
+func (c *Client) exchange(command protocol.Command) (*protocol.LauncherAnswer, error) {
 	command.V = protocol.Version
 	raw, err := json.Marshal(command)
 	if err != nil {
@@ -77,10 +106,7 @@ func (c *Client) send(command protocol.Command) (*protocol.LauncherStatus, error
 	if a.Error != nil {
 		return nil, a.Error
 	}
-	if a.Status == nil {
-		return nil, fmt.Errorf("cannot read the launcher's answer: neither status nor error in it")
-	}
-	return a.Status, nil
+	return &a, nil
 }
 
 // WaitWhile follows the launcher's status until the condition no longer holds.

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/libraries"
+	"hotupgrade.io/launcher/internal/podsettings"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -115,7 +116,10 @@ func copyTo(name, to string, options Options) (result protocol.ImageCopy, err er
 	if result.Libraries, err = neededBy(found, options.Runner); err != nil {
 		return result, err
 	}
-	result.Variables, _ = Variables(os.Environ())
+	result.Variables, _ = podsettings.Variables(os.Environ())
+	if result.Settings, err = podsettings.Read(os.Environ()); err != nil {
+		return result, err
+	}
 	hash := sha256.New()
 	err = replace(to, func(file io.Writer) error {
 		limited := &limitedWriter{to: io.MultiWriter(file, hash), room: room}

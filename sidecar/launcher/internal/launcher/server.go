@@ -2,6 +2,7 @@ package launcher
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -138,6 +139,8 @@ func (l *Launcher) answer(peer *os.File, line []byte, may error) protocol.Launch
 	}
 	switch {
 	case refused != nil:
+	case c.Command == "describe":
+		return l.describeServing()
 	case c.Command == "reexec":
 		refused = l.reexec(c, peer)
 	default:
@@ -157,6 +160,21 @@ func (l *Launcher) answer(peer *os.File, line []byte, may error) protocol.Launch
 		s = l.Status()
 	}
 	return protocol.LauncherAnswer{Status: &s}
+}
+
+// describeServing says how to run a command with the files and variables of the serving process.
+func (l *Launcher) describeServing() protocol.LauncherAnswer {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g := l.serving
+	if g == nil {
+		return failed(protocol.Refusal(protocol.CodeBusy, "cannot describe the serving process: there is none"))
+	}
+	serving := protocol.Serving{Env: g.image.env}
+	if p := g.spec.program; p != nil {
+		serving.Replaces, serving.By = cmp.Or(p.Replaces, g.spec.argv[0]), cmp.Or(valueOf(artifactVariable, g.image.env), p.File)
+	}
+	return protocol.LauncherAnswer{Serving: &serving}
 }
 
 func (l *Launcher) waitFor(c protocol.Command) protocol.LauncherStatus {

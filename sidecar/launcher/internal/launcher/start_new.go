@@ -7,6 +7,7 @@ import (
 	"hotupgrade.io/launcher/internal/artifact"
 	"hotupgrade.io/launcher/internal/cgroup"
 	"hotupgrade.io/launcher/internal/libraries"
+	"hotupgrade.io/launcher/internal/podsettings"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/workcopy"
 )
@@ -21,7 +22,9 @@ func (l *Launcher) startNew(c protocol.Command, wanted *upgrade) (refused *proto
 		l.notePIDFiles()
 	}()
 	err = patiently(func() (err error) {
-		img, err = l.prepare(wanted.spec)
+		if err = checkSettings(wanted.spec.program); err == nil {
+			img, err = l.prepare(wanted.spec)
+		}
 		return err
 	})
 	defer closeFile(img.file)
@@ -85,7 +88,7 @@ func whyNotStarted(err error) protocol.TakenBack {
 		return protocol.TakenBackVerificationFailed
 	case errors.Is(err, libraries.ErrOther):
 		return protocol.TakenBackOtherLibraries
-	case errors.Is(err, errUntrappable), errors.Is(err, workcopy.ErrNoCopy):
+	case errors.Is(err, errUntrappable), errors.Is(err, workcopy.ErrNoCopy), errors.Is(err, podsettings.ErrNeedsNewPod):
 		return protocol.TakenBackNotHotCapable
 	case errors.Is(err, errNoRoom):
 		return protocol.TakenBackMemoryHeadroom

@@ -32,6 +32,7 @@ func (l *Launcher) committed() (spec runSpec, superseded string) {
 		return own, why
 	}
 	program := record.Program
+	program.Settings = nil // the kubelet has given this container newer values
 	program.File = filepath.Join(l.config.store, program.File)
 	own.program, own.revision, own.version = &program, record.Revision, record.Version
 	return own, ""

@@ -11,13 +11,25 @@ import (
 	"hotupgrade.io/launcher/internal/kernelfile"
 )
 
-// MountPoints are those that this process sees; proc_pid_mountinfo(5).
-func MountPoints() ([]string, error) {
+// Mount is a line of proc_pid_mountinfo(5). Root is the path in its file system, with "//deleted" if that was removed.
+type Mount struct{ Root, Point string }
+
+// MountPoints are those of Mounts.
+func MountPoints() (points []string, err error) {
+	all, err := Mounts()
+	for _, mount := range all {
+		points = append(points, mount.Point)
+	}
+	return points, err
+}
+
+// Mounts are those that this process sees.
+func Mounts() ([]Mount, error) {
 	raw, err := kernelfile.Read("/proc/self/mountinfo")
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the mounts: %w", err)
 	}
-	return mountPoints(string(raw)), nil
+	return mounts(string(raw)), nil
 }
 
 // MountOf returns the ID of the mount that a path is on. Device numbers do not tell: on overlayfs, files have several.
@@ -29,14 +41,14 @@ func MountOf(name string) (uint64, error) {
 	return found.Mnt_id, nil
 }
 
-func mountPoints(mountinfo string) (points []string) {
-	const point = 4
+func mounts(mountinfo string) (all []Mount) {
+	const root, point = 3, 4
 	for line := range strings.Lines(mountinfo) {
 		if fields := strings.Fields(line); len(fields) > point {
-			points = append(points, unescaped(fields[point]))
+			all = append(all, Mount{unescaped(fields[root]), unescaped(fields[point])})
 		}
 	}
-	return points
+	return all
 }
 
 // unescaped replaces \040 and others: space, tab, newline and backslash are written as octal numbers.

@@ -81,6 +81,16 @@ type Program struct {
 	Libraries map[string]string `json:"libraries,omitempty"` // package libraries
 	Variables map[string]string `json:"variables,omitempty"` // of the program's image
 	Writable  bool              `json:"writable,omitempty"`  // package workcopy
+	Settings  *PodSettings      `json:"settings,omitempty"`  // package podsettings
+}
+
+// PodSettings are what a new pod would get from ConfigMaps and Secrets; api/hotupgrade_api/launcher_commands.py.
+type PodSettings struct {
+	Literal  []string          `json:"literal,omitempty"`
+	Keys     []string          `json:"keys,omitempty"`
+	Prefixes []string          `json:"prefixes,omitempty"`
+	Expanded []string          `json:"expanded,omitempty"`
+	Values   map[string]string `json:"values,omitempty"`
 }
 
 // LauncherHandoff's fields are pointers where absence means a default that is not zero.
@@ -231,9 +241,18 @@ func Refusal(code ErrorCode, format string, args ...any) *LauncherError {
 }
 
 type LauncherAnswer struct {
-	Status *LauncherStatus `json:"status,omitempty"`
-	Error  *LauncherError  `json:"error,omitempty"`
-	V      int             `json:"v,omitempty"`
+	Status  *LauncherStatus `json:"status,omitempty"`
+	Serving *Serving        `json:"serving,omitempty"`
+	Error   *LauncherError  `json:"error,omitempty"`
+	V       int             `json:"v,omitempty"`
+}
+
+// Serving is the answer to the command `describe`: how the serving process differs from one that the container's
+// command starts. It is no part of the status, because variables may be secret.
+type Serving struct {
+	Replaces string   `json:"replaces,omitempty"` // a file, a folder, or a word of the command; "": nothing
+	By       string   `json:"by,omitempty"`
+	Env      []string `json:"env,omitempty"`
 }
 
 // RevisionRecord lies on the store volume; Program.File is relative to the store's root.
@@ -258,6 +277,8 @@ type ImageCopy struct {
 	Followed bool     `json:"followed,omitempty"`
 	Writable bool     `json:"writable,omitempty"`
 	Volumes  []string `json:"volumes,omitempty"`
+
+	Settings *PodSettings `json:"settings,omitempty"`
 }
 
 // AppContainer is what a comparison of images needs to know of the pod; api/hotupgrade_api/image_copy.py.
@@ -290,7 +311,7 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 		return c, Refusal(CodeInvalid, "cannot read the command: v is %d, this launcher speaks %d", c.V, Version)
 	}
 	switch c.Command {
-	case "status", "wait", "reopen":
+	case "status", "wait", "reopen", "describe":
 		return c, nil
 	case "reexec":
 		if c.File == "" || len(c.SHA256) != 64 {

@@ -1,4 +1,4 @@
-package imagecopy
+package podsettings
 
 import (
 	"net/netip"
@@ -24,11 +24,7 @@ var (
 // staying keep their values in a running container. env: of a container with this image, and with variables that name
 // what the pod sets.
 func Variables(env []string) (brought, staying map[string]string) {
-	all := map[string]string{}
-	for _, entry := range env {
-		name, value, _ := strings.Cut(entry, "=")
-		all[name] = value
-	}
+	all := byName(env)
 	brought, staying = map[string]string{}, map[string]string{}
 	for name, value := range all {
 		_, byPod := all[ofPod+name]

@@ -1,4 +1,4 @@
-package imagecopy
+package podsettings
 
 import (
 	"maps"

@@ -1,0 +1,89 @@
+// Package podsettings finds out where a container's variables come from: its image, the pod's spec, ConfigMaps and
+// Secrets, or the kubelet. It checks that a new process in an old container can get what a new pod would get.
+package podsettings
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+const described = ofLauncher + "POD_SETTINGS"
+
+// ErrNeedsNewPod is wrapped by each error of Check.
+var ErrNeedsNewPod = errors.New("only a new pod gets that")
+
+// The kubelet writes each version of a volume's files to a folder with this name, and then removes the previous one;
+// pkg/volume/util/atomic_writer.go in Kubernetes. A subPath mount keeps the removed file.
+var removedVersion = regexp.MustCompile(`/\.\.\d{4}(_\d\d){5}\.\d+/.*//deleted$`)
+
+// Read returns the settings in the environment of the container that copies a followed image; nil if it has none.
+func Read(env []string) (*protocol.PodSettings, error) {
+	all := byName(env)
+	text, found := all[described]
+	if !found {
+		return nil, nil
+	}
+	var settings protocol.PodSettings
+	if err := json.Unmarshal([]byte(text), &settings); err != nil {
+		return nil, fmt.Errorf("cannot read %s: %w", described, err)
+	}
+	settings.Values = map[string]string{}
+	for prefixed, value := range all {
+		name, found := strings.CutPrefix(prefixed, ofPod)
+		if found && !slices.Contains(settings.Literal, name) && !strings.HasPrefix(name, ofLauncher) {
+			settings.Values[name] = value
+		}
+	}
+	return &settings, nil
+}
+
+// Check returns an error if the program, with its variables, would still differ from one in a new pod. env and mounts are
+// those of the app's container. No error contains a value.
+func Check(program *protocol.Program, env []string, mounts []procfs.Mount) error {
+	if program == nil || program.Settings == nil {
+		return nil
+	}
+	settings, running := program.Settings, byName(env)
+	for _, mount := range mounts {
+		if removedVersion.MatchString(mount.Root) {
+			return fmt.Errorf("%s is mounted with subPath, and its ConfigMap or Secret has changed: %w", mount.Point, ErrNeedsNewPod)
+		}
+	}
+	for _, name := range settings.Expanded {
+		before, wasSet := running[name]
+		if now, isSet := settings.Values[name]; isSet && (!wasSet || now != before) {
+			return fmt.Errorf("the pod's spec uses $(%s), whose value has changed: %w", name, ErrNeedsNewPod)
+		}
+	}
+	unexplained, _ := Variables(env)
+	for _, name := range slices.Sorted(maps.Keys(unexplained)) {
+		_, ofImage := program.Variables[name]
+		_, isSet := settings.Values[name]
+		if !ofImage && !isSet && mayComeFromObject(name, settings) {
+			return fmt.Errorf("the variable %s is not in a ConfigMap or Secret of the pod now: %w", name, ErrNeedsNewPod)
+		}
+	}
+	return nil
+}
+
+func mayComeFromObject(name string, settings *protocol.PodSettings) bool {
+	hasPrefix := slices.ContainsFunc(settings.Prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+	return slices.Contains(settings.Keys, name) || hasPrefix && !slices.Contains(settings.Literal, name)
+}
+
+func byName(env []string) map[string]string {
+	all := map[string]string{}
+	for _, entry := range env {
+		name, value, _ := strings.Cut(entry, "=")
+		all[name] = value
+	}
+	return all
+}

@@ -1,0 +1,55 @@
+package podsettings
+
+import (
+	"errors"
+	"maps"
+	"strings"
+	"testing"
+
+	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+func TestOnlyValuesOfConfigMapsAndSecretsAreRead(t *testing.T) {
+	settings, err := Read([]string{
+		described + `={"literal":["MODE"],"keys":["EMPTY"],"prefixes":[""]}`, "PATH=/bin",
+		ofPod + "MODE=", ofPod + "EMPTY=", ofPod + "LEVEL=a=b", ofPod + "HOTUPGRADE_SOCKET=/other",
+	})
+	if err != nil || !maps.Equal(settings.Values, map[string]string{"EMPTY": "", "LEVEL": "a=b"}) {
+		t.Fatal(settings, err)
+	}
+	if settings, err := Read([]string{ofPod + "LEVEL=a"}); settings != nil || err != nil {
+		t.Fatal(settings, err)
+	}
+}
+
+func TestWhatOnlyANewPodGetsIsNamed(t *testing.T) {
+	env := []string{"PATH=/bin", "HOME=/", "MODE=a", "LEVEL=secret", "DB_SERVICE_HOST=10.0.0.1", "DB_PORT=tcp://10.0.0.1:1"}
+	level, all := []string{"LEVEL"}, []string{""}
+	same, other := map[string]string{"LEVEL": "secret"}, map[string]string{"LEVEL": "other"}
+	const file = "/pods/1/volumes/kubernetes.io~configmap/c/..2026_12_26_15_40_02.123/app.conf"
+	for name, c := range map[string]struct {
+		settings    protocol.PodSettings
+		root, named string
+	}{
+		"new value":                  {settings: protocol.PodSettings{Prefixes: all, Values: other}},
+		"same expanded value":        {settings: protocol.PodSettings{Keys: level, Expanded: level, Values: same}},
+		"new expanded value":         {settings: protocol.PodSettings{Keys: level, Expanded: level, Values: other}, named: "$(LEVEL)"},
+		"key removed from envFrom":   {settings: protocol.PodSettings{Prefixes: all}, named: "variable LEVEL"},
+		"key removed from valueFrom": {settings: protocol.PodSettings{Keys: level}, named: "variable LEVEL"},
+		"variable of a device":       {settings: protocol.PodSettings{Prefixes: []string{"APP_"}}},
+		"current subPath":            {root: file},
+		"outdated subPath":           {root: file + "//deleted", named: "/etc/app.conf is mounted with subPath"},
+		"other removed file":         {root: "/var/lib/file//deleted"},
+	} {
+		c.settings.Literal = []string{"MODE"}
+		program := &protocol.Program{Variables: map[string]string{"PATH": "/bin"}, Settings: &c.settings}
+		err := Check(program, env, []procfs.Mount{{Root: c.root, Point: "/etc/app.conf"}})
+		if c.named == "" && err == nil {
+			continue
+		}
+		if c.named == "" || !errors.Is(err, ErrNeedsNewPod) || !strings.Contains(err.Error(), c.named) || strings.Contains(err.Error(), "secret") {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
