@@ -17,6 +17,7 @@ from tests.e2e.workload import Workload
 OWN = image_container("hotupgrade-image-1", names.APP_V5, "/app/server", "0" * 16, 65532, "node")
 COMMAND = OWN["command"]
 SECURITY = OWN["securityContext"]
+OTHER_KEY = {"name": "other", "key": "password"}
 REFUSED: dict[str, tuple[Object, str]] = {
     "a shell": ({"command": ["/bin/sh"]}, "may only copy a path"),
     "another verb": ({"command": [COMMAND[0], "run", "--", "/bin/sh"]}, "may only copy a path"),
@@ -79,6 +80,10 @@ REFUSED: dict[str, tuple[Object, str]] = {
     "a listing in another place": (
         {"command": [COMMAND[0], "compare", "--list", "/hotupgrade/store/current"]},
         "may only copy a path",
+    ),
+    "a key of a Secret that the pod does not read": (
+        {"env": [{"name": "HOTUPGRADE_POD_SETS_A", "valueFrom": {"secretKeyRef": OTHER_KEY}}]},
+        "may only get",
     ),
     "a writable root": (
         {"securityContext": {**SECURITY, "readOnlyRootFilesystem": False}},
