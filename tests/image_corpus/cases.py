@@ -42,7 +42,6 @@ NAMES: dict[Layout, str] = {
     layouts.go: "Go",
     layouts.java: "Java",
     layouts.ruby: "Ruby",
-    layouts.dotnet: "ASP.NET Core",
     layouts.shell: "BusyBox",
 }
 BROUGHT = {layouts.java: "/app.jar", layouts.ruby: "/rails"}

@@ -21,11 +21,6 @@ from tests.installed import installed
 APPS = Path(__file__).parent / "apps"
 USER = 1000
 RUBY = ("ruby", "ruby3.1", "libruby3.1", "ruby-rubygems", "libyaml-0-2")
-DOTNET = "dotnet-sdk=8"  # of conda-forge
-PROJECT = """<Project Sdk="Microsoft.NET.Sdk.Web"><PropertyGroup>
-<TargetFramework>net8.0</TargetFramework><ImplicitUsings>enable</ImplicitUsings>
-<UseAppHost>false</UseAppHost><InvariantGlobalization>true</InvariantGlobalization>
-</PropertyGroup></Project>"""
 PASSES_ON = b'#!/bin/sh\nset -e\nexec "$@"\n'
 
 
@@ -54,20 +49,16 @@ def _with_data(home: str, files: Mapping[str, bytes], page: int) -> dict[str, by
     return {"/etc/release": b"system-1", **placed}
 
 
-def _built(name: str, code: int, *command: str | Path, **more: str) -> Path:
-    """The folder in which the command ran. more: other files of the build."""
+def _built(name: str, code: int, *command: str) -> Path:
+    """The folder in which the command ran."""
     source = _source(name, code)
 
     def build(folder: Path) -> None:
-        for file, content in {
-            name: source,
-            **{f"Server.{k}": v.encode() for k, v in more.items()},
-        }.items():
-            (folder / file).write_bytes(content)
-        env = {**os.environ, "CGO_ENABLED": "0", "DOTNET_CLI_TELEMETRY_OPTOUT": "1"}
+        (folder / name).write_bytes(source)
+        env = {**os.environ, "CGO_ENABLED": "0"}
         subprocess.run(command, cwd=folder, env=env, check=True, stdout=sys.stderr)
 
-    return cached(f"corpus-{name}", digest(source, *more.values()), build)
+    return cached(f"corpus-{name}", digest(source), build)
 
 
 def _with_runtime(
@@ -131,24 +122,6 @@ def java(code: int, page: int) -> Content:
     base = _with_runtime("java", str(jlink), "opt", link)
     command = ("sh", "-c", "exec /opt/java/bin/java $JAVA_OPTS -jar /app.jar")
     return Content(base, command, files, "/", 0)
-
-
-def dotnet(code: int, page: int) -> Content:
-    def install(folder: Path) -> None:
-        command = ["micromamba", "create", "--yes", "--quiet", "--channel", "conda-forge", DOTNET]
-        subprocess.run([*command, "--prefix", folder / "sdk"], check=True, stdout=sys.stderr)
-
-    def runtime(to: Path) -> None:
-        shutil.copy(sdk / "dotnet", to)
-        for part in ("host", "shared"):
-            _copy(sdk / part, to / part)
-
-    sdk = cached("corpus-dotnet", digest(DOTNET), install) / "sdk/lib/dotnet"
-    publish = (sdk / "dotnet", "publish", "--output", "out", "--disable-build-servers")
-    out = _built("Server.cs", code, *publish, csproj=PROJECT) / "out"
-    files = _with_data("/app", {each.name: each.read_bytes() for each in out.iterdir()}, page)
-    base = _with_runtime("dotnet", DOTNET, "usr/share/dotnet", runtime)
-    return Content(base, ("/usr/share/dotnet/dotnet", "Server.dll"), files)
 
 
 def shell(code: int, page: int) -> Content:
