@@ -17,10 +17,13 @@ from hotupgrade_operator.kube.template_image import differ_only_in_image
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.unit.image_world import image_world
 from tests.unit.test_followed_image import FOLLOWS, assert_one_rolling_update_ends, upgraded
-from tests.unit.test_image_comparison import following
+from tests.unit.test_image_comparison import following, until_it_rolls
+from tests.unit.world import pod as other_pod
 from tests.unit.world import spec
 
 VERSION = "app.kubernetes.io/version"
+HOOKED = {"name": "web", "lifecycle": {"postStart": {"exec": {"command": ["./prepare"]}}}}
+WITH_HOOK = msgspec.convert({"template": {"spec": {"containers": [HOOKED]}}}, PodTemplate)
 
 
 def waiting_for_a_copy():
@@ -65,14 +68,50 @@ def test_errors_that_pass_reject_nothing_and_roll_only_when_the_agent_gives_up()
     assert (w.seen.status.rejected_revision, w.rolls) == ("", [])
     failed = {"reason": FailureReason.FETCH_FAILED, "message": "no copy came"}
     w.progress(w.find(pod.name), state=PodState.FAILED, **failed)
+    until_it_rolls(w)  # the other pods are upgraded first
     assert_rolled(w, "no copy came")
+
+
+def test_obstacle_does_not_roll_out_a_rejected_image():
+    w, pod = waiting_for_a_copy()
+    w.progress(pod, state=PodState.FAILED, reason=FailureReason.PROBE_FAILED)
+    w.settle()
+    w.refuses = "422 not permitted"
+    w.put(other_pod("web-2", "app:0"))
+    w.change_workload(template=WITH_HOOK)
+    w.settle()
+    assert (w.condition("Ready"), w.rolls, w.releases) == (("False", "ProbeFailed"), [], [])
+
+
+def test_pods_keep_what_came_hot_until_a_user_replaces_them():
+    """As with OnDelete or a partition: nothing is held, and no rolling update is under way."""
+    w = upgraded()
+    before = w.revisions()
+    w.roll_out("app:3")
+    w.change_workload(rolling=False)
+    w.settle()
+    assert w.revisions() == before
+    assert w.condition("Ready")[0] == "False"
+    for pod in w.seen.pods:
+        w.replace_pod(pod)
+    w.settle()
+    assert (w.condition("Ready"), w.revisions()) == (("True", "Upgraded"), {"image"})
+
+
+def test_hold_waits_two_minutes_for_a_pod_that_starts_with_the_old_image():
+    w = following()
+    starting = {"started": False, "ready": False, "agent": None, "created": format_time(w.now)}
+    w.put(msgspec.structs.replace(other_pod("web-2", "app:1"), **starting))
+    w.settle()
+    assert (w.seen.status.stable_version, w.releases) == ("2", [])
+    w.wait(60)
+    w.settle()
+    assert w.releases == [True]
 
 
 def test_post_start_hook():
     w = following()
-    app = {"name": "web", "lifecycle": {"postStart": {"exec": {"command": ["./prepare"]}}}}
-    template = {"template": {"spec": {"containers": [app]}}}
-    w.change_workload(template=msgspec.convert(template, PodTemplate))
+    w.change_workload(template=WITH_HOOK)
     assert_rolled(w, "lifecycle.postStart.exec of container web")
     assert w.added == []
 

@@ -42,7 +42,9 @@ class World(SimulatedAgents, SimulatedWorkload):
 
     def decide(self) -> plan.Plan:
         """Makes a plan and writes the status, like an operator that ends before it acts."""
-        seen = with_resolved_image(with_accepted_spec(self.seen))
+        unasked = tuple(msgspec.structs.replace(each, agent=None) for each in self.seen.pods)
+        seen = with_resolved_image(with_accepted_spec(replace(self.seen, pods=unasked)))
+        seen = replace(seen, pods=self.seen.pods)  # the observer reads the agents last
         made = plan.make(seen, self.now)
         self.write(render(seen, made, self.now))
         return made

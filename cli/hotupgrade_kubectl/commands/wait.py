@@ -95,7 +95,9 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
     except NotFound:  # a Ready is from before the workload was deleted
         workload, done = None, False
     if workload is not None:
-        done = done and not (workload.held or workload.rolling)
+        # A rolling update that has replaced every pod at once may have brought a broken image.
+        none_serves = found.status.pods > 0 and found.status.ready_pods == 0
+        done = done and not (workload.held or workload.rolling or none_serves)
         failed = failed and not (is_early and _has_another_image(workload, found))
     return _State(progress(found), is_known=True, done=done, failed=failed)
 

@@ -43,6 +43,8 @@ class ControllerWebhook:
         try:
             after = await self._admitted(request)
         except (ApiError, LookupError, TypeError, AttributeError, ValueError) as error:
+            if isinstance(error, ApiError) and (error.status == 429 or error.status >= 500):
+                return denied(request, f"hotupgrade cannot read the workload now: {error}")
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a controller in namespace %s: %s", request.namespace, error)
             after = request.object

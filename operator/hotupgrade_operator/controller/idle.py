@@ -90,7 +90,7 @@ def full_reconcile_seconds(seen: Observation, plan: Plan, hot_upgrades: int) -> 
     """How often an idle HotUpgrade gets a full reconcile. hot_upgrades: how many are idle."""
     missing = seen.refusal is not None and seen.refusal.reason in MISSING
     unrollable = plan.fallback is not None and plan.fallback.by_user  # its rollouts may be paused
-    if seen.workload.held and seen.refusal is not None:
+    if seen.workload.held and (seen.refusal or not all(pod.started for pod in seen.pods)):
         return POLL_SECONDS  # the hold may end after a while
     if missing or unrollable:
         return BLOCKED_SECONDS

@@ -6,11 +6,13 @@ from enum import Enum
 
 from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, StrategyType
 from hotupgrade_operator.model import second_process
+from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.standing import (
     Standing,
     Standings,
     failed_hand_over,
+    fetch_failed,
     found_other_libraries,
 )
 
@@ -52,7 +54,12 @@ def find_blockers(spec: HotUpgradeSpec, standings: Standings) -> Mapping[str, Bl
 def _find(spec: HotUpgradeSpec, standings: Standings) -> Iterator[tuple[str, Blocker]]:
     by_spec = _of_spec(spec)
     standings = tuple(each for each in standings if each[1] in NOT_STARTED)
-    failed = [pod for pod, standing in standings if hand_over_failed(pod, standing)]
+    of_image = image_source(spec.artifact) is not None
+    failed = [
+        pod
+        for pod, standing in standings
+        if hand_over_failed(pod, standing) or (of_image and copy_failed(pod, standing))
+    ]
     failed_names = {pod.name for pod in failed}
     # After so many failures it would fail in the other pods, too.
     everywhere = len(failed) >= spec.strategy.fallback_after
@@ -111,3 +118,8 @@ def hand_over_failed(pod: PodObservation, standing: Standing) -> bool:
     if standing is not Standing.FAILED:
         return False
     return (failed_hand_over(pod) or found_other_libraries(pod)) is not None
+
+
+def copy_failed(pod: PodObservation, standing: Standing) -> bool:
+    """Whether its agent got no program in this attempt."""
+    return standing is Standing.FAILED and fetch_failed(pod) is not None

@@ -18,6 +18,7 @@ from hotupgrade_operator.rollout.image_copies import PULL_SECONDS
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
 
 MAX_REASON_CHARACTERS = 500
+START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
 
 
 def actions(
@@ -32,7 +33,7 @@ def actions(
     elif _cannot_be_pulled(seen, now):
         return [ReleaseWorkload(upgraded=False)]
     elif release := _release(seen, decision, state.status.stable_revision, state.standings):
-        return [release]
+        return [] if release.upgraded and _old_pod_starts(seen, now) else [release]
     else:
         overdue = is_overdue(seen.spec, state.status, seen.generation, state.standings, now)
         is_stuck = seen.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
@@ -53,6 +54,16 @@ def _failure(seen: Observation, decision: Decision, status: HotUpgradeStatus) ->
     if not image or (known.image != image and seen.refusal is not None):
         return ""
     return f"{image} was rolled back: {new.message if new else known.message}"
+
+
+def _old_pod_starts(seen: Observation, now: datetime) -> bool:
+    """After the release it would count as updated, and serve the old version for a while."""
+    return any(
+        not (pod.started or pod.terminating)
+        and pod.first_image != seen.followed_image
+        and seconds_since(pod.created, now) < START_SECONDS
+        for pod in seen.pods
+    )
 
 
 def _cannot_be_pulled(seen: Observation, now: datetime) -> bool:

@@ -5,6 +5,7 @@ from datetime import datetime
 
 import msgspec
 
+from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.observation import Observation
@@ -16,8 +17,13 @@ SAME_APPLY_SECONDS = 30.0  # one `kubectl apply` writes HotUpgrade and workload 
 def is_under_way(seen: Observation) -> bool:
     """Whether some pods do not have the template's image yet."""
     images = {container.image for container in seen.workload.containers}
-    old = [pod for pod in seen.pods if pod.agent and pod.agent.base.image not in {*images, ""}]
-    return seen.workload.rolling and bool(images and old)
+    agents = [pod.agent for pod in seen.pods if pod.agent]
+    old = [agent for agent in agents if agent.base.image not in {*images, ""}]
+    # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
+    # the program of their own image is an older version.
+    is_left = seen.follows_workload and not seen.followed_image
+    came_hot = is_left and any(agent.revision != IMAGE_REVISION for agent in old)
+    return bool(images and old) and (seen.workload.rolling or came_hot)
 
 
 def comes_first(seen: Observation, status: HotUpgradeStatus, target: Target) -> bool:

@@ -12,11 +12,10 @@ from hotupgrade_operator.model.revisions import Desired
 from hotupgrade_operator.model.standing import (
     Standing,
     Standings,
-    fetch_failed,
     found_other_libraries,
 )
 from hotupgrade_operator.rollout import analysis_step
-from hotupgrade_operator.rollout.blockers import hand_over_failed
+from hotupgrade_operator.rollout.blockers import copy_failed, hand_over_failed
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.fallback import token_of
 from hotupgrade_operator.rollout.image_copies import copy_problem
@@ -40,14 +39,14 @@ def find_rejection(
     """The first failed pod, then the analysis, then the deadline."""
     revision = desired.target.revision
     hot_only = seen.spec.strategy.type is StrategyType.HOT_ONLY
-    rolls_instead = bool(seen.followed_image) and not hot_only  # see validation/hot_obstacles.py
+    rolls_instead = bool(seen.followed_image) and not hot_only  # a new pod needs no copy
     for pod, standing in standings:
         progress = pod.agent.progress if pod.agent else None
         # Only a workload with the program's image gives its new pods the libraries of that.
         lasting = found_other_libraries(pod) is not None and not seen.followed_image
         if hand_over_failed(pod, standing) and not (hot_only or lasting):
             continue  # the new version may be good: a rolling update brings it to the pod
-        if rolls_instead and fetch_failed(pod):
+        if rolls_instead and copy_failed(pod, standing):
             continue
         if standing is Standing.RUNNING and not rolls_instead and (why := copy_problem(pod, now)):
             return Rejection(revision, pod.name, FailureReason.FETCH_FAILED.value, why)

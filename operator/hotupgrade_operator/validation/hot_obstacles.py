@@ -1,12 +1,13 @@
-"""What keeps a followed image from running pods, besides its files. A rolling update brings it."""
+"""What keeps a followed image from running pods, besides its files. A rolling update brings it.
+
+The agents are not read yet at this point. What they report is in rollout/blockers.py.
+"""
 
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.resource import Artifact
-from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import Observation, PodObservation
-from hotupgrade_operator.model.standing import fetch_failed
 
 
 def of_template(seen: Observation) -> str:
@@ -23,16 +24,14 @@ def of_pods(seen: Observation, artifact: Artifact | None) -> str:
     source = image_source(artifact)
     if source is None:
         return ""
-    revision, copiers = revision_of(artifact), f"{PREFIX}{copy_name(source)}-"
-    found = ((pod, _of_pod(pod, revision, copiers)) for pod in seen.pods if not pod.is_ending)
+    copiers = f"{PREFIX}{copy_name(source)}-"
+    found = ((pod, _of_pod(pod, copiers)) for pod in seen.pods if not pod.is_ending)
     return next((f"{pod.name} cannot get a copy: {why}" for pod, why in found if why), "")
 
 
-def _of_pod(pod: PodObservation, revision: str, copiers: str) -> str:
+def _of_pod(pod: PodObservation, copiers: str) -> str:
     """copiers: how the names of the containers begin that copy this revision."""
     if pod.image_container_forbidden:
         return pod.image_container_error
-    if (failed := fetch_failed(pod)) and failed.revision == revision:
-        return failed.message
     own = [each for each in pod.image_containers if each.name.startswith(copiers)]
     return own[-1].problem if own and own[-1].finished_at else ""

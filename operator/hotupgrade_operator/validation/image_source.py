@@ -24,6 +24,7 @@ from hotupgrade_operator.model.image_source import (
     with_digest,
 )
 from hotupgrade_operator.model.observation import ImageCheck, Observation, Refusal
+from hotupgrade_operator.model.revisions import is_rejected
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.validation import hot_obstacles
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
@@ -65,6 +66,10 @@ def _rolled_out(seen: Observation) -> ResolvedImage:
 def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     if source.path and not source.path.startswith("/"):
         return _refused(seen, _without_path(seen, source))
+    if is_resolved(source, seen.status.image):
+        known = _resolved(seen, seen.status.image)
+        if is_rejected(seen.status, revision_of(known.spec.artifact), seen.generation):
+            return known  # no obstacle may lead to a rolling update with this image
     compared, check = compare(seen, source), _check(seen, source)
     if seen.workload.held and (why := hot_obstacles.of_template(seen)):
         return _for_new_pods(seen, check, why)
@@ -74,7 +79,7 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     if compared.image is not None:
         resolved = _resolved(seen, compared.image)
         may_roll = seen.workload.held and seen.spec.strategy.type is not StrategyType.HOT_ONLY
-        goes_hot = may_roll and not compared.image.refused and not _is_rejected(resolved)
+        goes_hot = may_roll and not compared.image.refused
         why = hot_obstacles.of_pods(seen, resolved.spec.artifact) if goes_hot else ""
         return _for_new_pods(replace(seen, comparisons=()), check, why) if why else resolved
     if compared.unavailable:
@@ -84,11 +89,6 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
         text += f"; the last try failed: {error}"
     return _refused(seen, Refusal(Reason.RESOLVING_IMAGE, text, temporary=True))
-
-
-def _is_rejected(seen: Observation) -> bool:
-    """Then no obstacle must lead to a rolling update."""
-    return seen.status.rejected_revision == revision_of(seen.spec.artifact)
 
 
 def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource) -> Observation:

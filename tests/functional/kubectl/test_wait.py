@@ -17,12 +17,12 @@ WAIT = ("status", "web", "--wait", "--namespace", "default", "--timeout", "1")
 WAIT_LONG = (*WAIT[:-1], "60")
 
 
-async def follow(plugin: Plugin, condition: str, image: str) -> None:
+async def follow(plugin: Plugin, condition: str, image: str, **more) -> None:
     """Makes a HotUpgrade that follows its workload's image, with a status about this one."""
     conditions = [{"type": condition, "status": "True", "reason": "", "message": ""}]
     status = {"conditions": conditions, "observedGeneration": 1, "image": {"ref": image}}
     spec = {**SPEC, "artifact": {"source": {"oci": {}}}}
-    body = {"metadata": {"name": "web"}, "spec": spec, "status": status}
+    body = {"metadata": {"name": "web"}, "spec": spec, "status": status | more}
     await plugin.server.put(kind_of("hotupgrades"), "default", body)
 
 
@@ -65,6 +65,12 @@ async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin)
     assert (await plugin.run(*WAIT)).code == 1
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
     assert (await plugin.run(*WAIT)).code == 0
+
+
+async def test_wait_does_not_succeed_while_no_pod_with_the_followed_image_is_ready(plugin):
+    await follow(plugin, "Ready", "web:2", pods=1, readyPods=0)
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
+    assert (await plugin.run(*WAIT)).code == 1
 
 
 async def test_wait_outlasts_a_restart_of_the_api_server(plugin: Plugin) -> None:
