@@ -33,6 +33,11 @@ def test_one_command_and_one_rolling_update_then_images_go_hot(
     namespace.kubectl("rollout", "status", "deployment/web", "--timeout=120s")
     namespace.until("the first image is stable", lambda: namespace.status("web").stable_images, 120)
     assert len(namespace.cluster.list("replicaset", namespace.name)) == 2
+    # They have no preStop sleep, so they refuse connections until kube-proxy has removed them.
+    namespace.until(
+        "the pods without a launcher are gone",
+        lambda: len(namespace.cluster.list("pod", namespace.name)) == 2,
+    )
     before = [pod.identity for pod in namespace.pods("web")]
 
     def versions() -> list[str]:
