@@ -33,7 +33,6 @@ from hotupgrade_operator.kube.ownership import (
 )
 
 ENDED = ("Failed", "Succeeded")  # phases
-NO_IMAGE = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")  # why a container waits
 
 
 class _Annotations(msgspec.Struct, frozen=True, gc=False):
@@ -153,20 +152,16 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def crashing(self) -> tuple[str, ...]:
         """The containers that the kubelet restarts with a back-off, because they crash."""
-        return tuple(
-            each.name
-            for each in self.status.container_statuses
-            if each.state.waiting and each.state.waiting.reason == "CrashLoopBackOff"
-        )
+        return self._waiting_for("CrashLoopBackOff")
 
     @property
     def without_image(self) -> tuple[str, ...]:
         """The containers that cannot start, because their node cannot pull the image."""
-        return tuple(
-            each.name
-            for each in self.status.container_statuses
-            if each.state.waiting and each.state.waiting.reason in NO_IMAGE
-        )
+        return self._waiting_for("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
+
+    def _waiting_for(self, *reasons: str) -> tuple[str, ...]:
+        waiting = ((each.name, each.state.waiting) for each in self.status.container_statuses)
+        return tuple(name for name, why in waiting if why and why.reason in reasons)
 
     @property
     def boot_problem(self) -> str:
