@@ -53,7 +53,7 @@ var ofRuntime = []string{
 	"/run/.containerenv", "/var/run/secrets",
 }
 
-// ofBuild are written anew by each build, and no server reads them. The patterns match the end of a path. Other caches
+// ofBuild are rewritten by each build, and no server reads them. The patterns match the end of a path. Other caches
 // count: ~/.cache may hold a model or a browser.
 var ofBuild = []string{
 	"/var/cache/apt", "/var/cache/apk", "/var/cache/debconf", "/var/cache/dnf", "/var/cache/yum", "/var/cache/ldconfig",
