@@ -29,12 +29,14 @@ from typing import Annotated
 import msgspec
 
 from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import Base, Id, LauncherStatus
 from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.restart import Configuration, ObjectChanges
 from hotupgrade_api.scalars import Bytes, Percent, UnixSeconds
+from hotupgrade_api.twin import Launchers, Role
 from hotupgrade_api.wire import Wire
 
 __all__ = [
@@ -188,6 +190,7 @@ class Progress(Wire, frozen=True, kw_only=True):
     retired: bool = False  # while it holds: the old process is drained on request
     probation: bool = False  # unproven after the window: the old process is drained first
     no_users: bool = False  # no user was seen before the commit
+    awaits: Role | None = None  # this container is idle, and must get the revision's image
 
 
 class AgentStatus(Wire, frozen=True, kw_only=True):
@@ -213,6 +216,7 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     store_room_bytes: Bytes | None = None  # free space; None: older agent
     watchable: bool = False  # it answers /v1/watch; False: older agent
     objects: ObjectChanges | None = None  # None: it watches no ConfigMap or Secret
+    launchers: Launchers | None = None  # None: the pod has no twin
     v: int = 1
 
 
@@ -234,16 +238,3 @@ class AgentErrorCode(StrEnum):
 class AgentError(Wire, frozen=True, kw_only=True):
     code: AgentErrorCode
     message: str
-
-
-class BootConfig(Wire, frozen=True, kw_only=True):
-    """What a new pod runs: JSON in the environment variable HOTUPGRADE_BOOT, set by the webhook.
-
-    revision `image`: nothing is fetched. base: the image that the revision was made for.
-    """
-
-    revision: str = "image"
-    version: str = ""
-    artifact: Artifact | None = None
-    base: Base = Base()
-    on_fetch_failure: str = "Wait"

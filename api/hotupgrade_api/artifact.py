@@ -20,6 +20,11 @@ class HttpSource(Wire, frozen=True, kw_only=True):
     Everyone who can read the HotUpgrade can read the URL: put a password into secretRef."""
 
 
+class OciScope(StrEnum):
+    PATH = "Path"
+    IMAGE = "Image"
+
+
 class OciSource(Wire, frozen=True, kw_only=True):
     """A file or folder in a container image. The node pulls the image, as for any container."""
 
@@ -29,6 +34,10 @@ class OciSource(Wire, frozen=True, kw_only=True):
     path: str = ""
     """Its absolute path in the image. Default: the path that it replaces. For a followed image
     without `replaces`: the file or folder that contains the differences."""
+    scope: OciScope = OciScope.PATH
+    """Path: the file or folder is copied into the app's container. Image: the new process runs in
+    the whole new image, and the pod gets a second container for that. Only for a followed image,
+    without `path` and `replaces`."""
 
 
 class S3Source(Wire, frozen=True, kw_only=True):
@@ -124,3 +133,9 @@ class Artifact(Wire, frozen=True, kw_only=True):
     """Nothing: a hot upgrade is possible. Restart: the pods must be replaced."""
     size_limit_bytes: Annotated[int, msgspec.Meta(ge=1, le=1 << 36)] = 1 << 30
     """A larger file is not fetched. The files in an archive may take as much, too."""
+
+
+def is_whole_image(artifact: Artifact | None) -> bool:
+    """Whether its scope is Image."""
+    oci = artifact.source.oci if artifact and artifact.source else None
+    return oci is not None and oci.scope is OciScope.IMAGE

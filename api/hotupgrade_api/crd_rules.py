@@ -40,6 +40,14 @@ RULES: Rules = {
         }
     ],
     "Source": [_one_of("http", "oci", "s3")],
+    "OciSource": [
+        {
+            "rule": "!has(self.scope) || self.scope != 'Image' || "
+            "(!has(self.ref) || self.ref == '') && (!has(self.path) || self.path == '')",
+            "message": "ref and path must not be set with scope Image, which brings the whole "
+            "image of the workload",
+        }
+    ],
     "Artifact": [
         _one_of("source", "platforms"),
         {

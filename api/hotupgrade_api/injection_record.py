@@ -20,6 +20,9 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     restart: the pod has the configuration of every restart up to this number. restart_on: the kinds
     of objects that its agent watches.
 
+    twin: the name of the twin's container. no_twin: why the pod has none, although its scope was
+    Image.
+
     pod_resources, pull_secrets: what a removal of the injection must restore: the pod's `resources`
     before it, and the names that it added to `imagePullSecrets`.
     """
@@ -39,4 +42,6 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     secrets: list[str] = []
     restart: int = 0
     restart_on: list[str] = []
+    twin: str = ""
+    no_twin: str = ""
     v: int = 1

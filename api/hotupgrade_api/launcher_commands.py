@@ -87,6 +87,8 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     otherwise it waits for `promote`. If the memory limit leaves less than the old process uses, the
     upgrade is rolled back at once with MemoryHeadroom, except with ignore_memory. Several upgrades
     can exist at a time if all were started with hold, until one of them has weight 100.
+
+    An idle launcher needs the other end of the link of GiveCommand, attached in the same way.
     """
 
     upgrade: Id
@@ -99,6 +101,14 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     auto_promote: bool = False
     ignore_memory: bool = False
     hold: bool = False
+    v: int = VERSION
+
+
+class GiveCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="give"):
+    """Let the launcher of the other container take the sockets. The link is attached to the line
+    (SCM_RIGHTS): one end of a SOCK_SEQPACKET socket pair. Nothing changes until that launcher asks.
+    Send it only to a launcher that has reported `pairing`."""
+
     v: int = VERSION
 
 
@@ -163,6 +173,7 @@ class ReexecCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="r
 LauncherCommand = (
     StatusCommand
     | StartCommand
+    | GiveCommand
     | WeightCommand
     | RetireCommand
     | PromoteCommand

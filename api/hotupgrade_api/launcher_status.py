@@ -6,6 +6,7 @@ from typing import Annotated
 import msgspec
 
 from hotupgrade_api.scalars import Bytes, UnixSeconds
+from hotupgrade_api.twin import Pairing
 from hotupgrade_api.wire import Wire
 
 VERSION = 1  # of the protocol
@@ -136,6 +137,7 @@ class ProcessGeneration(Wire, frozen=True, kw_only=True):
     cpu_seconds: float = 0.0  # at the last `measure`, including its workers
     # Accepted connections, at the last `measure`; with several weights an estimate. None: unknown.
     accepted: int | None = None
+    remote: bool = False  # it runs in the other container; pid is 0
 
 
 class UpgradeStatus(Wire, frozen=True, kw_only=True):
@@ -186,4 +188,5 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     beside: list[UpgradeStatus] = []  # others that were not finished when it started
     memory_bytes: Bytes = 0
     memory_limit_bytes: Bytes = 0
+    pairing: Pairing | None = None  # None: the pod has no twin
     v: int = VERSION

@@ -20,6 +20,8 @@
   runs; then the native sidecar AGENT_CONTAINER, `hotupgrade-launcher supervise -- hotupgrade-agent
   serve`
 - the app's command, prefixed with `STORE_PATH/bin/hotupgrade-launcher run --`; its args stay
+- with scope Image, the twin (twin.py) as the last container. It has TWIN_SOCKET_VOLUME at
+  SOCKET_DIR, and the agent has that at TWIN_SOCKET_DIR. So neither app reaches the other launcher
 """
 
 INSTALL_CONTAINER = "hotupgrade-install"
@@ -29,6 +31,7 @@ AGENT_CONTAINER = "hotupgrade-agent"
 
 STORE_VOLUME = "hotupgrade-store"
 SOCKET_VOLUME = "hotupgrade-socket"
+TWIN_SOCKET_VOLUME = "hotupgrade-twin-socket"
 TOKEN_VOLUME = "hotupgrade-token"  # noqa: S105  (a volume's name)
 NO_TOKEN_VOLUME = "hotupgrade-no-token"  # noqa: S105  (a volume's name)
 SECRET_VOLUME = "hotupgrade-secret"  # noqa: S105  (a volume's name)
@@ -38,6 +41,8 @@ WATCHED_VOLUME = "hotupgrade-watched"
 STORE_PATH = "/hotupgrade/store"
 SOCKET_DIR = "/hotupgrade/run"
 SOCKET_PATH = SOCKET_DIR + "/launcher.sock"
+TWIN_SOCKET_DIR = "/hotupgrade/twin"
+TWIN_SOCKET_PATH = TWIN_SOCKET_DIR + "/launcher.sock"
 TOKEN_DIR = "/hotupgrade/token"  # noqa: S105  (a path)
 TOKEN_PATH = TOKEN_DIR + "/token"
 # Kubernetes mounts the pod's token here, unless the container mounts something else.
@@ -62,12 +67,17 @@ ENV_IMAGE = "HOTUPGRADE_IMAGE"  # the container's image string, the first half o
 ENV_PEER_UIDS = "HOTUPGRADE_PEER_UIDS"  # "any": agents and apps may have any UID (OpenShift)
 # What the other containers request. Only if the pod has a memory limit and the app has none.
 ENV_RESERVED_MEMORY = "HOTUPGRADE_RESERVED_MEMORY_BYTES"
+ENV_ROLE = "HOTUPGRADE_ROLE"  # a Role; only in pods with a twin
+ENV_CONTAINER_VERSION = "HOTUPGRADE_CONTAINER_VERSION"  # JSON ContainerVersion; the same
+# The memory that app and twin may use together. Only if the pod has a memory limit of its own.
+ENV_SHARED_MEMORY = "HOTUPGRADE_SHARED_MEMORY_BYTES"
 
 # The agent's and boot's own, beside ENV_SOCKET and ENV_STORE, and those of hotupgrade_api.proxies.
 ENV_POD_NAME = "HOTUPGRADE_POD_NAME"
 ENV_POD_NAMESPACE = "HOTUPGRADE_POD_NAMESPACE"
 ENV_POD_UID = "HOTUPGRADE_POD_UID"
 ENV_POD_IP = "HOTUPGRADE_POD_IP"  # the agent's: a kubelet's probes call the app by it
+ENV_TWIN_SOCKET = "HOTUPGRADE_TWIN_SOCKET"  # the agent's; only in pods with a twin
 ENV_HOT_UPGRADE_UID = "HOTUPGRADE_UID"
 ENV_STORE_LIMIT = "HOTUPGRADE_STORE_LIMIT_BYTES"  # the store volume's sizeLimit
 ENV_APP_VOLUMES = "HOTUPGRADE_APP_VOLUMES"  # JSON: where the app's container mounts volumes

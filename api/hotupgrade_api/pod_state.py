@@ -15,6 +15,7 @@ class PodState(StrEnum):
     FLIPPING = "flipping"  # weight 100 was sent
     WATCHING = "watching"  # rollback window: the new process is probed, the old one is kept
     COMMITTING = "committing"  # changes `current`, then promotes
+    RETURNING = "returning"  # promoted in the twin; the app moves back to its own container
     COMMITTED = "committed"  # final
     ROLLING_BACK = "rollingBack"
     FAILED = "failed"  # final; the old version serves

@@ -141,6 +141,15 @@ spec:
                           path:
                             type: string
                             description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
+                          scope:
+                            enum:
+                            - Image
+                            - Path
+                            type: string
+                            description: 'Path: the file or folder is copied into the app''s container. Image: the new process runs in the whole new image, and the pod gets a second container for that. Only for a followed image, without `path` and `replaces`.'
+                        x-kubernetes-validations:
+                        - rule: '!has(self.scope) || self.scope != ''Image'' || (!has(self.ref) || self.ref == '''') && (!has(self.path) || self.path == '''')'
+                          message: ref and path must not be set with scope Image, which brings the whole image of the workload
                       s3:
                         description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                         type: object
@@ -211,6 +220,15 @@ spec:
                                 path:
                                   type: string
                                   description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
+                                scope:
+                                  enum:
+                                  - Image
+                                  - Path
+                                  type: string
+                                  description: 'Path: the file or folder is copied into the app''s container. Image: the new process runs in the whole new image, and the pod gets a second container for that. Only for a followed image, without `path` and `replaces`.'
+                              x-kubernetes-validations:
+                              - rule: '!has(self.scope) || self.scope != ''Image'' || (!has(self.ref) || self.ref == '''') && (!has(self.path) || self.path == '''')'
+                                message: ref and path must not be set with scope Image, which brings the whole image of the workload
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1634,6 +1652,12 @@ spec:
                                 path:
                                   type: string
                                   description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
+                                scope:
+                                  enum:
+                                  - Image
+                                  - Path
+                                  type: string
+                                  description: 'Path: the file or folder is copied into the app''s container. Image: the new process runs in the whole new image, and the pod gets a second container for that. Only for a followed image, without `path` and `replaces`.'
                             s3:
                               description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                               type: object
@@ -1695,6 +1719,12 @@ spec:
                                       path:
                                         type: string
                                         description: 'Its absolute path in the image. Default: the path that it replaces. For a followed image without `replaces`: the file or folder that contains the differences.'
+                                      scope:
+                                        enum:
+                                        - Image
+                                        - Path
+                                        type: string
+                                        description: 'Path: the file or folder is copied into the app''s container. Image: the new process runs in the whole new image, and the pod gets a second container for that. Only for a followed image, without `path` and `replaces`.'
                                   s3:
                                     description: An object in a bucket. An object that is fetched with signed requests. The credentials are AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY in secretRef, or those of the pod's IAM role.
                                     type: object
