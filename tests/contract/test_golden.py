@@ -10,6 +10,7 @@ from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.image_copy import ImageCopy
 from hotupgrade_api.resource import Artifact, HttpSource, Source
 from hotupgrade_api.store_records import RevisionRecord
+from hotupgrade_api.twin import ContainerVersion, Pairing, Part, Role
 
 GOLDEN = Path(__file__).parent / "golden/launcher"
 SHA = "a" * 64
@@ -53,6 +54,7 @@ GENERATION = m.ProcessGeneration(
     connections=8,
     cpu_seconds=0.5,
     accepted=9,
+    remote=True,
 )
 MESSAGES: dict[str, msgspec.Struct] = {
     "command-status": m.StatusCommand(measure=True),
@@ -74,6 +76,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         ignore_memory=True,
         hold=True,
     ),
+    "command-give": m.GiveCommand(),
     "command-weight": m.WeightCommand(upgrade="u1", weight=0),
     "command-retire": m.RetireCommand(upgrade="u1"),
     "command-promote": m.PromoteCommand(upgrade="u1"),
@@ -112,6 +115,12 @@ MESSAGES: dict[str, msgspec.Struct] = {
             beside=[m.UpgradeStatus(id="u0", state=m.UpgradeState.SHIFTED)],
             memory_bytes=5,
             memory_limit_bytes=6,
+            pairing=Pairing(
+                role=Role.TWIN,
+                part=Part.TAKING,
+                container=ContainerVersion(revision="r2", upgrade="u1"),
+                mounted_files=["/etc/app.conf"],
+            ),
         ),
         error=m.LauncherError(code=m.LauncherErrorCode.BUSY, message="busy"),
     ),

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -16,8 +17,13 @@ import (
 	"hotupgrade.io/launcher/internal/sockaddr"
 )
 
-// The operator sets this variable in a pod.
-const imageVariable = "HOTUPGRADE_IMAGE"
+// The operator sets these variables in a pod; all but the first only if the pod has a twin.
+const (
+	imageVariable            = "HOTUPGRADE_IMAGE"
+	roleVariable             = "HOTUPGRADE_ROLE"
+	containerVersionVariable = "HOTUPGRADE_CONTAINER_VERSION"
+	sharedMemoryVariable     = "HOTUPGRADE_SHARED_MEMORY_BYTES"
+)
 
 // defaultFlowIdle is the time after which conntrack and most NATs forget a UDP flow; see nf_conntrack_udp_timeout_stream
 // and RFC 4787, section 4.3.
@@ -31,6 +37,10 @@ type Config struct {
 	OnExit  OnExit
 	Store   string // "": none
 	Image   string // of the container; "" outside of a pod
+
+	Role         protocol.Role // "": the pod has no twin
+	Container    protocol.ContainerVersion
+	SharedMemory int64 // bytes that both containers may use together; 0: each has its own limit
 
 	Socket      string // for commands; "": none
 	SocketGiven bool   // Socket is not the default
@@ -116,6 +126,11 @@ func parseLeniently(options []string, getenv func(string) string) Config {
 // newFlags returns the defaults, and the flags that change them.
 func newFlags(getenv func(string) string) (*Config, *flag.FlagSet) {
 	c := &Config{Store: getenv(storeVariable), Image: getenv(imageVariable), Handoff: protocol.DefaultHandoff, FlowIdle: defaultFlowIdle, OnExit: RestartAlways, CallsItself: true}
+	c.Role, c.Container = protocol.Role(getenv(roleVariable)), protocol.ParseContainerVersion(getenv(containerVersionVariable))
+	if c.Role != protocol.RoleApp && c.Role != protocol.RoleTwin {
+		c.Role = ""
+	}
+	c.SharedMemory, _ = strconv.ParseInt(getenv(sharedMemoryVariable), 10, 64)
 	flags := cli.NewFlags("run")
 	cli.SocketFlag(flags, &c.Socket, getenv)
 	flags.StringVar((*string)(&c.Mode), "mode", string(Auto), "`MODE`: auto, transparent, activation or signal")

@@ -214,6 +214,8 @@ type ProcessGeneration struct {
 	Connections int     `json:"connections,omitempty"` // as of the last measurement
 	CPUSeconds  float64 `json:"cpuSeconds,omitempty"`  // as of the last measurement
 	Accepted    *int64  `json:"accepted,omitempty"`    // as of the last measurement; nil if unknown
+
+	Remote bool `json:"remote,omitempty"` // it runs in the other container, and PID is 0
 }
 
 type UpgradeStatus struct {
@@ -260,6 +262,7 @@ type LauncherStatus struct {
 	Beside           []UpgradeStatus     `json:"beside,omitempty"` // the upgrades other than Upgrade
 	MemoryBytes      int64               `json:"memoryBytes,omitempty"`
 	MemoryLimitBytes int64               `json:"memoryLimitBytes,omitempty"`
+	Pairing          *Pairing            `json:"pairing,omitempty"` // nil if the pod has no twin
 	V                int                 `json:"v,omitempty"`
 }
 
@@ -369,7 +372,7 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 		return c, Refusal(CodeInvalid, "cannot read the command: v is %d, this launcher speaks %d", c.V, Version)
 	}
 	switch c.Command {
-	case "status", "wait", "reopen", "describe":
+	case "status", "wait", "reopen", "describe", "give":
 		return c, nil
 	case "reexec":
 		if c.File == "" || len(c.SHA256) != 64 {
@@ -382,7 +385,7 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 			return c, Refusal(CodeInvalid, "cannot set the weight: weight must be 0 to 100")
 		}
 	default:
-		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
+		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, give, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
 	}
 	if c.Upgrade == "" || len(c.Upgrade) > maxIDLength {
 		return c, Refusal(CodeInvalid, "cannot %s: upgrade must be 1 to %d characters", c.Command, maxIDLength)
