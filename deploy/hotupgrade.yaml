@@ -2747,6 +2747,8 @@ spec:
           value: text
         - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
           value: "false"
+        - name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES
+          value: "false"
         - name: HOTUPGRADE_OPERATOR_AUTOSCALING
           value: "false"
         - name: HOTUPGRADE_OPERATOR_RESIZE_PODS

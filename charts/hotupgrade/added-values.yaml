@@ -20,9 +20,10 @@ gatewayAPI:
 images:
   enabled: false
   follow: false
+  whole: false
 istio:
   propagationSeconds: 12
-keysDigest: 5c18a7b51456
+keysDigest: f78b85c3f355
 logFormat: text
 networkPolicy:
   dnsPorts:

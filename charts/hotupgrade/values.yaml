@@ -74,6 +74,7 @@ tracing:
 images:
   enabled: false  # lets the operator copy artifacts out of container images; docs/upgrade.md
   follow: false  # lets it upgrade pods hot after `kubectl set image`; needs enabled
+  whole: false  # lets it change images of running pods, for scope Image; needs follow; docs/security.md
 
 autoscaling:
   enabled: false  # lets the operator hold autoscalers during upgrades; docs/cluster.md
@@ -127,4 +128,4 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/monitor.m
     enabled: false
     labels: {grafana_dashboard: "1"}
 
-keysDigest: "5c18a7b51456"  # do not set: tells the values of this release from those that --reuse-values kept
+keysDigest: "f78b85c3f355"  # do not set: tells the values of this release from those that --reuse-values kept

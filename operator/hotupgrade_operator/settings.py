@@ -64,6 +64,7 @@ class Settings:
     tracing_headers: str = field(repr=False)  # read at each use, so that a mistake stops nothing
     log_format: str  # also of the agents in new pods
     follow_images: bool  # whether the operator may hold and finish rollouts of workloads
+    whole_images: bool  # whether the operator may change images of running pods
     autoscaling: bool  # whether the operator may patch autoscalers
     resize_pods: bool  # whether the operator may enlarge containers of running pods
     istio: bool  # whether the operator may read and patch VirtualServices and DestinationRules
@@ -115,6 +116,7 @@ class Settings:
             tracing_headers=read.parsed("TRACING_HEADERS", "", str),
             log_format=read.choice("LOG_FORMAT", "text", LOG_FORMATS),
             follow_images=read.flag("FOLLOW_IMAGES"),
+            whole_images=read.flag("WHOLE_IMAGES"),
             autoscaling=read.flag("AUTOSCALING"),
             resize_pods=read.flag("RESIZE_PODS"),
             istio=read.flag("ISTIO"),

@@ -107,6 +107,7 @@ def test_invalid_value_is_named(value: str) -> None:
         ("analysis.prometheus.allowedHosts={http://prometheus:9090}", "must be HOST[:PORT]"),
         ("networkPolicy.apiServer.cidrs={10.0.0.1}", "such as 10.0.0.0/24"),
         ("images.follow=true", "images.enabled must be true"),
+        ("images.enabled=true,images.whole=true", "images.follow must be true"),
     ],
 )
 def test_invalid_value_is_refused_with_a_valid_one(values: str, right: str) -> None:

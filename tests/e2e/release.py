@@ -27,7 +27,8 @@ def install(cluster: Cluster) -> Namespace:
     """Installs the operator in its existing namespace."""
     registry, _, _ = names.REGISTRY.rpartition("/")
     values = [f"image.registry={registry}", "istio.enabled=true", "gatewayAPI.enabled=true"]
-    values += ["images.enabled=true", "images.follow=true", "autoscaling.enabled=true"]
+    values += ["images.enabled=true", "images.follow=true", "images.whole=true"]
+    values += ["autoscaling.enabled=true"]
     values += [f"analysis.prometheus.ports={{9090,{PROTECTED_PORT}}}"]
     values += [f"analysis.webhook.ports={{{GATE_PORT}}}"]
     values += [f"analysis.webhook.allowedHosts={{{NODE_ADDRESS}:{GATE_PORT}}}"]

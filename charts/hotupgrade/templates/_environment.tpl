@@ -54,6 +54,8 @@
 {{- end }}
 - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
   value: {{ .Values.images.follow | quote }}
+- name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES
+  value: {{ .Values.images.whole | quote }}
 - name: HOTUPGRADE_OPERATOR_AUTOSCALING
   value: {{ .Values.autoscaling.enabled | quote }}
 - name: HOTUPGRADE_OPERATOR_RESIZE_PODS
