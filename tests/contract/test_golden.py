@@ -8,6 +8,7 @@ import pytest
 from hotupgrade_api import launcher_messages as m
 from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.image_copy import ImageCopy
+from hotupgrade_api.launcher_commands import GiveCommand
 from hotupgrade_api.resource import Artifact, HttpSource, Source
 from hotupgrade_api.store_records import RevisionRecord
 from hotupgrade_api.twin import ContainerVersion, Pairing, Part, Role
@@ -76,7 +77,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         ignore_memory=True,
         hold=True,
     ),
-    "command-give": m.GiveCommand(),
+    "command-give": GiveCommand(),
     "command-weight": m.WeightCommand(upgrade="u1", weight=0),
     "command-retire": m.RetireCommand(upgrade="u1"),
     "command-promote": m.PromoteCommand(upgrade="u1"),
