@@ -76,10 +76,12 @@ class Launchers(Wire, frozen=True, kw_only=True):
 
 
 class Mounts(Wire, frozen=True, kw_only=True):
-    """The argument of `hotupgrade-launcher fits`: the mount points of the app's container."""
+    """The argument of `hotupgrade-launcher fits`: the mount points of the app's container, and its
+    workingDir."""
 
     files: list[str] = []
     folders: list[str] = []
+    work_dir: str = ""
 
 
 def twin_name(app: str) -> str:

@@ -21,13 +21,14 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
   take --to FILE PATH                 copy a file or folder of a container image to the store
   compare --list FILE | --with FILE JSON
                                       compare two container images, and find what to copy
+  fits JSON                           check that a container image allows these mount points
   selftest                            print what this host allows
   version
 
 Each verb explains its options with --help. --socket PATH (or HOTUPGRADE_SOCKET) names the launcher.
 `
 
-const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, selftest and version"
+const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, fits, selftest and version"
 
 // dispatchOwn runs a command that only this system has. It reports whether there is one with the name.
 func dispatchOwn(command string, rest []string) (code int, found bool) {
@@ -51,6 +52,8 @@ func dispatchOwn(command string, rest []string) (code int, found bool) {
 		return mainTake(rest), true
 	case "compare":
 		return mainCompare(rest), true
+	case "fits":
+		return mainFits(rest), true
 	case "reopen":
 		return mainCommand(command, rest), true
 	}

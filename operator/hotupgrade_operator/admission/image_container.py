@@ -1,5 +1,7 @@
 """The containers that check, compare or copy files of their image, in a pod with the launcher."""
 
+import posixpath
+from collections.abc import Collection
 from typing import Any
 
 import msgspec
@@ -8,6 +10,7 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.image_copy import IMAGES, LISTING, AppContainer, image_digest
 from hotupgrade_api.restart import SETTINGS
 from hotupgrade_api.store_records import LAUNCHER
+from hotupgrade_api.twin import Mounts
 from hotupgrade_operator.admission.agent_user import IMAGE_UID
 from hotupgrade_operator.admission.containers import SECURITY
 from hotupgrade_operator.admission.pod_variables import variables_set_by_pod, variables_with_values
@@ -64,6 +67,20 @@ def comparer(comparison: Comparison, app: Object) -> Object:
     return _as_app(comparison.container, comparison.ref, words, app)
 
 
+def image_checker(name: str, image: str, app: Object, mounted_files: Collection[str]) -> Object:
+    """Fails if the app's container would not start with this image. app: the pod's container.
+    mounted_files: those of its mount points that are not folders."""
+    files = sorted({posixpath.normpath(path) for path in mounted_files})
+    paths = [mount["mountPath"] for mount in app.get("volumeMounts") or []]
+    wanted = {posixpath.normpath(posixpath.join("/", path)) for path in paths}
+    mounts = Mounts(
+        files=files, folders=sorted(wanted - set(files)), work_dir=app.get("workingDir") or ""
+    )
+    words = ["fits", literal(msgspec.json.encode(mounts).decode())]
+    container = _container(name, image, words, _security_of(app))
+    return {**container, "volumeMounts": [{**container["volumeMounts"][0], "readOnly": True}]}
+
+
 def _listing(comparison: Comparison) -> str:
     return f"{STORE_IMAGES}/{comparison.listing}{LISTING}"
 
@@ -83,6 +100,10 @@ def _described(app: Object, wanted: AppContainer) -> AppContainer:
 
 
 def _as_app(name: str, image: str, words: list[str], app: Object) -> Object:
+    return {**_container(name, image, words, _security_of(app)), **variables_set_by_pod(app)}
+
+
+def _security_of(app: Object) -> Object:
     """With the user that the app would have in this image, so it can read what the app can. Of
     root's capabilities, it gets only the one for that, and only if the app has it."""
     own = app.get("securityContext") or {}
@@ -92,7 +113,7 @@ def _as_app(name: str, image: str, words: list[str], app: Object) -> Object:
     dropped = (own.get("capabilities") or {}).get("drop") or []
     if not {"ALL", READS_ALL} & {each.upper().removeprefix("CAP_") for each in dropped}:
         security["capabilities"] = {**security["capabilities"], "add": [READS_ALL]}
-    return {**_container(name, image, words, security), **variables_set_by_pod(app)}
+    return security
 
 
 def _container(name: str, image: str, words: list[str], security: Object) -> Object:
