@@ -3170,8 +3170,8 @@ spec:
 
 ---
 # Source: hotupgrade/templates/admission-images.yaml
-# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that compare
-# their image, or copy a file of it into the store of a pod that has the launcher.
+# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that check or
+# compare their image, or copy a file of it into the store of a pod that has the launcher.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -3228,7 +3228,8 @@ spec:
             own.?configMapRef.name == source.?configMapRef.name && own.?secretRef.name == source.?secretRef.name))))
     message: a container of the operator may only get the names of the variables that the pod's containers have
   - expression: >-
-      variables.added.all(container, container.?command.orValue([]).size() >= 4 &&
+      variables.added.all(container,
+        container.?command.orValue([]).size() >= 4 &&
         container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && (
           container.command[1] == 'take' && (
             container.command[2] == '--check' && container.command.size() == 4 ||
@@ -3243,7 +3244,7 @@ spec:
             container.command[2] == '--list' && container.command.size() == 4 ||
             container.command[2] == '--with' && container.command.size() == 5 && container.command[4].startsWith('{')) &&
           container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}[.]list$')))
-    message: a container of the operator may only copy a path of its image or the pod's settings into the store, or compare its image
+    message: a container of the operator may only copy a path of its image or the pod's settings into the store, or check or compare its image
   - expression: >-
       variables.added.all(container, container.?volumeDevices.orValue([]).size() == 0 &&
         container.?volumeMounts.orValue([]).size() == 1 && container.volumeMounts.all(mount,
@@ -3331,7 +3332,8 @@ spec:
 ---
 # Source: hotupgrade/templates/admission-policy.yaml
 # Restricts which parts of a pod the operator may patch, which RBAC cannot. A stolen token of the
-# operator can therefore not change a pod's spec, status or other labels.
+# operator can therefore not change a pod's spec, status or other labels. With images.whole, it can
+# change two images in the spec.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -3549,7 +3551,7 @@ spec:
 ---
 # Source: hotupgrade/templates/admission-resize.yaml
 # Restricts how the operator may resize a pod, which RBAC cannot: only the memory of one container, in
-# a pod that has its agent.
+# a pod that has its agent. With images.whole, it may move CPU requests between the app and its twin.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -3578,19 +3580,22 @@ spec:
   - name: changed
     expression: >-
       object.spec.containers.filter(container, !oldObject.spec.containers.exists(old, old == container))
+  - name: movesCPU
+    expression: "false"
   validations:
   - expression: >-
       'hotupgrade.io/name' in object.metadata.?labels.orValue({}) &&
       object.spec.?initContainers.orValue([]).exists(container, container.name == 'hotupgrade-agent')
     message: the operator may resize only pods that have its agent
   - expression: >-
-      variables.changed.size() <= 1 &&
+      (variables.changed.size() <= 1 || variables.movesCPU) &&
       object.spec.?initContainers == oldObject.spec.?initContainers &&
       object.spec.?resources == oldObject.spec.?resources &&
       object.spec.?volumes == oldObject.spec.?volumes
     message: the operator may resize only one container of a pod
   # The API server refuses changes of other resources than memory and CPU.
   - expression: >-
+      variables.movesCPU ||
       variables.changed.all(container, oldObject.spec.containers.exists(old, old.name == container.name &&
         old.?resizePolicy == container.?resizePolicy &&
         old.?resources.?requests.?cpu == container.?resources.?requests.?cpu &&

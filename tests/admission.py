@@ -15,7 +15,7 @@ from cel_expr_python import cel
 from tests.chart import Object
 
 EXTENSIONS = cel.NewEnvConfigFromYaml(
-    "extensions: [{name: optional}, {name: two-var-comprehensions}]"
+    "extensions: [{name: optional}, {name: strings}, {name: two-var-comprehensions}]"
 )
 
 

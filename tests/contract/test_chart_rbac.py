@@ -87,6 +87,9 @@ def test_autoscalers_are_the_operators_only_where_the_chart_is_told_so() -> None
 def test_operator_may_resize_pods_only_with_the_chart_value() -> None:
     assert verbs(operators_rules("resize.enabled=true"), "pods/resize") == {"patch"}
     assert verbs(operators_rules(), "pods/resize") == set()
+    follows = "images.enabled=true,images.follow=true"
+    assert verbs(operators_rules(follows), "pods/resize") == set()
+    assert verbs(operators_rules(follows, "images.whole=true"), "pods/resize") == {"patch"}
 
 
 @pytest.mark.parametrize("values", [(), ("images.enabled=true", "images.follow=true")])

@@ -70,6 +70,15 @@ what a hot restart brings: values of env, and the annotations that ask for a res
   message: the operator may not change a ReplicaSet's pods besides their image
 {{- end }}
 
+{{/* The variable `pair`: the app's container and then its twin, before the request; empty if the pod has
+no twin. It is read from the pod's spec, because the operator may write the pod's annotations. */}}
+{{- define "hotupgrade.pair" -}}
+- name: pair
+  expression: >-
+    oldObject.spec.containers.filter(each, each.?env.orValue([]).exists(variable,
+      variable.name == 'HOTUPGRADE_ROLE' && variable.?value.orValue('') in ['app', 'twin']))
+{{- end }}
+
 {{/* (dict "root" $ "policy" SUFFIX): the binding of the policy with this suffix in its name. */}}
 {{- define "hotupgrade.binding" -}}
 apiVersion: admissionregistration.k8s.io/v1

@@ -1,5 +1,5 @@
-# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that compare
-# their image, or copy a file of it into the store of a pod that has the launcher.
+# Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that check or
+# compare their image, or copy a file of it into the store of a pod that has the launcher.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -49,7 +49,12 @@ spec:
             own.?configMapRef.name == source.?configMapRef.name && own.?secretRef.name == source.?secretRef.name))))
     message: a container of the operator may only get the names of the variables that the pod's containers have
   - expression: >-
-      variables.added.all(container, container.?command.orValue([]).size() >= 4 &&
+      variables.added.all(container,
+      {{- if .Values.images.whole }}
+        container.?command.orValue([]).size() == 3 && container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' &&
+        container.command[1] == 'fits' && container.command[2].startsWith('{') ||
+      {{- end }}
+        container.?command.orValue([]).size() >= 4 &&
         container.command[0] == '/hotupgrade/store/bin/hotupgrade-launcher' && (
           container.command[1] == 'take' && (
             container.command[2] == '--check' && container.command.size() == 4 ||
@@ -64,7 +69,7 @@ spec:
             container.command[2] == '--list' && container.command.size() == 4 ||
             container.command[2] == '--with' && container.command.size() == 5 && container.command[4].startsWith('{')) &&
           container.command[3].matches('^/hotupgrade/store/images/[0-9a-f]{16}[.]list$')))
-    message: a container of the operator may only copy a path of its image or the pod's settings into the store, or compare its image
+    message: a container of the operator may only copy a path of its image or the pod's settings into the store, or check or compare its image
   - expression: >-
       variables.added.all(container, container.?volumeDevices.orValue([]).size() == 0 &&
         container.?volumeMounts.orValue([]).size() == 1 && container.volumeMounts.all(mount,

@@ -1,5 +1,6 @@
 # Restricts which parts of a pod the operator may patch, which RBAC cannot. A stolen token of the
-# operator can therefore not change a pod's spec, status or other labels.
+# operator can therefore not change a pod's spec, status or other labels. With images.whole, it can
+# change two images in the spec.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -32,9 +33,34 @@ spec:
     expression: >-
       {{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
         ['app.kubernetes.io/version', 'helm.sh/chart'] : []
+{{- if .Values.images.whole }}
+  {{- include "hotupgrade.pair" . | nindent 2 }}
+  - name: specs
+    expression: "[dyn(object.spec), dyn(oldObject.spec)]"
+  - name: changed
+    expression: object.spec.containers.filter(each, !oldObject.spec.containers.exists(old, old == each))
+  validations:
+  # The API server refuses a change of a container's other fields.
+  - expression: >-
+      variables.specs.all(one, variables.specs.all(other,
+        one.all(key, key == 'containers' || key in other && one[key] == other[key]))) &&
+      variables.changed.all(each, variables.pair.size() == 2 && variables.pair.exists(old, old.name == each.name))
+    message: the operator may not change a pod's spec, except for the image of the app's container and of its twin
+  - expression: >-
+      variables.changed.size() <= 1 && variables.changed.all(each, each.image.matches('^[^@]+@sha256:[0-9a-f]{64}$'))
+    message: the operator may change one image at a time, to one with a digest
+  # admission-whole-images.yaml compares the image with the template of such a workload.
+  - expression: >-
+      variables.changed.size() == 0 || 'hotupgrade.io/name' in variables.oldLabels &&
+      oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.apiVersion == 'apps/v1' && (
+        owner.kind in ['StatefulSet', 'DaemonSet'] ||
+        owner.kind == 'ReplicaSet' && 'pod-template-hash' in variables.oldLabels))
+    message: the operator may change images only in pods of a Deployment, StatefulSet or DaemonSet with a HotUpgrade
+{{- else }}
   validations:
   - expression: object.spec == oldObject.spec
     message: the operator may not change a pod's spec
+{{- end }}
   - expression: object.?status == oldObject.?status
     message: the operator may not change a pod's status
   - expression: >-

@@ -26,7 +26,7 @@ rules:
   verbs:
   - list  # the pods of a HotUpgrade, and the pods that a NetworkPolicy names as peers
   - watch  # new, ready and ended pods start a reconcile
-  - patch  # sets labels and annotations of hotupgrade.io; an admission policy refuses other changes
+  - patch  # sets labels and annotations of hotupgrade.io{{ if .Values.images.whole }}, and two images{{ end }}; an admission policy refuses other changes
 {{- if .Values.images.enabled }}
 - apiGroups: [""]
   resources: [pods/ephemeralcontainers]
@@ -39,11 +39,11 @@ rules:
   verbs:
   - get  # the last lines of a failed process, for spec.failureLogLines
 {{- end }}
-{{- if .Values.resize.enabled }}
+{{- if or .Values.resize.enabled .Values.images.whole }}
 - apiGroups: [""]
   resources: [pods/resize]
   verbs:
-  - patch  # gives a container memory for a second process; an admission policy refuses other changes
+  - patch  # gives a second process memory, or a twin a part of the CPU request; an admission policy refuses other changes
 {{- end }}
 - apiGroups: [""]
   resources: [limitranges]

@@ -1,0 +1,68 @@
+{{- if .Values.images.whole }}
+{{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
+{{- $policy := printf "%s-images" (lower $kind) }}
+---
+# The operator may give a running pod only an image that the pod or its {{ $kind }} names. A policy
+# cannot look up a tag, so a name without a digest stands for every image of its repository.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "hotupgrade.operator" $ }}-{{ $policy }}
+  labels:
+    {{- include "hotupgrade.labels" $ | nindent 4 }}
+spec:
+  failurePolicy: Fail
+  paramKind: {apiVersion: apps/v1, kind: {{ $kind }}}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [UPDATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+    {{- include "hotupgrade.byTheOperator" $ | nindent 4 }}
+    - name: of-this-workload
+      expression: >-
+        params != null && oldObject.metadata.?ownerReferences.orValue([]).exists(owner,
+        {{- if eq $kind "Deployment" }}
+          owner.kind == 'ReplicaSet' && (
+            owner.name == params.metadata.name + '-' + oldObject.metadata.labels[?'pod-template-hash'].orValue('') ||
+            params.spec.template.metadata.?labels[?'hotupgrade.io/name'] == oldObject.metadata.labels[?'hotupgrade.io/name']))
+        {{- else }}
+          owner.uid == params.metadata.uid)
+        {{- end }}
+  variables:
+  {{- include "hotupgrade.pair" $ | nindent 2 }}
+  - name: wanted
+    expression: >-
+      object.spec.containers.filter(each,
+        !oldObject.spec.containers.exists(old, old.name == each.name && old.image == each.image)).map(each, each.image)
+  # The webhook writes the hold. The operator may only remove it.
+  - name: good
+    expression: >-
+      [params.metadata.?annotations[?'hotupgrade.io/hold'].orValue('').split('"goodImage":"')].
+        filter(parts, parts.size() > 1).map(parts, parts[1].split('"')[0])
+  - name: named
+    expression: >-
+      params.spec.template.spec.containers.filter(each, each.name == variables.pair[0].name).map(each, each.image) +
+      variables.good + variables.pair.map(each, each.image) +
+      variables.pair[0].env.filter(each, each.name == 'HOTUPGRADE_IMAGE').map(each, each.?value.orValue(''))
+  validations:
+  - expression: >-
+      variables.wanted.all(image, variables.pair.size() == 2 && variables.named.exists(known,
+        (!known.contains('@') || image.endsWith('@' + known.split('@')[1])) &&
+        [[string(image), string(known)].map(each, each.split('@')[0]).map(name,
+          name.lastIndexOf(':') > name.lastIndexOf('/') ? name.substring(0, name.lastIndexOf(':')) : name)].
+        all(repositories, repositories[0] == repositories[1])))
+    message: the operator may set only an image that the pod or its {{ $kind }} names
+---
+{{ include "hotupgrade.binding" (dict "root" $ "policy" $policy) }}
+  paramRef:
+    selector: {}  # every {{ $kind }} of the request's namespace: the operator may remove the label of a hold
+    parameterNotFoundAction: Allow  # Deny would apply before matchConditions, so to every user
+{{- end }}
+{{- end }}

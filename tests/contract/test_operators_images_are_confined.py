@@ -1,0 +1,89 @@
+"""Which images the operator may give a running pod, with images.whole."""
+
+import msgspec
+import pytest
+
+from hotupgrade_demo.object_store import merge
+from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, Hold
+from tests.admission import Policy, Request
+from tests.chart import Object, objects
+from tests.contract.test_operators_rollouts_are_confined import HOT, OPERATOR
+
+ONE, TWO = (f"@sha256:{digit * 64}" for digit in "12")
+REPLICA_SET = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-abc", "uid": "r"}
+
+
+@pytest.fixture(scope="module")
+def policies() -> dict[str, Policy]:
+    return {
+        each["metadata"]["name"].removeprefix("hotupgrade-operator-"): Policy(each)
+        for each in objects("images.enabled=true,images.follow=true,images.whole=true")
+        if each["kind"] == "ValidatingAdmissionPolicy"
+    }
+
+
+def pod(twin: str, owners: tuple[Object, ...] = (REPLICA_SET,)) -> Object:
+    def container(name: str, role: str, image: str) -> Object:
+        env = {"HOTUPGRADE_ROLE": role, "HOTUPGRADE_IMAGE": "first:1"}
+        return {"name": name, "image": image, "env": [{"name": k, "value": env[k]} for k in env]}
+
+    containers = [container("web", "app", f"now:1{ONE}"), container("web-twin", "twin", twin)]
+    metadata = {"labels": {**HOT, "pod-template-hash": "abc"}, "ownerReferences": list(owners)}
+    return {"metadata": metadata, "spec": {"containers": containers}}
+
+
+def deployment(image: str) -> Object:
+    hold = msgspec.json.encode(Hold("web", image, "good:1", "", user='"goodImage":"user"')).decode()
+    containers = [{"name": "logs", "image": "logs:1"}, {"name": "web", "image": image}]
+    return {
+        "metadata": {"name": "web", "uid": "d", "annotations": {ANNOTATION_HOLD: hold}},
+        "spec": {"template": {"metadata": {"labels": HOT}, "spec": {"containers": containers}}},
+    }
+
+
+def refusals(policy: Policy, image: str, workload: Object | None = None, **more) -> list[str]:
+    new, old = pod(image, **more), pod("first:1", **more)
+    return policy.refusals(Request(OPERATOR, "default", new, old, workload))
+
+
+@pytest.mark.parametrize(
+    ("template", "image", "allowed"),
+    [
+        ("next:2", f"next:made-up{TWO}", True),
+        ("next", f"next{TWO}", True),
+        ("host:5000/next", f"host:5000/next:2{TWO}", True),
+        (f"next:2{ONE}", f"next:made-up{ONE}", True),
+        ("next:2", f"first{TWO}", True),
+        ("next:2", f"good{TWO}", True),
+        ("next:2", f"now:made-up{ONE}", True),
+        ("next:2", f"now{TWO}", False),
+        (f"next{ONE}", f"next{TWO}", False),
+        ("next:2", f"next:5000/other{TWO}", False),
+        ("next:2", f"next/other{TWO}", False),
+        ("next:2", f"other/next{TWO}", False),
+        ("host:5000/next", f"host:5001/next{TWO}", False),
+        ("next:2", f"logs{TWO}", False),
+        ("next:2", f"user{TWO}", False),
+    ],
+)
+def test_image_must_be_one_that_pod_or_workload_names(policies, template, image, allowed):
+    assert (not refusals(policies["deployment-images"], image, deployment(template))) == allowed
+
+
+def test_only_the_pods_own_deployment_counts(policies):
+    def refused(name: str, label: str | None) -> bool:
+        template = {"metadata": {"labels": dict.fromkeys(HOT, label)}}
+        change = {"metadata": {"name": name}, "spec": {"template": template}}
+        workload = merge(deployment("next:2"), change)
+        return bool(refusals(policies["deployment-images"], f"other{ONE}", workload))
+
+    assert refused("web", None)
+    assert refused("adopter", "web")
+    assert not refused("other", "other")
+
+
+def test_no_image_changes_in_a_pod_whose_workload_no_policy_reads(policies):
+    assert refusals(policies["pods"], f"first{ONE}") == []
+    for owners in ((), ({**REPLICA_SET, "apiVersion": "batch/v1", "kind": "Job"},)):
+        (refusal,) = refusals(policies["pods"], f"first{ONE}", owners=owners)
+        assert "only in pods of a Deployment" in refusal
