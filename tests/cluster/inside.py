@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import threading
 import time
 import urllib.request
 from functools import partial
@@ -45,6 +46,14 @@ def start(layout: Layout, path: str) -> None:
     components.wait("the filters of policies", node.policies_enforced, "enforcer")
     account = "/api/v1/namespaces/default/serviceaccounts/default"
     components.wait("a service account", lambda: api.get(account) is not None, *relevant)
+    os.mkfifo(layout.back_off)
+    threading.Thread(target=_change_back_off, args=(layout, components), daemon=True).start()
+
+
+def _change_back_off(layout: Layout, components: Components) -> None:
+    with open(os.open(layout.back_off, os.O_RDWR)) as requests:  # as a writer, too: it never ends
+        for line in requests:
+            components.start(node.kubelet(layout, line.strip()))
 
 
 def run(layout: Layout, command: list[str]) -> int:

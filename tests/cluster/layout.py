@@ -51,6 +51,11 @@ class Layout:
         return self.data / "ready"
 
     @property
+    def back_off(self) -> Path:
+        """A named pipe. A line restarts the kubelet with this longest back-off, such as `5m0s`."""
+        return self.data / "back-off"
+
+    @property
     def pki(self) -> Path:
         return self.data / "pki"
 

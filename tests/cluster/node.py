@@ -22,6 +22,9 @@ PRIVATE = ("/run", "/var/lib", "/var/log")
 UNIFIED = Path("/sys/fs/cgroup/unified")
 CRUN = Path(__file__).with_name("crun-any-version")
 RUNC = "runc"  # the handler for a RuntimeClass; other pods use crun, which takes less CPU time
+# The longest wait before a container restarts, as the kubelet prints it. Tests that kill processes
+# need the short one. The default begins with 10 s.
+SHORT_BACK_OFF, DEFAULT_BACK_OFF = "1s", "5m0s"
 NETWORK = (
     "ip link set lo up",
     "ip link add node type bridge",
@@ -55,9 +58,9 @@ def containerd(layout: Layout) -> list[str]:
     return ["containerd", "--config", str(file)]
 
 
-def kubelet(layout: Layout) -> list[str]:
+def kubelet(layout: Layout, back_off: str = SHORT_BACK_OFF) -> list[str]:
     file = layout.data / "kubelet.json"
-    file.write_text(json.dumps(_kubelet_config(layout)))
+    file.write_text(json.dumps(_kubelet_config(layout, back_off)))
     return [
         "kubelet",
         f"--config={file}",
@@ -136,7 +139,7 @@ def _pod_network(layout: Layout) -> dict[str, object]:
     return {"cniVersion": "0.4.0", "name": "pods", "plugins": [bridge]}
 
 
-def _kubelet_config(layout: Layout) -> dict[str, object]:
+def _kubelet_config(layout: Layout, back_off: str) -> dict[str, object]:
     return {
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
@@ -147,7 +150,7 @@ def _kubelet_config(layout: Layout) -> dict[str, object]:
         "failSwapOn": False,
         "enforceNodeAllocatable": ["pods"],
         "evictionHard": {"memory.available": "0%"},  # other programs share disk and memory
-        "crashLoopBackOff": {"maxContainerRestartPeriod": "1s"},  # for tests that kill processes
+        "crashLoopBackOff": {"maxContainerRestartPeriod": back_off},
         "imageGCHighThresholdPercent": 100,
         "authentication": {
             "anonymous": {"enabled": False},

@@ -24,9 +24,13 @@ class Components:
         self._running: dict[str, subprocess.Popen[bytes]] = {}
 
     def start(self, command: list[str], name: str = "") -> None:
-        """name: for the log, by default the program."""
+        """name: for the log, by default the program. It replaces a component of that name."""
         name = name or command[0]
-        with (self._logs / f"{name}.log").open("wb") as log:
+        before = self._running.get(name)
+        if before:
+            before.kill()
+            before.wait()
+        with (self._logs / f"{name}.log").open("ab" if before else "wb") as log:
             self._running[name] = subprocess.Popen(
                 command, env=self._environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )

@@ -10,10 +10,12 @@ from pathlib import Path
 import pytest
 
 from tests.cluster.layout import DATA_VARIABLE, Layout
+from tests.cluster.node import DEFAULT_BACK_OFF, SHORT_BACK_OFF
 from tests.e2e.alertmanager import Alertmanager
 from tests.e2e.alertmanager import alertmanager as run_alertmanager
 from tests.e2e.artifacts import NAMESPACE, Artifacts
 from tests.e2e.cluster import Cluster, until
+from tests.e2e.kubelet import set_back_off
 from tests.e2e.mesh import Mesh, install_crds
 from tests.e2e.mesh import mesh as run_mesh
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
@@ -67,6 +69,15 @@ def images(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
     folder = tmp_path_factory.mktemp("registry")
     with run_registry(folder, cluster.layout.logs / "registry.log") as running:
         yield running
+
+
+@pytest.fixture(scope="module")
+def real_back_off(operator: Namespace) -> Iterator[None]:
+    """For the tests of a file, the kubelet waits from 10 s to 5 min before it restarts a container
+    again, as in any other cluster."""
+    set_back_off(operator, DEFAULT_BACK_OFF)
+    yield
+    set_back_off(operator, SHORT_BACK_OFF)
 
 
 @pytest.fixture(scope="module")
