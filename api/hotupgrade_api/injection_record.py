@@ -23,8 +23,9 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     twin: the name of the twin's container. no_twin: why the pod has none, although its scope was
     Image.
 
-    pod_resources, pull_secrets: what a removal of the injection must restore: the pod's `resources`
-    before it, and the names that it added to `imagePullSecrets`.
+    pod_resources, pull_secrets, probes: what a removal of the injection must restore: the pod's
+    `resources` before it (empty: it had none), the names that it added to `imagePullSecrets`, and
+    the probes of the app's container that were changed for the twin.
     """
 
     container: str = ""
@@ -44,4 +45,5 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     restart_on: list[str] = []
     twin: str = ""
     no_twin: str = ""
+    probes: dict[str, dict[str, Any]] = {}
     v: int = 1

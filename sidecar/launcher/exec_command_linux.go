@@ -22,13 +22,15 @@ const (
 	exitCannotRun   = 127 // as in a shell
 )
 
+var errIdle = errors.New("cannot run a command: this container is idle, and the app runs in the other one of the pod")
+
 // mainExec runs a command with the files, the variables and the working directory of the serving version.
 func mainExec(args []string) int {
 	var socket string
 	var orImage bool
 	flags := cli.NewFlags("exec")
 	cli.SocketFlag(flags, &socket, os.Getenv)
-	flags.BoolVar(&orImage, "or-image", false, "if the launcher does not respond, run the command with the files of the image")
+	flags.BoolVar(&orImage, "or-image", false, "if the launcher does not respond, run the command with the files of the image; in an idle container, run nothing")
 	if err := flags.Parse(args); err != nil {
 		return cli.UsageError(err)
 	}
@@ -37,6 +39,9 @@ func mainExec(args []string) int {
 		return cli.UsageError(errors.New("cannot run a command: exec -- COMMAND [ARG...] is right"))
 	}
 	serving, err := describeServing(socket)
+	if errors.Is(err, errIdle) && orImage {
+		return 0 // a probe or hook is for the app's process
+	}
 	if err == nil {
 		words, err = enter(serving, words)
 	} else if orImage {
@@ -55,13 +60,22 @@ func mainExec(args []string) int {
 
 func describeServing(socket string) (*protocol.Serving, error) {
 	for deadline := time.Now().Add(describeTimeout); ; time.Sleep(describePause) {
+		part := protocol.PartAlone
+		if hasTwin() {
+			part = partOf(askStatus(socket, deadline))
+		}
+		if part == protocol.PartIdle {
+			return nil, errIdle
+		}
 		var serving *protocol.Serving
 		c, err := dialLauncher(socket)
 		if err == nil {
 			serving, err = c.Describe(deadline)
 			_ = c.Close()
 		}
-		if err == nil || socket == "" || time.Until(deadline) < describePause {
+		// During a move, the serving process may be in the other container for longer than a probe can wait.
+		moving := part == protocol.PartGiving || part == protocol.PartTaking
+		if err == nil || moving || socket == "" || time.Until(deadline) < describePause {
 			return serving, err
 		}
 	}

@@ -22,13 +22,14 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
   compare --list FILE | --with FILE JSON
                                       compare two container images, and find what to copy
   fits JSON                           check that a container image allows these mount points
+  hook --sleep SECONDS | --ready PORT a container's hook in a pod with a twin
   selftest                            print what this host allows
   version
 
 Each verb explains its options with --help. --socket PATH (or HOTUPGRADE_SOCKET) names the launcher.
 `
 
-const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, fits, selftest and version"
+const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, fits, hook, selftest and version"
 
 // dispatchOwn runs a command that only this system has. It reports whether there is one with the name.
 func dispatchOwn(command string, rest []string) (code int, found bool) {
@@ -54,6 +55,8 @@ func dispatchOwn(command string, rest []string) (code int, found bool) {
 		return mainCompare(rest), true
 	case "fits":
 		return mainFits(rest), true
+	case "hook":
+		return mainHook(rest), true
 	case "reopen":
 		return mainCommand(command, rest), true
 	}

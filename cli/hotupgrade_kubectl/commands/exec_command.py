@@ -4,9 +4,15 @@ kubectl makes the connection, so terminal, login and rights are those of `kubect
 """
 
 import argparse
+import asyncio
 import os
+from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import Sequence
 
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_api.pod_layout import STORE_PATH
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_kubectl.client.cluster import Cluster
@@ -14,6 +20,7 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.pod import Pod
 
 HELP = "run a command in the serving version: exec NAME [OPTIONS] -- COMMAND"
+LAUNCHER_PATH = f"{STORE_PATH}/{LAUNCHER}"
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -27,8 +34,11 @@ async def run(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """Replaces this process by kubectl. Raises CommandFailed."""
     ref = (await cluster.hot_upgrade(arguments.name)).spec.workload_ref
     pods = [pod for pod in await cluster.pods(arguments.name) if pod.is_of(ref)]
-    words = kubectl_words(_choose(pods, arguments), cluster.namespace, arguments)
+    pod = _choose(pods, arguments)
     try:
+        in_twin = pod.record.twin and await _twin_serves(pod, cluster.namespace, arguments)
+        container = pod.record.twin if in_twin else pod.record.container
+        words = kubectl_words(pod, container, cluster.namespace, arguments)
         os.execvp(words[0], words)  # noqa: S606  (no shell reads the user's words)
     except OSError as error:
         raise CommandFailed(f"cannot run kubectl: {error.strerror}") from error
@@ -43,18 +53,38 @@ def _choose(pods: Sequence[Pod], arguments: argparse.Namespace) -> Pod:
     return min(found, key=lambda pod: pod.state != "Ready")
 
 
-def kubectl_words(pod: Pod, namespace: str, arguments: argparse.Namespace) -> list[str]:
+async def _twin_serves(pod: Pod, namespace: str, arguments: argparse.Namespace) -> bool:
+    """False if its launcher does not answer: the command itself then shows why."""
+    options = _options(pod.record.twin, namespace, arguments)
+    words = ["exec", *options, pod.name, "--", LAUNCHER_PATH, "status", "--json"]
+    kubectl = await asyncio.create_subprocess_exec(
+        "kubectl", *words, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL
+    )
+    try:
+        status = decode((await kubectl.communicate())[0], LauncherStatus)
+    except msgspec.DecodeError:
+        return False
+    return any(g.state is ProcessState.SERVING and not g.remote for g in status.generations)
+
+
+def kubectl_words(
+    pod: Pod, container: str, namespace: str, arguments: argparse.Namespace
+) -> list[str]:
     """A pod without a launcher runs its image's version."""
+    options = _options(container, namespace, arguments)
+    options += [f"--{name}" for name in ("stdin", "tty") if getattr(arguments, name)]
+    launcher = [LAUNCHER_PATH, "exec", "--"] if pod.is_injected else []
+    return ["kubectl", "exec", *options, pod.name, "--", *launcher, *arguments.command]
+
+
+def _options(container: str, namespace: str, arguments: argparse.Namespace) -> list[str]:
     values = {
         "namespace": namespace,
         "context": arguments.context,
         "kubeconfig": arguments.kubeconfig,
         "as": arguments.as_user,
         "as-uid": arguments.as_uid,
-        "container": pod.record.container,
+        "container": container,
     }
     options = [f"--{name}={value}" for name, value in values.items() if value]
-    options += [f"--as-group={group}" for group in arguments.as_group]
-    options += [f"--{name}" for name in ("stdin", "tty") if getattr(arguments, name)]
-    launcher = [f"{STORE_PATH}/{LAUNCHER}", "exec", "--"] if pod.is_injected else []
-    return ["kubectl", "exec", *options, pod.name, "--", *launcher, *arguments.command]
+    return options + [f"--as-group={group}" for group in arguments.as_group]

@@ -22,6 +22,11 @@ class _Reference(msgspec.Struct, frozen=True):
 class _Resources(msgspec.Struct, frozen=True, omit_defaults=True):
     limits: dict[str, str | int | float] = {}
     requests: dict[str, str | int | float] = {}
+    claims: list[Present] = []
+
+
+class _RestartRule(msgspec.Struct, frozen=True):
+    action: str = ""
 
 
 class _Security(msgspec.Struct, frozen=True, rename="camel"):
@@ -89,7 +94,7 @@ class Container(msgspec.Struct, frozen=True, rename="camel"):
     lifecycle: Lifecycle | None = None
     security_context: _Security | None = None
     restart_policy: str = ""
-    restart_policy_rules: list[Present] = []
+    restart_policy_rules: list[_RestartRule] = []
 
     def words(self, command: list[str]) -> list[str] | None:
         """The command that it runs; None if unknown. command: the default, from the HotUpgrade."""

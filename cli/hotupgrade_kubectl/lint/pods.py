@@ -60,6 +60,9 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
     found += _replaces(hot_upgrade, template, record.container, spec)
+    if record.no_twin:
+        message = f"the pods get no twin, so each image needs a rolling update: {record.no_twin}"
+        found.append(workload.finding(CONTAINERS, message, severity=Severity.WARNING))
     return [*found, *_probes(workload, record, spec)]
 
 

@@ -89,21 +89,29 @@ def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) 
 def with_reserved_memory(spec: Object, app: str) -> list[Object]:
     """The containers of an injected pod. If the app shares the pod's memory limit, its launcher is
     told what the others request: a cgroup namespace hides what they use."""
-    sidecars = [c for c in spec["initContainers"] if c.get("restartPolicy") == "Always"]
-    others = [c for c in (*spec["containers"], *sidecars) if c["name"] != app]
 
     def changed(container: Object) -> Object:
-        if container["name"] != app or _memory(container, "limits") or not _memory(spec, "limits"):
+        if (
+            container["name"] != app
+            or memory_of(container, "limits")
+            or not memory_of(spec, "limits")
+        ):
             return container
-        reserved = sum(_memory(c, "requests") or _memory(c, "limits") for c in others)
-        env = {"name": ENV_RESERVED_MEMORY, "value": str(reserved)}
+        env = {"name": ENV_RESERVED_MEMORY, "value": str(reserved_memory(spec, app))}
         rest = [each for each in container.get("env") or [] if each["name"] != ENV_RESERVED_MEMORY]
         return {**container, "env": [*rest, env]}
 
     return [changed(container) for container in spec["containers"]]
 
 
-def _memory(owner: Object, kind: str) -> int:
+def reserved_memory(spec: Object, app: str) -> int:
+    """The bytes that the containers beside the app request."""
+    sidecars = [c for c in spec["initContainers"] if c.get("restartPolicy") == "Always"]
+    others = [c for c in (*spec["containers"], *sidecars) if c["name"] != app]
+    return sum(memory_of(c, "requests") or memory_of(c, "limits") for c in others)
+
+
+def memory_of(owner: Object, kind: str) -> int:
     """In bytes; 0 if not set. owner: a container or the pod's spec. kind: requests or limits."""
     return int(parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get(MEMORY, 0)))
 

@@ -120,7 +120,7 @@ def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
         other = next((kind for kind in ("exec", "grpc") if probe.get(kind) is not None), "other")
         return f"a {name} probe of kind {other} does not run against the new process"
     action = probe[kind]
-    port = _port(action.get("port", 0), container)
+    port = port_number(action.get("port", 0), container)
     if port is None:
         return f"the {name} probe's port {action.get('port')!r} is not a port of the container"
     if action.get("host"):
@@ -131,7 +131,7 @@ def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
     if kind == "tcpSocket":
         found = Health(tcp_socket=TcpSocket(port=port), timeout_seconds=seconds)
     else:
-        found = Health(http_get=_http_get(action, port), timeout_seconds=seconds)
+        found = Health(http_get=http_get(action, port), timeout_seconds=seconds)
     try:
         # The constructors check nothing, and an agent that cannot read its settings does not start.
         return decode(msgspec.json.encode(found), Health)
@@ -139,7 +139,7 @@ def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
         return f"cannot use the {name} probe: {error}"
 
 
-def _http_get(action: Object, port: int) -> HttpGet:
+def http_get(action: Object, port: int) -> HttpGet:
     path = SCHEME_AND_HOST.sub("", action.get("path") or "")
     values: dict[str, list[str]] = {}
     for each in action.get("httpHeaders") or []:
@@ -154,7 +154,7 @@ def _http_get(action: Object, port: int) -> HttpGet:
     )
 
 
-def _port(port: int | str, container: Object) -> int | None:
+def port_number(port: int | str, container: Object) -> int | None:
     """port: a number, the name of a port of this container, or a number as text."""
     if isinstance(port, int):
         return port

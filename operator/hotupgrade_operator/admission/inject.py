@@ -10,6 +10,7 @@ from typing import Any
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import HealthDefault
+from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission import (
@@ -18,6 +19,7 @@ from hotupgrade_operator.admission import (
     drift,
     removal,
     scale_down,
+    twin,
 )
 from hotupgrade_operator.admission.boot_from_image import with_image
 from hotupgrade_operator.admission.container_resources import LimitRangeTooLow
@@ -37,6 +39,7 @@ from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
 from hotupgrade_operator.admission.source_secrets import mounted_secrets
+from hotupgrade_operator.admission.twin_obstacles import TwinSupport
 from hotupgrade_operator.admission.watched_objects import watched_kinds, watches
 from hotupgrade_operator.kube import service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
@@ -46,6 +49,7 @@ from hotupgrade_operator.kube.template_settings import restart_digest
 Object = dict[str, Any]
 
 SPEC_FIELDS = ("containers", "initContainers", "volumes", "imagePullSecrets", "resources")
+SUPPORTED = TwinSupport()
 
 
 def _runner(app: Object, command: list[str]) -> str:
@@ -68,7 +72,7 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
     """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
     container."""
     limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
-    fitting = fit_resources({"limits": limits}, _spec_of_others(pod), ranges)
+    fitting = fit_resources({"limits": limits}, _spec_of_others(twin.without_twin(pod)), ranges)
     return bool(limits == fitting.get("limits", {}))
 
 
@@ -142,15 +146,18 @@ def inject(pod: Object, injection: Injection) -> Object:
         restart_on=kinds,
     )
     annotations = service_mesh.exclude_ports(annotations_of(after), ports)
-    return with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
+    after = with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
+    support = TwinSupport(injection.whole_images, injection.kubernetes, injection.limit_ranges)
+    return twin.with_twin(after, support) if is_whole_image(injection.spec.artifact) else after
 
 
-def inject_again(pod: Object) -> Object:
-    """Puts boot and agent in their places again, after other webhooks changed the pod.
+def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
+    """Puts boot and agent in their places again, and makes the twin the same as the app's
+    container, after other webhooks changed the pod.
 
     Raises NotInjected; then call `not_injected`.
     """
-    after = copy.deepcopy(pod)
+    after = copy.deepcopy(twin.without_twin(pod))
     init = after["spec"]["initContainers"]
     own = [c for c in init if c["name"] in CONTAINERS]
     before_boot = [c["name"] for c in init[: init.index(own[0])]]
@@ -159,12 +166,15 @@ def inject_again(pod: Object) -> Object:
     after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)
     app = record_of(pod).container
     after["spec"]["containers"] = container_resources.with_reserved_memory(after["spec"], app)
-    return after
+    return twin.with_twin(after, support) if record_of(pod).twin else after
 
 
 def without_injection(pod: Object) -> Object:
     """The pod as it would be without injection; the same pod if it was not injected."""
-    return removal.without_injection(pod, record_of(pod)) if is_injected(pod) else pod
+    if not is_injected(pod):
+        return pod
+    single = twin.without_twin(pod)
+    return removal.without_injection(single, record_of(single))
 
 
 def not_injected(pod: Object, record: InjectionRecord) -> Object:
@@ -178,7 +188,9 @@ def pod_patch(before: Object, after: Object) -> list[Object]:
     """The JSON patch (RFC 6902) between two pods: whole parts of the spec, and annotations."""
     operations = []
     for name in SPEC_FIELDS:
-        if before["spec"].get(name) != after["spec"].get(name):
+        if name in before["spec"] and name not in after["spec"]:
+            operations.append({"op": "remove", "path": f"/spec/{name}"})
+        elif before["spec"].get(name) != after["spec"].get(name):
             operations.append({"op": "add", "path": f"/spec/{name}", "value": after["spec"][name]})
     was, now = (p.get("metadata", {}).get("annotations") for p in (before, after))
     if was != now:

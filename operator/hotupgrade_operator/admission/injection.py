@@ -7,6 +7,7 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.restart import Restart
+from hotupgrade_operator.admission.twin_obstacles import RESIZES_WHOLE_PODS, Version
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.limits.agent_resources import DEFAULT, AgentResources
 
@@ -32,3 +33,5 @@ class Injection:
     artifact_ca: str = ""  # PEM
     log_format: str = "text"
     restart: Restart = NO_RESTART  # of the HotUpgrade's status
+    whole_images: bool = True  # the chart's images.whole
+    kubernetes: Version | None = RESIZES_WHOLE_PODS  # None: unknown

@@ -11,6 +11,7 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_operator.admission.boot_config import boot_config
 from hotupgrade_operator.admission.eligibility import app_image, replica_set_to_look_up
 from hotupgrade_operator.admission.injection import NO_RESTART, Injection
+from hotupgrade_operator.admission.twin_obstacles import RESIZES_WHOLE_PODS, TwinSupport, Version
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
@@ -33,6 +34,7 @@ class InjectionReader:
         self._cluster = cluster
         self._settings = settings
         self._calls = SharedCalls()
+        self._version: Version | None = None
 
     async def read(
         self, namespace: str, hot_upgrade: str, pod: dict[str, Any], ca_bundle: str
@@ -41,11 +43,16 @@ class InjectionReader:
         would need a rolling update. Raises msgspec.DecodeError if the HotUpgrade's spec cannot be
         read, and no earlier one was accepted."""
         cluster, key = self._cluster, (namespace, hot_upgrade)
-        resource, ranges = await asyncio.gather(
+        resource, support = await asyncio.gather(
             self._read(("HotUpgrade", *key), lambda: cluster.hot_upgrades.read(key)),
-            self.limit_ranges(namespace),
+            self.twin_support(namespace),
         )
-        found = replace(self._injection(resource, pod, ca_bundle), limit_ranges=ranges)
+        found = replace(
+            self._injection(resource, pod, ca_bundle),
+            limit_ranges=support.limit_ranges,
+            whole_images=support.enabled,
+            kubernetes=support.kubernetes,
+        )
         ref = found.spec.workload_ref
         if replica_set := replica_set_to_look_up(pod, ref):
             adopted = await self._read(
@@ -55,7 +62,18 @@ class InjectionReader:
             found = replace(found, adopted=adopted or frozenset())
         return found
 
-    async def limit_ranges(self, namespace: str) -> tuple[Range, ...]:
+    async def twin_support(self, namespace: str) -> TwinSupport:
+        ranges, version = await asyncio.gather(self._limit_ranges(namespace), self._kubernetes())
+        return TwinSupport(self._settings.whole_images, version, ranges)
+
+    async def _kubernetes(self) -> Version | None:
+        """Only a twin depends on it. An old cluster may be upgraded, so it is asked each time."""
+        if self._settings.whole_images and (self._version or (0, 0)) < RESIZES_WHOLE_PODS:
+            read = await self._read(("version", "the cluster"), self._cluster.read_version)
+            self._version = read or self._version
+        return self._version
+
+    async def _limit_ranges(self, namespace: str) -> tuple[Range, ...]:
         """Empty if the API server fails."""
         call = partial(self._cluster.read_limit_ranges, namespace)
         return await self._read(("LimitRange", namespace), call) or ()

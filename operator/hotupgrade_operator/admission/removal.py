@@ -16,6 +16,7 @@ from hotupgrade_operator.admission.launcher_command import (
     with_exec_commands,
 )
 from hotupgrade_operator.admission.record import annotations_of
+from hotupgrade_operator.admission.twin import TWIN_ENV
 from hotupgrade_operator.kube import service_mesh
 
 Object = dict[str, Any]
@@ -34,7 +35,7 @@ def agent_ports(init: Iterable[Object]) -> set[int]:
 
 
 def without_injection(pod: Object, record: InjectionRecord) -> Object:
-    """record: of the pod's injection."""
+    """pod: without a twin. record: of its injection."""
     spec = {**pod["spec"]}
     init = spec.get("initContainers") or []
     spec["containers"] = [
@@ -61,7 +62,7 @@ def as_written(container: Object) -> Object:
     if mounts := container.get("volumeMounts"):
         after["volumeMounts"] = [mount for mount in mounts if not _is_ours(mount["name"])]
     if env := container.get("env"):
-        ours = (*APP_ENV, ENV_RESERVED_MEMORY)
+        ours = (*APP_ENV, *TWIN_ENV, ENV_RESERVED_MEMORY)
         after["env"] = [variable for variable in env if variable["name"] not in ours]
     words = container.get("command") or [], container.get("args") or []
     for part, freed in zip(("command", "args"), _without_launcher(*words), strict=True):

@@ -12,7 +12,7 @@ from aiohttp.typedefs import Handler
 from hotupgrade_api import tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.admission import inject
+from hotupgrade_operator.admission import inject, twin
 from hotupgrade_operator.admission.admission_review import (
     Name,
     Object,
@@ -117,8 +117,10 @@ class Webhook:
         name = pod["metadata"]["labels"][LABEL_NAME]
         try:
             ours = inject.is_injected(pod) and inject.trusts(pod, self._ca_bundle)
-            if ours and inject.fits(pod, await self._reader.limit_ranges(request.namespace)):
-                return inject.inject_again(pod), ""
+            if ours and twin.has_first_image(pod):
+                support = await self._reader.twin_support(request.namespace)
+                if inject.fits(pod, support.limit_ranges):
+                    return inject.inject_again(pod, support), ""
             pod = inject.without_injection(pod)
             injection = await self._reader.read(request.namespace, name, pod, self._ca_bundle)
             after = inject.inject(pod, injection)

@@ -59,6 +59,10 @@ class ObjectClient:
         path = self._resource.path(namespace, name, subresource)
         return await self._answer(_Request("GET", path, query, accept="*/*"))
 
+    async def get_version(self) -> bytes:
+        """That of the API server."""
+        return await self._answer(_Request("GET", "/version"))
+
     async def list(self, namespace: str, query: Query | None = None, accept: str = JSON) -> bytes:
         """namespace: empty for all."""
         path = self._resource.path(namespace)

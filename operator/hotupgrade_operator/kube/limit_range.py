@@ -50,7 +50,7 @@ def fit_resources(resources: Object, spec: Object, ranges: Iterable[Range]) -> O
     """resources: of a container to add to a pod of that spec. Changes amounts, and adds none."""
     requests: Amounts = {**(resources.get("requests") or {})}
     limits: Amounts = {**(resources.get("limits") or {})}
-    used = cache(partial(_limit_of_pod, spec))
+    used = cache(partial(sum_of_containers, spec, "limits"))
     for found in ranges:
         minimum = found.min if found.type == "Container" else {}
         for name, value in limits.items():
@@ -82,19 +82,21 @@ def _max_of(found: Range, name: str, used: Callable[[str], Decimal]) -> str | fl
     return found.max.get(name) if found.type == "Container" else None
 
 
-def _limit_of_pod(spec: Object, name: str) -> Decimal:
+def sum_of_containers(spec: Object, kind: str, name: str) -> Decimal:
     """As the API server adds it up: init containers end before the others start, but sidecars run
-    all the time."""
+    all the time. kind: requests or limits."""
     init = spec.get("initContainers") or []
     sidecars = [each for each in init if each.get("restartPolicy") == "Always"]
     ending = [each for each in init if each.get("restartPolicy") != "Always"]
-    largest = max((_limit_of([each], name) for each in ending), default=ZERO)
-    return _limit_of(sidecars, name) + max(_limit_of(spec["containers"], name), largest)
+    largest = max((_sum([each], kind, name) for each in ending), default=ZERO)
+    return _sum(sidecars, kind, name) + max(_sum(spec["containers"], kind, name), largest)
 
 
-def _limit_of(containers: Iterable[Object], name: str) -> Decimal:
-    limits = ((each.get("resources") or {}).get("limits") or {} for each in containers)
-    return sum((parse_quantity(amounts.get(name, 0)) for amounts in limits), ZERO)
+def _sum(containers: Iterable[Object], kind: str, name: str) -> Decimal:
+    """A missing request is equal to the limit."""
+    resources = (each.get("resources") or {} for each in containers)
+    found = ({**(each.get("limits") or {}), **(each.get(kind) or {})} for each in resources)
+    return sum((parse_quantity(amounts.get(name, 0)) for amounts in found), ZERO)
 
 
 def _within(

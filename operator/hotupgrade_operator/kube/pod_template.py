@@ -15,11 +15,10 @@ class Probe(msgspec.Struct, frozen=True):
 
 
 class Hook(msgspec.Struct, frozen=True, rename="camel"):
-    """A hook of the fourth kind, sleep, does not involve a process."""
-
     exec: Present | None = None
     http_get: Present | None = None
     tcp_socket: Present | None = None
+    sleep: Present | None = None
 
     @property
     def kind(self) -> str:

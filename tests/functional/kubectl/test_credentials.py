@@ -110,7 +110,7 @@ def test_exec_passes_the_user_on_to_kubectl() -> None:
     options = ["--as=bob", "--as-uid=1", "--as-group=b", "--as-group=c"]
     arguments = parser().parse_args(ordered([*options, "exec", "web", "--", "id"]))
     pod = msgspec.convert({"metadata": {"name": "web-a"}}, Pod)
-    assert kubectl_words(pod, "shop", arguments)[3:] == [*options, "web-a", "--", "id"]
+    assert kubectl_words(pod, "", "shop", arguments)[3:] == [*options, "web-a", "--", "id"]
 
 
 async def test_options_that_name_no_user_are_refused(plugin: Plugin, front: Front) -> None:

@@ -64,6 +64,14 @@ func (c *Client) Describe(deadline time.Time) (*protocol.Serving, error) {
 	return a.Serving, nil
 }
 
+// Status returns the launcher's status, or an error at the deadline.
+func (c *Client) Status(deadline time.Time) (*protocol.LauncherStatus, error) {
+	if err := c.connection.SetDeadline(deadline); err != nil {
+		return nil, err
+	}
+	return c.send(protocol.Command{Command: "status"})
+}
+
 // Close closes the connection.
 func (c *Client) Close() error { return c.connection.Close() }
 

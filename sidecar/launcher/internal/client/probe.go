@@ -15,6 +15,7 @@ import (
 
 const (
 	probeTimeout = 2 * time.Second
+	userAgent    = "User-Agent: hotupgrade\r\n"
 	probePause   = 20 * time.Millisecond
 )
 
@@ -104,7 +105,7 @@ func (u ProbeURL) probe(s *protocol.LauncherStatus, number int) error {
 	if err != nil {
 		return err
 	}
-	return u.get(connection)
+	return u.get(connection, probeTimeout, userAgent)
 }
 
 // socketOf returns the process generation and its socket that a connection to the address reaches. An exact match takes
@@ -142,11 +143,11 @@ func (u ProbeURL) socketOf(s *protocol.LauncherStatus, number int) (g protocol.P
 }
 
 // get sends one request (RFC 9112) and closes the connection. A status from 200 to 399 is healthy, as for the kubelet's
-// httpGet.
-func (u ProbeURL) get(connection Connection) error {
+// httpGet. Each of the headers ends with CRLF.
+func (u ProbeURL) get(connection Connection, timeout time.Duration, headers string) error {
 	defer connection.Close()
-	_ = connection.SetDeadline(time.Now().Add(probeTimeout))
-	if _, err := fmt.Fprintf(connection, "GET %s HTTP/1.1\r\nHost: %s\r\nUser-Agent: hotupgrade\r\nConnection: close\r\n\r\n", u.path, u.host); err != nil {
+	_ = connection.SetDeadline(time.Now().Add(timeout))
+	if _, err := fmt.Fprintf(connection, "GET %s HTTP/1.1\r\nHost: %s\r\n%sConnection: close\r\n\r\n", u.path, u.host, headers); err != nil {
 		return fmt.Errorf("cannot probe: %w", err)
 	}
 	line, err := bufio.NewReaderSize(connection, 512).ReadSlice('\n')

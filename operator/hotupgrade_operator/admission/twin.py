@@ -1,0 +1,144 @@
+"""Adds the twin (hotupgrade_api.twin) to an injected pod, and removes it again.
+
+The twin is derived from the app's container as it is at that moment. So after another webhook has
+changed the pod, removing and adding the twin makes both containers the same again.
+"""
+
+import copy
+from typing import Any
+
+import msgspec
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.twin import (
+    ANNOTATION_APP,
+    ANNOTATION_CHANGES,
+    ANNOTATION_TWIN,
+    Role,
+    annotation_of,
+    twin_name,
+)
+from hotupgrade_operator.admission import twin_probes, twin_resources
+from hotupgrade_operator.admission.launcher_command import PROBES
+from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
+from hotupgrade_operator.admission.twin_obstacles import TwinSupport, why_no_twin
+
+Object = dict[str, Any]
+
+FIRST_IMAGE = "{}"  # a ContainerVersion
+TWIN_ENV = (layout.ENV_ROLE, layout.ENV_CONTAINER_VERSION, layout.ENV_SHARED_MEMORY)
+# The API server turns it into the container's appArmorProfile, but only after the webhooks.
+APP_ARMOR = "container.apparmor.security.beta.kubernetes.io/"
+AGENT_VARIABLE = {"name": layout.ENV_TWIN_SOCKET, "value": layout.TWIN_SOCKET_PATH}
+AGENT_MOUNT = {"name": layout.TWIN_SOCKET_VOLUME, "mountPath": layout.TWIN_SOCKET_DIR}
+
+
+def with_twin(pod: Object, support: TwinSupport) -> Object:
+    """pod: injected, without a twin. If it cannot have one, only its record changes."""
+    record, annotations = record_of(pod), annotations_of(pod)
+    if why := why_no_twin(pod["spec"], record.container, record.handoff, support):
+        return with_record(pod, msgspec.structs.replace(record, no_twin=why), annotations)
+    spec, name = copy.deepcopy(pod["spec"]), twin_name(record.container)
+    app = _named(spec["containers"], record.container)
+    agent = _named(spec["initContainers"], layout.AGENT_CONTAINER)
+    resources = twin_resources.allocate(spec, app, support.limit_ranges)
+    record = msgspec.structs.replace(
+        record,
+        twin=name,
+        probes=twin_probes.probes_of(app),
+        pod_resources={} if resources.of_pod else record.pod_resources,
+    )
+    twin = _twin_of(app, name, resources.of_twin)
+    if probe := twin_probes.readiness_of_agent(app):
+        agent["readinessProbe"] = probe
+    _replace(app, twin_probes.app_with_moved_probes(app))
+    for container, role in ((app, Role.APP), (twin, Role.TWIN)):
+        container["env"] = [*container["env"], *_variables(role, resources.shared_memory_bytes)]
+    agent["env"].append(AGENT_VARIABLE)
+    agent["volumeMounts"].append(AGENT_MOUNT)
+    spec["containers"].append(twin)
+    socket_volume = _named(spec["volumes"], layout.SOCKET_VOLUME)
+    spec["volumes"].append({**socket_volume, "name": layout.TWIN_SOCKET_VOLUME})
+    if resources.of_pod:
+        spec["resources"] = resources.of_pod
+    annotations = {**annotations, ANNOTATION_APP: FIRST_IMAGE, ANNOTATION_TWIN: FIRST_IMAGE}
+    if profile := annotations.get(APP_ARMOR + app["name"]):
+        annotations[APP_ARMOR + name] = profile
+    return with_record({**pod, "spec": spec}, record, annotations)
+
+
+def without_twin(pod: Object) -> Object:
+    """Undoes `with_twin`; the same pod if it has no twin. A copy of a pod may lack the record."""
+    if not has_twin(pod):
+        return pod
+    spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
+    twin = next(each for each in spec["containers"] if _has_role(each, Role.TWIN))
+    spec["containers"].remove(twin)
+    spec["volumes"] = [v for v in spec["volumes"] if v["name"] != layout.TWIN_SOCKET_VOLUME]
+    agent = _named(spec["initContainers"], layout.AGENT_CONTAINER)
+    readiness = agent.pop("readinessProbe", None)
+    agent["env"] = [each for each in agent["env"] if each["name"] != layout.ENV_TWIN_SOCKET]
+    for container in (*spec["containers"], *spec["initContainers"]):
+        if _has_role(container, Role.APP):
+            _replace(container, twin_probes.restored(container, record.probes, readiness))
+            container["env"] = [e for e in container["env"] if e["name"] not in TWIN_ENV]
+        if mounts := container.get("volumeMounts"):
+            container["volumeMounts"] = [m for m in mounts if m["name"] != AGENT_MOUNT["name"]]
+    own = record.pod_resources
+    if own == {}:
+        spec.pop("resources", None)
+    ours = (ANNOTATION_APP, ANNOTATION_TWIN, ANNOTATION_CHANGES, APP_ARMOR + twin["name"])
+    annotations = {name: text for name, text in annotations_of(pod).items() if name not in ours}
+    record = msgspec.structs.replace(record, twin="", probes={}, pod_resources=own or None)
+    return with_record({**pod, "spec": spec}, record, annotations)
+
+
+def has_twin(pod: Object) -> bool:
+    return any(_has_role(each, Role.TWIN) for each in pod["spec"]["containers"])
+
+
+def has_first_image(pod: Object) -> bool:
+    """False for a copy of a pod whose app got another image than HOTUPGRADE_IMAGE names."""
+    return annotations_of(pod).get(ANNOTATION_APP, FIRST_IMAGE) == FIRST_IMAGE
+
+
+def _twin_of(app: Object, name: str, resources: Object) -> Object:
+    left_out = ("ports", "resources", *PROBES)
+    twin = {key: value for key, value in copy.deepcopy(app).items() if key not in left_out}
+    for variable in twin["env"]:
+        if reference := (variable.get("valueFrom") or {}).get("resourceFieldRef"):
+            reference["containerName"] = reference.get("containerName") or app["name"]
+    for mount in twin["volumeMounts"]:
+        if mount["name"] == layout.SOCKET_VOLUME:
+            mount["name"] = layout.TWIN_SOCKET_VOLUME
+    # The node has each of its images already, and a failed pull would make the pod unready.
+    policy = "Never" if app.get("imagePullPolicy") == "Never" else "IfNotPresent"
+    own = {"name": name, "imagePullPolicy": policy, "resources": resources}
+    return twin_probes.with_idle_sleep(twin) | {key: value for key, value in own.items() if value}
+
+
+def _variables(role: Role, shared_memory_bytes: int) -> list[Object]:
+    version = {"fieldRef": {"fieldPath": f"metadata.annotations['{annotation_of(role)}']"}}
+    shared = {"name": layout.ENV_SHARED_MEMORY, "value": str(shared_memory_bytes)}
+    return [
+        {"name": layout.ENV_ROLE, "value": role.value},
+        {"name": layout.ENV_CONTAINER_VERSION, "valueFrom": version},
+        *([shared] if shared_memory_bytes else []),
+    ]
+
+
+def _has_role(container: Object, role: Role) -> bool:
+    """Other webhooks copy the app's variables into their own containers, but not its launcher."""
+    variable = {"name": layout.ENV_ROLE, "value": role.value}
+    words = (*(container.get("command") or []), *(container.get("args") or []))
+    return variable in (container.get("env") or []) and any(layout.STORE_PATH in w for w in words)
+
+
+def _named(items: list[Object], name: str) -> Object:
+    return next(each for each in items if each["name"] == name)
+
+
+def _replace(container: Object, by: Object) -> None:
+    """by: another object."""
+    container.clear()
+    container.update(by)

@@ -1,0 +1,137 @@
+"""The probes and hooks of a pod with a twin.
+
+A container with a readiness or startup probe is not ready after each restart, and an upgrade
+restarts both. So the agent's container has the readiness probe; the app still answers it. Hooks run
+at each restart too, and must do nothing in a container that is idle.
+"""
+
+from typing import Any
+from urllib.parse import quote
+
+from hotupgrade_operator.admission.default_probes import http_get, port_number
+from hotupgrade_operator.admission.launcher_command import PROBES, RUN
+
+Object = dict[str, Any]
+
+STARTUP, READINESS, LIVENESS = PROBES
+ACTIONS = ("httpGet", "tcpSocket", "grpc")
+DELAY = "initialDelaySeconds"
+HOOK = [RUN[0], "hook"]
+SLEEP, READY = [*HOOK, "--sleep"], [*HOOK, "--ready"]
+MAX_INT32 = 2**31 - 1
+PRINTABLE = "".join(map(chr, range(0x21, 0x7F)))
+
+
+def probes_of(app: Object) -> Object:
+    """What `restored` needs. Without a startup probe, the liveness probe stays as it is."""
+    names = PROBES if app.get(STARTUP) else (READINESS,)
+    return {name: app[name] for name in names if app.get(name)}
+
+
+def readiness_of_agent(app: Object) -> Object | None:
+    """A startup probe alone becomes a readiness probe that never fails after its first success."""
+    startup, probe = app.get(STARTUP) or {}, app.get(READINESS)
+    if not probe and not startup:
+        return None
+    if not probe:
+        probe = {**startup, "failureThreshold": MAX_INT32}
+        probe.pop("terminationGracePeriodSeconds", None)  # not allowed in a readiness probe
+    if delay := max(probe.get(DELAY) or 0, startup.get(DELAY) or 0):
+        probe = {**probe, DELAY: delay}
+    # The name of a port is valid only in its own container.
+    return probe | {
+        kind: {**action, "port": port_number(action["port"], app) or action["port"]}
+        for kind, action in _action(probe).items()
+        if "port" in action
+    }
+
+
+def app_with_moved_probes(app: Object) -> Object:
+    """The app's container without the probes that make it unready after a restart."""
+    after = with_idle_sleep({k: v for k, v in app.items() if k not in (STARTUP, READINESS)})
+    if (startup := app.get(STARTUP)) and (liveness := app.get(LIVENESS)):
+        delay = max(liveness.get(DELAY) or 0, (startup.get(DELAY) or 0) + _tries(startup))
+        after[LIVENESS] = {**liveness, DELAY: min(delay, MAX_INT32)}
+    if words := _await_ready(app):
+        after["lifecycle"] = {**(after.get("lifecycle") or {}), "postStart": _exec(words)}
+    return after
+
+
+def with_idle_sleep(container: Object) -> Object:
+    """A sleep before the stop becomes one that an idle container skips."""
+    hooks = container.get("lifecycle") or {}
+    sleep = (hooks.get("preStop") or {}).get("sleep")
+    if sleep is None:
+        return container
+    words = [*SLEEP, str(sleep.get("seconds") or 0)]
+    return {**container, "lifecycle": {**hooks, "preStop": _exec(words)}}
+
+
+def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
+    """Undoes `app_with_moved_probes`. probes: from `probes_of`; empty if the record is lost.
+    of_agent: its readiness probe."""
+    moved = {name: probes[name] for name in (STARTUP, READINESS) if name in probes}
+    if of_agent and _target(of_agent) != _target(readiness_of_agent({**app, **moved}) or {}):
+        # Istio has redirected the probe to its proxy, and is not called again. With mutual TLS, the
+        # kubelet reaches the app only this way.
+        moved = {
+            name: {k: v for k, v in probe.items() if k not in ACTIONS} | _action(of_agent)
+            for name, probe in (moved or {READINESS: of_agent}).items()
+        }
+    after = {**moved, **app}  # a probe that another webhook has added stays
+    if LIVENESS in probes and app.get(LIVENESS):
+        rest = {key: value for key, value in app[LIVENESS].items() if key != DELAY}
+        after[LIVENESS] = rest | {k: v for k, v in probes[LIVENESS].items() if k == DELAY}
+    hooks = {**(after.pop("lifecycle", None) or {})}
+    if _command(hooks.get("postStart"))[: len(READY)] == READY:
+        del hooks["postStart"]
+    if (words := _command(hooks.get("preStop")))[:-1] == SLEEP:
+        hooks["preStop"] = {"sleep": {"seconds": int(words[-1])}}
+    return {**after, "lifecycle": hooks} if hooks else after
+
+
+def _await_ready(app: Object) -> list[str]:
+    """The postStart hook; empty if there is nothing to wait for.
+
+    After a crash, the agent's probe still counts as passed, so the pod would be ready as soon as
+    the container runs again. The kubelet reports that only when the hook has ended. The launcher
+    has no TLS and no gRPC: for such probes, the hook waits until the port accepts a connection.
+    """
+    probe = readiness_of_agent(app) or {}
+    action: Object = next(iter(_action(probe).values()), {})
+    if action.get("host") or not isinstance(action.get("port"), int):
+        return []
+    timeout, delay = probe.get("timeoutSeconds") or 1, probe.get(DELAY) or 0
+    limit = _tries(app[READINESS]) + timeout if app.get(READINESS) else delay + _tries(app[STARTUP])
+    words = [*READY, str(action["port"]), f"--delay={delay}", f"--timeout={timeout}"]
+    words.append(f"--limit={min(limit, MAX_INT32)}")
+    if "httpGet" in probe and (request := http_get(action, action["port"])).scheme == "HTTP":
+        words.append(f"--path={quote(request.path, safe=PRINTABLE)}")
+        words += [f"--header={name}: {value}" for name, value in request.headers.items()]
+    return words
+
+
+def _tries(probe: Object) -> int:
+    """The seconds that it needs to fail."""
+    period = max(probe.get("periodSeconds") or 10, probe.get("timeoutSeconds") or 1)
+    seconds: int = (probe.get("failureThreshold") or 3) * period
+    return seconds
+
+
+def _action(probe: Object) -> Object:
+    return {kind: probe[kind] for kind in ACTIONS if probe.get(kind) is not None}
+
+
+def _target(probe: Object) -> list[tuple[object, ...]]:
+    """Without the fields that the API server gives defaults."""
+    return [
+        (kind, each.get("port"), each.get("path") or "/") for kind, each in _action(probe).items()
+    ]
+
+
+def _exec(words: list[str]) -> Object:
+    return {"exec": {"command": words}}
+
+
+def _command(hook: Object | None) -> list[str]:
+    return ((hook or {}).get("exec") or {}).get("command") or []

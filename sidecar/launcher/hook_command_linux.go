@@ -1,0 +1,100 @@
+package main
+
+import (
+	"errors"
+	"math"
+	"os"
+	"path/filepath"
+	"time"
+
+	"hotupgrade.io/launcher/internal/cli"
+	"hotupgrade.io/launcher/internal/client"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+const (
+	startedFile = "started" // beside the socket, in a volume that outlasts the container but not the node's restart
+	readyPause  = 100 * time.Millisecond
+)
+
+// mainHook is a hook of a container in a pod with a twin. The kubelet also runs hooks when an upgrade restarts an idle
+// container; then it does nothing. It fails only for wrong options, because the kubelet would end the container.
+func mainHook(args []string) int {
+	var socket string
+	var probe client.ReadinessProbe
+	flags := cli.NewFlags("hook")
+	cli.SocketFlag(flags, &socket, os.Getenv)
+	sleep := flags.Uint("sleep", 0, "`SECONDS`: sleep, unless the container is idle")
+	port := flags.Uint("ready", 0, "`PORT`: after a crash, wait until the app passes its readiness probe")
+	flags.StringVar(&probe.Path, "path", "", "`PATH`: of the probe's HTTP request; without it, the probe only connects")
+	flags.Func("header", "`HEADER`: of that request, as NAME: VALUE; may be repeated", func(header string) error {
+		probe.Headers = append(probe.Headers, header)
+		return nil
+	})
+	delay := flags.Uint("delay", 0, "`SECONDS`: before the first probe")
+	timeout := flags.Uint("timeout", 1, "`SECONDS`: for each probe")
+	limit := flags.Uint("limit", 30, "`SECONDS`: wait no longer")
+	err := cli.Parse(flags, args)
+	if err == nil && (len(args) == 0 || flags.NArg() > 0 || *port > math.MaxUint16) {
+		err = errors.New("cannot run a hook: hook --sleep SECONDS or hook --ready PORT [OPTIONS] is right")
+	}
+	if err != nil {
+		return cli.UsageError(err)
+	}
+	start := time.Now()
+	if *port != 0 && isRestart(socket) {
+		probe.Port, probe.Timeout = uint16(*port), seconds(*timeout)
+		awaitReady(socket, probe, start.Add(seconds(*delay)), start.Add(seconds(*limit)))
+	}
+	if *sleep != 0 && partOf(askStatus(socket, start.Add(describeTimeout))) != protocol.PartIdle {
+		time.Sleep(time.Until(start.Add(seconds(*sleep))))
+	}
+	return 0
+}
+
+// isRestart is false at the pod's first start. The pod is not ready then, and the kubelet starts the later containers
+// only after the hook.
+func isRestart(socket string) bool {
+	file, err := os.OpenFile(filepath.Join(filepath.Dir(socket), startedFile), os.O_CREATE|os.O_EXCL, 0o444)
+	if err == nil {
+		_ = file.Close()
+	}
+	return errors.Is(err, os.ErrExist)
+}
+
+// awaitReady returns at once if the other container has the app: then an upgrade has restarted this one.
+func awaitReady(socket string, probe client.ReadinessProbe, first, deadline time.Time) {
+	for ; time.Now().Before(deadline); time.Sleep(readyPause) {
+		s := askStatus(socket, deadline)
+		if s == nil {
+			continue // the hook starts at the same time as the launcher
+		}
+		probe.Timeout = min(probe.Timeout, max(time.Until(deadline), readyPause))
+		if partOf(s) != protocol.PartAlone || time.Now().After(first) && probe.Passes(s) {
+			return
+		}
+	}
+}
+
+func hasTwin() bool { return os.Getenv("HOTUPGRADE_ROLE") != "" }
+
+// askStatus returns nil if the launcher does not answer.
+func askStatus(socket string, deadline time.Time) *protocol.LauncherStatus {
+	c, err := dialLauncher(socket)
+	if err != nil {
+		return nil
+	}
+	defer c.Close()
+	s, _ := c.Status(deadline)
+	return s
+}
+
+// partOf assumes that the container runs the app, unless its launcher says otherwise.
+func partOf(s *protocol.LauncherStatus) protocol.Part {
+	if s == nil || s.Pairing == nil {
+		return protocol.PartAlone
+	}
+	return s.Pairing.Part
+}
+
+func seconds(n uint) time.Duration { return time.Duration(min(n, math.MaxInt32)) * time.Second }
