@@ -51,7 +51,7 @@ def start(layout: Layout, path: str) -> None:
 
 
 def _change_back_off(layout: Layout, components: Components) -> None:
-    with open(os.open(layout.back_off, os.O_RDWR)) as requests:  # as a writer, too: it never ends
+    with os.fdopen(os.open(layout.back_off, os.O_RDWR)) as requests:  # as a writer: no end of file
         for line in requests:
             components.start(node.kubelet(layout, line.strip()))
 
