@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import msgspec
 from rich.console import Console
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import Phase, PreflightLevel
@@ -39,6 +40,7 @@ class _Changes:
     spec: Object  # the whole spec of the HotUpgrade
     added: Object | None  # the fields that an existing HotUpgrade lacks; None: it is new
     has_label: bool
+    former_scope: str  # of an existing HotUpgrade whose scope changes; else empty
 
 
 async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
@@ -67,6 +69,8 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         rolls = f"One last rolling update adds the launcher and the agent: {last}."
         stays = f"Only new pods get the launcher and the agent: {workload.unrollable}."
         show_line(console, stays if workload.unrollable else rolls)
+    elif changes.has_label and changes.former_scope == OciScope.PATH:
+        show_line(console, "Only new pods get a twin, so the next image gets a rolling update.")
 
 
 async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> _Changes:
@@ -92,8 +96,13 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
     if not app.command:
         known = spec.get("command") if spec.get("container") in (None, "", app.name) else None
         wanted["command"] = asked.command or known or await _image_command(template, app)
+    if asked.scope:
+        wanted["artifact"] = enabling.with_scope(spec.get("artifact"), asked.scope)
     added = {key: value for key, value in wanted.items() if spec.get(key) != value}
-    return _Changes(name, {**spec, **wanted}, added if existing else None, bool(label))
+    former = ""
+    if existing and "artifact" in added:
+        former = existing["artifact"]["source"]["oci"].get("scope", OciScope.PATH.value)
+    return _Changes(name, {**spec, **wanted}, added if existing else None, bool(label), former)
 
 
 async def _image_command(template: Template, app: Container) -> list[str]:
@@ -132,6 +141,10 @@ async def _write(cluster: Cluster, asked: Enable, changes: _Changes) -> None:
         raise CannotEnable(f"{why}, so {stays}: check that one runs, and try again") from None
     if found.status.phase == Phase.INVALID:
         why = next((c.message for c in found.status.conditions if c.type == "Ready"), "")
+        if changes.former_scope:  # otherwise a HotUpgrade that worked would stay invalid
+            artifact = {"source": {"oci": {"scope": changes.former_scope}}}
+            await cluster.patch_hot_upgrade(name, {"spec": {"artifact": artifact}})
+            stays = f"its scope stays {changes.former_scope}"
         raise CannotEnable(f"the operator refuses the HotUpgrade {name}, so {stays}: {why}")
     if not changes.has_label:
         await cluster.patch_template(asked.workload, {"metadata": {"labels": {LABEL_NAME: name}}})

@@ -4,6 +4,7 @@ import argparse
 import shlex
 from dataclasses import dataclass
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.validation.workload import APPS
 
@@ -19,6 +20,7 @@ class Enable:
     name: str
     container: str
     command: list[str]
+    scope: OciScope | None
     dry_run: bool
     as_yaml: bool
     seconds: float  # for the operator to accept the HotUpgrade
@@ -30,6 +32,7 @@ def read(arguments: argparse.Namespace) -> Enable:
         name=arguments.name,
         container=arguments.container,
         command=arguments.command,
+        scope=OciScope(arguments.scope) if arguments.scope else None,
         dry_run=arguments.dry_run,
         as_yaml=arguments.output == "yaml",
         seconds=arguments.timeout,
@@ -45,6 +48,12 @@ def add_to(command: argparse.ArgumentParser) -> None:
         default=[],
         metavar="'WORD ...'",
         help="what the container runs before its args; default: ENTRYPOINT and CMD of its image",
+    )
+    command.add_argument(
+        "--scope",
+        type=str.capitalize,
+        choices=[scope.value for scope in OciScope],
+        help="Path (default) copies the app's folder; Image runs the whole new image",
     )
     command.add_argument("--name", default="", help="of the HotUpgrade; default: the workload's")
     command.add_argument("--dry-run", action="store_true", help="change nothing")

@@ -4,6 +4,9 @@ import re
 import shlex
 from typing import Any
 
+import msgspec
+
+from hotupgrade_api.artifact import Artifact, OciScope, is_whole_image
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME, HotUpgradeSpec
 from hotupgrade_kubectl.command_failed import CommandFailed
@@ -19,6 +22,10 @@ RECORDED = (
     "kubectl.kubernetes.io/last-applied-configuration",
     "deployment.kubernetes.io/revision",
     "deprecated.daemonset.template.generation",
+)
+COSTS_OF_TWIN = (
+    "Costs: two starts, two drains and two restarts in the pod's count for each upgrade, and a "
+    "quota counts the container's limits twice."
 )
 
 
@@ -71,6 +78,24 @@ def new_spec(kind: str, workload: str) -> Object:
     }
 
 
+def with_scope(artifact: Object | None, scope: OciScope) -> Object:
+    """artifact: of the HotUpgrade's spec. Raises CannotEnable."""
+    if artifact is None or not follows_workload(msgspec.convert(artifact, Artifact)):
+        raise CannotEnable(
+            "its HotUpgrade does not follow the image: omit --scope, or set spec.artifact.source "
+            "to {oci: {}}"
+        )
+    oci = artifact["source"]["oci"]
+    if oci.get("scope", OciScope.PATH) == scope:
+        return artifact
+    if scope is OciScope.IMAGE and (oci.get("path") or artifact.get("replaces")):
+        raise CannotEnable(
+            "scope Image brings the whole image: remove `replaces` and `source.oci.path` from "
+            "spec.artifact of its HotUpgrade"
+        )
+    return {**artifact, "source": {"oci": {**oci, "scope": scope.value}}}
+
+
 def labelled(workload: Object, name: str) -> Object:
     """The workload as a manifest, with the label in its pod template."""
     before, template = workload["metadata"], workload["spec"]["template"]
@@ -91,6 +116,7 @@ def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRec
     """Lines for people. record: of a pod of this template."""
     app = next(each for each in template.spec.containers if each.name == record.container)
     others = [each.name for each in template.spec.containers if each is not app]
+    containers = f", a new image of {', '.join(others)}" if others else ""
     lines = [
         f"Container {app.name} runs: {shlex.join([*(app.command or spec.command), *app.args])}"
     ]
@@ -100,8 +126,15 @@ def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRec
         )
     if not follows_workload(spec.artifact):
         lines.append("Goes hot: the version that spec.artifact of the HotUpgrade names.")
+    elif is_whole_image(spec.artifact) and record.no_twin:
+        lines.append(f"Warn: every image gets a rolling update: {record.no_twin}")
+    elif is_whole_image(spec.artifact):
+        lines += [
+            f"Goes hot: any new image of {app.name}, also a new base image or runtime.",
+            f"Gets a rolling update: other changes of the pod template{containers}.",
+            COSTS_OF_TWIN,
+        ]
     else:
-        containers = f", a new image of {', '.join(others)}" if others else ""
         lines += [
             f"Goes hot: a new image of {app.name} that changes only the app's code or assets.",
             f"Gets a rolling update: a new base image or runtime{containers}, and other changes of "

@@ -31,6 +31,7 @@ async def test_commands_options_and_values_are_completed(choices):
         "dashboard --r": "--read-only :4",
         "promote web --f": "--full :4",
         "enable --d": "--dry-run :4",
+        "enable deploy/web --scope ": "Path Image :4",
         "list -o ": "json :4",
         "list --output=j": "json :4",
         "status ": "web :4",

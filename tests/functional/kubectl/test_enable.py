@@ -7,8 +7,9 @@ import os
 import pytest
 import yaml
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_kubectl.lint.enabling import new_spec
+from hotupgrade_kubectl.lint.enabling import CannotEnable, new_spec, with_scope
 from hotupgrade_kubectl.main import parser
 from tests.e2e.registry import PASSWORD, USER
 from tests.functional.kubectl.plugin import Plugin, linted
@@ -82,6 +83,29 @@ async def test_hot_upgrade_is_written_before_the_label_and_only_once(operated, f
     assert "hotupgrade/shop unchanged\ndeployment/shop unchanged" in again.output
     ours = [each for each in writes(front) if not each[1].startswith("events")]
     assert ours == [("POST", "hotupgrades"), ("PATCH", "deployments/shop")]
+
+
+async def test_scope_image_is_written_and_its_costs_are_named(plugin, images):
+    await deploy(plugin, app(images.open))
+    done = await plugin.run(*DRY, "--scope", "image")
+    artifact = next(yaml.safe_load_all(done.output))["spec"]["artifact"]
+    assert artifact == {"source": {"oci": {"scope": "Image"}}}
+    assert "Goes hot: any new image of app" in done.output
+    assert "Costs: two starts, two drains and two restarts" in done.output
+
+
+@pytest.mark.parametrize(
+    ("artifact", "why"),
+    [
+        (None, "does not follow the image"),
+        ({"source": {"oci": {"ref": "web:2"}}}, "does not follow the image"),
+        ({"source": {"oci": {"path": "/app"}}}, "remove `replaces` and `source.oci.path`"),
+        ({"source": {"oci": {}}, "replaces": "/app"}, "remove `replaces` and `source.oci.path`"),
+    ],
+)
+def test_scope_image_needs_a_followed_image_without_a_path(artifact, why):
+    with pytest.raises(CannotEnable, match=why):
+        with_scope(artifact, OciScope.IMAGE)
 
 
 def test_hot_upgrade_is_the_one_that_the_readme_shows():
