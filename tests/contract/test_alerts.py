@@ -92,6 +92,12 @@ def test_every_metric_of_ours_in_the_rules_exists(file: str) -> None:
     assert named <= samples()
 
 
+@pytest.mark.parametrize("file", [*FILES, "dashboard.json"])
+def test_nothing_reads_the_restart_count_of_containers(file: str) -> None:
+    """With scope Image, each upgrade restarts two containers."""
+    assert not re.findall(r"\b(?:kube_pod_)?container_\w+", (RULES / file).read_text())
+
+
 def test_every_metric_of_ours_on_the_dashboard_exists() -> None:
     text = (RULES / "dashboard.json").read_text()
     named = set(re.findall(r"\b(?:hotupgrade|process)_\w+", text))
