@@ -27,6 +27,8 @@ TAIL = f"""
 - **HotUpgrade:** the one in the README, with `earlyStart`. The old processes then stay for 60 s,
   and only after that is the rollout complete; the benchmark ends this window with `promote`.
   Without `earlyStart`, each wave waits for its window, and six pods take more than two minutes.
+- **HotUpgrade, scope Image:** the same with `scope: Image`. The app then starts a second time, to
+  return to its own container. That is not in the time, but its requests and restarts are counted.
 
 The clients opened up to {clients.RATE} new connections a second. Every image was new to the node,
 and had one layer with a Go server.

@@ -1,10 +1,12 @@
-"""Three ways to bring a new image to the pods of a Deployment."""
+"""Four ways to bring a new image to the pods of a Deployment."""
 
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
+from functools import partial
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_kubectl.lint import enabling
 from tests.e2e import manifests
@@ -71,8 +73,9 @@ def _roll(namespace: Namespace, image: str) -> None:
     namespace.until("the old pods are gone", only_new_pods, MOST_SECONDS)
 
 
-def _prepare_hot(namespace: Namespace, workload: Object) -> None:
+def _prepare_hot(scope: OciScope, namespace: Namespace, workload: Object) -> None:
     spec = enabling.new_spec("Deployment", "web")
+    spec["artifact"] = enabling.with_scope(spec["artifact"], scope)
     namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec))
     namespace.until("the operator has seen it", lambda: namespace.condition("web", "Ready"))
     _create(namespace, enabling.labelled(workload, "web"))
@@ -85,11 +88,15 @@ def _upgrade_hot(namespace: Namespace, image: str) -> None:
         status = namespace.status("web")
         return status.image.ref == image and bool(status.window_started_at and status.wait_ends_at)
 
+    def upgraded() -> bool:
+        ready = namespace.condition("web", "Ready")
+        return ready is not None and ready.reason == "Upgraded"
+
     _set_image(namespace, image)
     namespace.until("every pod has flipped", in_window, MOST_SECONDS)
     # The old version answers no more. Waiting for the window would only make the run longer.
     namespace.request("web", "promote")
-    namespace.until_condition("web", "Ready", "Upgraded")
+    namespace.until("the pods are upgraded", upgraded, MOST_SECONDS)
     _until_rolled_out(namespace)
 
 
@@ -133,5 +140,6 @@ ROLLING = Way("rolling update", _prepare_rolling, _roll)
 WAYS = (
     ROLLING,
     Way("image changed in place", _prepare_in_place, _change_in_place),
-    Way("HotUpgrade", _prepare_hot, _upgrade_hot),
+    Way("HotUpgrade", partial(_prepare_hot, OciScope.PATH), _upgrade_hot),
+    Way("HotUpgrade, scope Image", partial(_prepare_hot, OciScope.IMAGE), _upgrade_hot),
 )
