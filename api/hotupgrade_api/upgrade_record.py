@@ -87,6 +87,8 @@ class FailureLog(Wire, frozen=True, kw_only=True):
     upgrade: int = 0
     """The number in status.upgrades. 0: there is no log."""
     pod: str = ""
+    twin: str = ""
+    """The twin's name, if the new process ran there."""
     since: str = ""
     """When the upgrade of the pod started. RFC 3339."""
     until: str = ""

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.handoff import Activation, Handoff, HandoffMode
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_messages import Mode
@@ -115,6 +116,8 @@ def _changed_for_handover(record: InjectionRecord, spec: HotUpgradeSpec) -> Iter
     """The names of the fields. A setting that the spec no longer has does no harm."""
     if record.command and spec.command and record.command != spec.command:
         yield "spec.command"
+    if record.twin and spec.artifact is not None and not is_whole_image(spec.artifact):
+        yield "spec.artifact.source.oci.scope"
     was, now = record.handoff, launcher_settings(spec.handoff)
     if was is None:
         return

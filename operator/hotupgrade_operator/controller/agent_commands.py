@@ -11,12 +11,15 @@ from hotupgrade_api.agent_messages import (
 from hotupgrade_operator.model.actions import (
     AddImageContainer,
     Adopt,
+    ChangeImage,
+    CheckImage,
     Enlarge,
     GiveBack,
     PodAction,
     Promote,
     PublishRevision,
     PushTrust,
+    RequestCpu,
     RollBack,
     SetWeight,
     StartUpgrade,
@@ -92,6 +95,13 @@ def audit_text(action: PodAction, seen: Observation) -> str:
         case AddImageContainer():
             verb = "copy" if action.copy else "check"
             return f"{verb} {action.path} of image {action.image}"
+        case CheckImage():
+            return f"check image {action.image}"
+        case ChangeImage():
+            return f"set the image of {action.change.container.name} to {action.change.image}"
+        case RequestCpu():
+            each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
+            return f"request CPU: {', '.join(each)}"
         case Enlarge():
             return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
         case GiveBack():

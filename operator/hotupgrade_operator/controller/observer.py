@@ -80,6 +80,7 @@ class Observer:
             webhook_allowed=self._queries.measurer.webhooks.allowed,
             trust=self._trust_digest(),
             can_follow=self._cluster.held_workloads.enabled,
+            can_change_images=self._cluster.twins.enabled,
             can_hold_autoscalers=self._cluster.autoscalers.enabled,
         )
         templates = await self._cluster.templates.read(namespace, template_names(spec))

@@ -2,22 +2,29 @@
 and a correct label.
 
 An agent ends every upgrade without the operator but one in state Holding: that waits for a command
-of the operator and keeps the old process, so it is rolled back here.
+of the operator and keeps the old process, so it is rolled back here. So is one that waits for the
+twin's image. An app that runs in the twin gets what it needs to return.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable
+from datetime import UTC, datetime
 from typing import Protocol
 
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.twin import Role
+from hotupgrade_operator.admission.record import read_record
 from hotupgrade_operator.clients.agents import AgentRefused, AgentUnreachable
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.resizes import Resizes
+from hotupgrade_operator.clients.twins import Twins
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.model.memory_headroom import live_processes
+from hotupgrade_operator.rollout.twin_images import cpu_to_give_back, return_change
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -32,6 +39,7 @@ class Agents(Protocol):
 
 class Cluster(Protocol):
     resizes: Resizes
+    twins: Twins
 
     def publish_revision(
         self, namespace: str, pod: str, revision: str, version: str
@@ -74,9 +82,9 @@ class OrphanCleanup:
         try:
             status = await self._agents.status(pod.agent_address, pod.metadata.uid)
             progress = status.progress
-            if progress is not None and progress.state is PodState.HOLDING:
+            if progress and (progress.state is PodState.HOLDING or progress.awaits is Role.TWIN):
                 await self._roll_back(pod, status.hot_upgrade_uid, progress)
-            if progress is not None and progress.state not in FINAL:
+            if await self._leave_twin(pod, status) or (progress and progress.state not in FINAL):
                 return True
             if status.launcher is not None and status.revision != pod.revision:
                 revision, version = status.revision, status.version
@@ -90,6 +98,19 @@ class OrphanCleanup:
             log.warning("cannot clean up %s/%s, whose HotUpgrade was deleted: %s", *pod.key, error)
             return False
         return None
+
+    async def _leave_twin(self, pod: Pod, status: AgentStatus) -> bool:
+        """Returns whether the twin still has some of the app's CPU."""
+        record, progress = read_record(pod.metadata.annotations.injected), status.progress
+        twin = read_twin_pod(pod, record.container, record.twin)
+        if twin is None:
+            return False
+        if progress is not None and progress.awaits is Role.APP:
+            if change := return_change(twin, progress, datetime.now(UTC)):
+                self._pods.update(await self._cluster.twins.change_image(pod, change))
+        elif cpu := cpu_to_give_back(twin, status):
+            self._pods.update(await self._cluster.twins.request_cpu(pod, cpu))
+        return twin.twin.millicores > twin.idle_millicores and status.hot_capable
 
     async def _roll_back(self, pod: Pod, hot_upgrade_uid: str, progress: Progress) -> None:
         message = "its HotUpgrade was deleted"

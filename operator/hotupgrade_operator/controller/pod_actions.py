@@ -7,6 +7,7 @@ from hotupgrade_operator.admission.image_container import (
     Object,
     comparer,
     followed_copier,
+    image_checker,
     image_container,
     lister,
     settings_reader,
@@ -23,15 +24,19 @@ from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.actions import (
     AddImageContainer,
     Adopt,
+    ChangeImage,
+    CheckImage,
     Enlarge,
     GiveBack,
     PodAction,
     Promote,
     PublishRevision,
     PushTrust,
+    RequestCpu,
     RollBack,
     SetWeight,
     StartUpgrade,
+    TwinAction,
 )
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.telemetry import metrics
@@ -97,6 +102,8 @@ class PodActions:
                 await self._add_image_container(seen.namespace, action)
             case Enlarge() | GiveBack():
                 await self._resize(seen.namespace, action)
+            case CheckImage() | ChangeImage() | RequestCpu():
+                await self._change_twin(seen.namespace, action)
         return None
 
     async def _publish_revision(self, namespace: str, action: PublishRevision) -> None:
@@ -118,6 +125,21 @@ class PodActions:
         if (action.comparison or action.settings) and not app:
             return  # it was deleted
         self._pods.update(await containers.add(pod, *_image_containers(action, pod, app)))
+
+    async def _change_twin(self, namespace: str, action: TwinAction) -> None:
+        pod, twins = self._pods.find_same((namespace, action.pod.name), action.pod.uid), self._cluster.twins
+        if pod is None or action.pod.twin is None:
+            return  # it was deleted
+        if isinstance(action, ChangeImage):
+            self._pods.update(await twins.change_image(pod, action.change))
+        elif isinstance(action, RequestCpu):
+            self._pods.update(await twins.request_cpu(pod, action.millicores))
+        elif app := await self._cluster.ephemeral_containers.read(pod, action.pod.twin.app.name):
+            both = action.pod.agent.launchers if action.pod.agent else None
+            known = both and (both.app or both.twin)
+            files = known.mounted_files if known else []
+            checker = image_checker(action.name, action.image, app, files)
+            self._pods.update(await self._cluster.ephemeral_containers.add(pod, checker))
 
     async def _resize(self, namespace: str, action: Enlarge | GiveBack) -> None:
         pod, resizes = self._pods.find(namespace, action.pod.name), self._cluster.resizes

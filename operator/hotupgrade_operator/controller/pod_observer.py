@@ -19,11 +19,12 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.agent_poller import NOT_CALLED, AgentPoller, Answer
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.model.observation import UNREAD, PodObservation
 
 # What came of the operator's last changes of a pod: the error of an image's container, why it
-# cannot be resized, and whether it has just been.
-_Writes = tuple[ApiError | None, str, bool]
+# cannot be resized, whether it has just been, and why an image cannot be changed.
+_Writes = tuple[ApiError | None, str, bool, str]
 
 
 @dataclass(slots=True)
@@ -79,7 +80,8 @@ class PodObserver:
     def _observed(self, pod: Pod) -> _Observed:
         uid, resizes = pod.metadata.uid, self.cluster.resizes
         error = self.cluster.ephemeral_containers.error(uid)
-        writes = (error, resizes.refusal(uid), resizes.is_recent(uid))
+        refused = self.cluster.twins.refusal(uid)
+        writes = (error, resizes.refusal(uid), resizes.is_recent(uid), refused)
         before = self._pods.get(pod.metadata.name)
         if before is not None and before.pod is pod and before.writes == writes:
             return before
@@ -132,18 +134,16 @@ def _other_spec_fields(spec: HotUpgradeSpec) -> tuple[object, ...]:
 
 
 def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
-    error, resize_refused, resizing = writes
+    error, resize_refused, resizing, image_change_refused = writes
     record = read_record(pod.metadata.annotations.injected)
+    twin = read_twin_pod(pod, record.container, record.twin) if record.twin else None
+    app = (each for each in pod.status.container_statuses if each.name == record.container)
     return PodObservation(
         name=pod.metadata.name,
         uid=pod.metadata.uid,
         created=pod.metadata.creation_timestamp,
         ip=pod.status.pod_ip,
-        restarts=sum(
-            each.restart_count
-            for each in pod.status.container_statuses
-            if each.name == record.container
-        ),
+        restarts=twin.crashes if twin else sum(each.restart_count for each in app),
         ready=pod.ready,
         terminating=bool(pod.metadata.deletion_timestamp),
         started=pod.started,
@@ -151,7 +151,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         restart=record.restart,
         watches=tuple(record.restart_on),
         first_image=record.image,
-        image_digest=image_digest(pod.image_id(record.container)),
+        image_digest=twin.first_digest if twin else image_digest(pod.image_id(record.container)),
         revision_label=pod.revision,
         version_annotation=pod.metadata.annotations.version,
         image_containers=pod.image_containers,
@@ -160,8 +160,11 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         enlargement=pod.enlargement,
         resize_problem=pod.resize_problem,
         resize_error=pod.resize_error,
-        resize_refused=resize_refused,
+        resize_refused="the pod has a twin" if twin else resize_refused,
         resizing=resizing,
+        twin=twin,
+        no_twin=record.no_twin,
+        image_change_refused=image_change_refused,
     )
 
 

@@ -14,6 +14,8 @@ WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
 SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
 # While it waits for one of these reasons, nothing is wrong.
 STARTING = ("", "ContainerCreating", "PodInitializing")
+NOT_CREATED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
+BUSY_RUNTIME = re.compile(r"deadline exceeded|is reserved for|timed out")  # the kubelet tries again
 PULL_ERROR = "ErrImagePull: "
 # As registries and container runtimes say it.
 NOT_FOUND = re.compile(r"not found|manifest unknown|name unknown", re.IGNORECASE)
@@ -48,7 +50,8 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
 class ImageContainer:
     """image: as the node resolved it, with its digest; empty until it has. problem: why it cannot
     start, or failed. finished_at: RFC 3339; empty while it runs. outdated: the pod's launcher is of
-    an earlier release, and cannot copy. message: its result."""
+    an earlier release, and cannot copy. message: its result. cannot_start: the node has the image,
+    and the problem is another."""
 
     name: str
     image: str = ""
@@ -56,6 +59,11 @@ class ImageContainer:
     finished_at: str = ""
     outdated: bool = False
     message: str = ""
+    cannot_start: bool = False
+
+    @property
+    def passed(self) -> bool:
+        return bool(self.finished_at) and not self.problem
 
 
 def runner_in_image(word: str, variables: Collection[str]) -> str:
@@ -77,6 +85,10 @@ def image_containers(
 
 def _read(status: EphemeralStatus) -> ImageContainer:
     waiting, ended = status.state.waiting, status.state.terminated
+    if waiting is not None and waiting.reason in NOT_CREATED:
+        lasts = not BUSY_RUNTIME.search(waiting.message)
+        why = waiting.message or waiting.reason
+        return ImageContainer(status.name, problem=why, cannot_start=lasts)
     if waiting is not None and waiting.reason not in STARTING:
         return ImageContainer(status.name, problem=pull_problem(waiting.reason, waiting.message))
     if ended is None:
@@ -88,8 +100,8 @@ def _read(status: EphemeralStatus) -> ImageContainer:
         )
     elif ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
-    name, image = status.name, status.image_id
-    return ImageContainer(name, image, problem, ended.finished_at, outdated, ended.message)
+    name, image, at = status.name, status.image_id, ended.finished_at
+    return ImageContainer(name, image, problem, at, outdated, ended.message, bool(problem))
 
 
 def pull_problem(reason: str, message: str) -> str:

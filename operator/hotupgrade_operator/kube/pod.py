@@ -15,8 +15,10 @@ from hotupgrade_api.resource import (
     LABEL_REVISION,
     WorkloadRef,
 )
+from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
 from hotupgrade_operator.kube import enlargement, pod_conditions
 from hotupgrade_operator.kube.boot_problem import InitStatus, boot_problem
+from hotupgrade_operator.kube.container_status import ContainerStatus
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import (
     EphemeralStatus,
@@ -32,6 +34,7 @@ from hotupgrade_operator.kube.ownership import (
     replica_set_to_look_up,
 )
 from hotupgrade_operator.kube.pod_conditions import PodCondition
+from hotupgrade_operator.kube.pod_spec import PodSpec
 
 ENDED = ("Failed", "Succeeded")  # phases
 
@@ -40,6 +43,9 @@ class _Annotations(msgspec.Struct, frozen=True, gc=False):
     version: str = msgspec.field(default="", name=ANNOTATION_VERSION)
     injected: str = msgspec.field(default="", name=ANNOTATION_INJECTED)
     enlarged: str = msgspec.field(default="", name=enlargement.ANNOTATION)
+    app_version: str = msgspec.field(default="", name=ANNOTATION_APP)
+    twin_version: str = msgspec.field(default="", name=ANNOTATION_TWIN)
+    image_changes: str = msgspec.field(default="", name=ANNOTATION_CHANGES)
 
 
 class _Meta(LabelledMetadata, frozen=True, gc=False):
@@ -52,49 +58,9 @@ class _Meta(LabelledMetadata, frozen=True, gc=False):
     deletion_timestamp: str = ""
 
 
-class _Port(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    container_port: int
-    name: str = ""
-    protocol: str = "TCP"
-
-
-class _SecurityContext(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    run_as_user: int | None = None
-
-
-class _Container(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    name: str
-    ports: tuple[_Port, ...] = ()
-    security_context: _SecurityContext | None = None
-
-
-class _Spec(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    init_containers: tuple[_Container, ...] = ()
-    containers: tuple[_Container, ...] = ()
-    ephemeral_containers: tuple[_Container, ...] = ()
-    security_context: _SecurityContext | None = None
-    host_network: bool = False
-    restart_policy: str = "Always"
-
-
-class _Waiting(msgspec.Struct, frozen=True, gc=False):
-    reason: str = ""
-
-
-class _ContainerState(msgspec.Struct, frozen=True, gc=False):
-    waiting: _Waiting | None = None
-
-
-class _ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    name: str
-    state: _ContainerState = _ContainerState()
-    restart_count: int = 0
-    image_id: str = msgspec.field(default="", name="imageID")
-
-
 class _Status(msgspec.Struct, frozen=True, rename="camel", gc=False):
     phase: str = ""
-    container_statuses: tuple[_ContainerStatus, ...] = ()
+    container_statuses: tuple[ContainerStatus, ...] = ()
     init_container_statuses: tuple[InitStatus, ...] = ()
     ephemeral_container_statuses: tuple[EphemeralStatus, ...] = ()
     pod_ip: str = msgspec.field(default="", name="podIP")
@@ -105,7 +71,7 @@ class Pod(ObjectName, frozen=True, gc=False):
     """A v1 Pod."""
 
     metadata: _Meta
-    spec: _Spec = _Spec()
+    spec: PodSpec = PodSpec()
     status: _Status = _Status()
 
     @property
@@ -155,18 +121,12 @@ class Pod(ObjectName, frozen=True, gc=False):
         return self._waiting_for("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
 
     def _waiting_for(self, *reasons: str) -> tuple[str, ...]:
-        waiting = ((each.name, each.state.waiting) for each in self.status.container_statuses)
-        return tuple(name for name, why in waiting if why and why.reason in reasons)
+        return tuple(each.name for each in self.status.container_statuses if each.reason in reasons)
 
     @property
     def boot_problem(self) -> str:
         """See boot_problem.boot_problem."""
         return "" if self.started else boot_problem(self.status.init_container_statuses)
-
-    @property
-    def restarts(self) -> int:
-        """Of all its containers."""
-        return sum(each.restart_count for each in self.status.container_statuses)
 
     @property
     def started(self) -> bool:

@@ -5,11 +5,12 @@ from collections.abc import Iterable
 import msgspec
 
 
-class PodCondition(msgspec.Struct, frozen=True, gc=False):  # saves as much as two fields take
+class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
     type: str
     status: str
     reason: str = ""
     message: str = ""
+    last_transition_time: str = ""
 
 
 def resize_problem(conditions: Iterable[PodCondition]) -> str:

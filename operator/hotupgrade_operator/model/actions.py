@@ -4,12 +4,14 @@
 Dashboards and alerts of users contain these values, so they stay when a class is renamed.
 """
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
 from hotupgrade_api.restart import Configuration
 from hotupgrade_operator.kube.autoscaler import Autoscaler, Object
 from hotupgrade_operator.kube.json_patch import Patch
+from hotupgrade_operator.kube.twin_pod import ImageChange
 from hotupgrade_operator.model.observation import Comparison, PodObservation
 from hotupgrade_operator.model.revisions import Target
 
@@ -87,6 +89,35 @@ class AddImageContainer:
     followed: bool = False
     comparison: Comparison | None = None
     settings: str = ""
+
+
+@dataclass(frozen=True)
+class CheckImage:
+    """PATCH an ephemeral container into a pod with a twin. It pulls the image, and checks that the
+    app's container could start with it."""
+
+    command: ClassVar[str] = "CheckImage"
+    pod: PodObservation
+    name: str
+    image: str
+
+
+@dataclass(frozen=True)
+class ChangeImage:
+    """PATCH the image of the twin or of the app's container, whichever is idle."""
+
+    command: ClassVar[str] = "ChangeImage"
+    pod: PodObservation
+    change: ImageChange
+
+
+@dataclass(frozen=True)
+class RequestCpu:
+    """PATCH the CPU requests of the app's container and its twin, by name. Their sum stays."""
+
+    command: ClassVar[str] = "RequestCpu"
+    pod: PodObservation
+    millicores: Mapping[str, int]
 
 
 @dataclass(frozen=True)
@@ -177,7 +208,8 @@ class ReleaseAutoscaler:
 
 
 AgentCommand = StartUpgrade | SetWeight | Promote | RollBack | Adopt | PushTrust
-PodAction = AgentCommand | PublishRevision | AddImageContainer | Enlarge | GiveBack
+TwinAction = CheckImage | ChangeImage | RequestCpu
+PodAction = AgentCommand | PublishRevision | AddImageContainer | Enlarge | GiveBack | TwinAction
 AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
 WorkloadAction = StartRollingUpdate | ReleaseWorkload | ReportHold | MoveTraffic | AutoscalerAction
 Action = PodAction | WorkloadAction

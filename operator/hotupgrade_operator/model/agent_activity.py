@@ -4,6 +4,7 @@ from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, FailureReason, PodState
 from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.twin import Part
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.memory_headroom import headroom_of
 from hotupgrade_operator.model.observation import Observation
@@ -21,7 +22,9 @@ PASSING = (
 
 def is_idle(status: AgentStatus) -> bool:
     """Whether it changes only by a command, or with its pod."""
-    return _launcher_runs(status) and not reports_two_processes(status)
+    twin = status.launchers.twin if status.launchers else None
+    twin_is_busy = twin is not None and twin.part is not Part.IDLE
+    return _launcher_runs(status) and not reports_two_processes(status) and not twin_is_busy
 
 
 def is_watchable(status: AgentStatus) -> bool:

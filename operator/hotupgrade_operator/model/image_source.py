@@ -4,6 +4,7 @@ import re
 
 import msgspec
 
+from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import Artifact, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
@@ -14,6 +15,11 @@ DOCKER_HUB = re.compile(r"\A((index\.)?docker\.io/)?(library/)?")
 
 def image_source(artifact: Artifact | None) -> OciSource | None:
     return artifact.source.oci if artifact and artifact.source else None
+
+
+def copied_source(artifact: Artifact | None) -> OciSource | None:
+    """None also for a whole image, of which nothing is copied."""
+    return None if is_whole_image(artifact) else image_source(artifact)
 
 
 def follows_workload(artifact: Artifact | None) -> bool:
@@ -62,10 +68,24 @@ def name_with_digest(ref: str, image_id: str) -> str:
     """
     if image_digest(ref):
         return ref
-    digest, reported = image_digest(image_id), image_id.rpartition("://")[2]
-    if digest and _repository(reported) != _repository(ref):
-        return reported
+    digest = image_digest(image_id)
+    if digest and not is_of_repository(image_id, ref):
+        return image_id.rpartition("://")[2]
     return f"{TAG.sub('', ref)}@{digest}" if digest else ""
+
+
+def is_of_repository(image_id: str, ref: str) -> bool:
+    """image_id: as a node reports it."""
+    return _repository(image_id.rpartition("://")[2]) == _repository(ref)
+
+
+def with_image_digest(ref: str, digest: str) -> str:
+    """NAME:TAG@DIGEST. The tag stays, for people."""
+    return f"{ref.partition('@')[0]}@{digest}"
+
+
+def with_tag(ref: str, tag: str, digest: str) -> str:
+    return f"{TAG.sub('', ref.partition('@')[0])}:{tag}@{digest}"
 
 
 def name_to_pull(pinned: str, ref: str) -> str:

@@ -17,6 +17,7 @@ from hotupgrade_operator.kube import managed_fields
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.kube.twin_pod import TwinPod
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model import autoscaler_view, traffic_view
 from hotupgrade_operator.model.autoscaler_view import AutoscalerView
@@ -73,6 +74,9 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     resize_error: str = ""  # of the kubelet, after it has accepted the resize
     resize_refused: str = ""  # why the container cannot be enlarged now
     resizing: bool = False  # the operator has just resized it: the kubelet may still be at it
+    twin: TwinPod | None = None
+    no_twin: str = ""  # why it has none, although its scope was Image
+    image_change_refused: str = ""  # by the API server
     # Set by rollout/unresponsive_pods.py:
     needs_replacement: bool = False
     upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
@@ -80,6 +84,8 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:
         """None: there is no limit, or no estimate, as while two processes run."""
+        if self.twin is not None and not self.twin.shares_memory:
+            return None  # the second process has the twin's limit
         return headroom_of(self.agent.launcher) if self.agent and self.agent.launcher else None
 
     @property
@@ -134,11 +140,13 @@ class Refusal:
 
 @dataclass(frozen=True)
 class ImageCheck:
-    """The container that resolves an image's tag, and checks that the path is in the image."""
+    """The container that resolves an image's tag, and checks that the path is in the image. whole:
+    it checks that the app's container could start with the image."""
 
     container: str
     ref: str
     path: str
+    whole: bool = False
 
 
 @dataclass(frozen=True)
@@ -170,6 +178,8 @@ class Observation:
     refusal: Refusal | None = None
     image: ResolvedImage = UNRESOLVED  # the spec has its digest already
     can_follow: bool = True  # whether the operator may hold rollouts
+    can_change_images: bool = True  # whether it may change images of pods
+    whole_image: bool = False  # the spec follows the image with scope Image
     follows_workload: bool = False  # the spec names no artifact but the image of the pod template
     followed_image: str = ""  # of the pod template, if the spec follows it and it was changed
     image_check: ImageCheck | None = None  # that the present spec waits for

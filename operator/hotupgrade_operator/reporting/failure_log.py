@@ -84,7 +84,8 @@ def with_lines(
     while sum(map(len, lines)) > MAX_CHARACTERS:
         del lines[0]
     if lines:
-        note = "the container's last lines until the failure; an old process shares its output"
+        shared = "" if log.twin else "; an old process shares its output"
+        note = f"the container's last lines until the failure{shared}"
     else:
         note = "no line of the new process was found"
     if left_out := len(texts) - len(unusual):
@@ -102,9 +103,10 @@ def _failed_pod(seen: Observation, rejection: Rejection, now: datetime) -> Failu
             continue
         if progress is not None and progress.revision == rejection.revision:
             end = (progress.finished_at if progress.reason else 0.0) or now.timestamp()
-            return FailureLog(
-                pod=pod.name, since=_time(progress.started_at), until=_time(end + LATE_SECONDS)
-            )
+            since, until = _time(progress.started_at), _time(end + LATE_SECONDS)
+            twin = pod.twin.twin if pod.twin else None
+            name = twin.name if twin and twin.version.upgrade == progress.id else ""
+            return FailureLog(pod=pod.name, twin=name, since=since, until=until)
         if pod.boot_revision == rejection.revision and pod.created and not pod.ready:
             return FailureLog(pod=pod.name, since=pod.created, until=format_exact_time(now))
     return FailureLog()

@@ -11,7 +11,8 @@ Start with plan.make. Its phases, in order:
     upgrade_state     the current step (steps, stage), and whether some pods need a rolling update
                       (fallback, remaining_blocker, repeated_rollout)
     action_list       the commands to agents, routes and the workload
-                      (pod_commands, start_upgrade, resizes, desired_traffic)
+                      (pod_commands, start_upgrade, resizes, desired_traffic), and what brings an
+                      image into a pod (image_copies, twin_images)
 
 All of them count pods with pod_counts, blockers and unresponsive_pods.
 """

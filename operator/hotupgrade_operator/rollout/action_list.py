@@ -16,7 +16,13 @@ from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Desired, stable
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
-from hotupgrade_operator.rollout import held_rollout, image_copies, pod_commands, resizes
+from hotupgrade_operator.rollout import (
+    held_rollout,
+    image_copies,
+    pod_commands,
+    resizes,
+    twin_images,
+)
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.desired_traffic import desired_traffic, has_third_revision
 from hotupgrade_operator.rollout.restarted_pods import with_readers
@@ -48,6 +54,9 @@ def list_actions(
     actions += image_copies.check_image(seen)
     actions += image_copies.compare_images(seen)
     actions += image_copies.copy_images(seen, status, target, state.standings)
+    actions += twin_images.check_image(seen)
+    actions += twin_images.change_images(seen, status, target, state.standings, now)
+    actions += twin_images.restore(actions, state.standings, now)
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
     keep = weights.pods_that_keep_their_label(seen, traffic)

@@ -15,7 +15,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import Action, AddImageContainer, StartUpgrade
-from hotupgrade_operator.model.image_source import image_source, name_to_pull
+from hotupgrade_operator.model.image_source import copied_source, name_to_pull
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target, entry
 from hotupgrade_operator.model.standing import Standing, Standings
@@ -29,7 +29,7 @@ def check_image(seen: Observation) -> list[AddImageContainer]:
     """In the first pod that can run it, unless one has it already. That needs the launcher's file,
     not one that responds: the image may be the fix for an app that crashes."""
     check = seen.image_check
-    if check is None:
+    if check is None or check.whole:
         return []
     pods = [pod for pod in seen.pods if pod.injected and pod.started and not pod.is_ending]
     if any(each.name == check.container for pod in pods for each in pod.image_containers):
@@ -60,7 +60,7 @@ def compare_images(seen: Observation) -> list[AddImageContainer]:
 def with_copiers(seen: Observation, target: Target, commands: list[Action]) -> list[Action]:
     """Adds the container that copies a followed image at once, because it takes a second to start.
     Leaves out the upgrade of a pod whose first image is not compared yet."""
-    source = image_source(target.artifact)
+    source = copied_source(target.artifact)
     if source is None or not target.image or source.ref != seen.image.image:
         return commands
     copiers, actions = _Copiers(seen), list[Action]()
@@ -88,7 +88,7 @@ def copy_images(
         if progress is None or standing is Standing.ABSENT or pod.image_container_error:
             continue
         known = target if progress.revision == target.revision else entry(status, progress.revision)
-        source = image_source(known.artifact) if known else None
+        source = copied_source(known.artifact) if known else None
         if known and needs_no_copy(pod, known.revision, known.image):
             continue
         if known and source and all(_is_older(each, progress) for each in pod.copiers(source)):
@@ -112,16 +112,20 @@ class _Copiers:
 
     @cached_property
     def _digests_are_of_one_platform(self) -> bool:
-        """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
-        found = {
-            (pod.first_image, pod.agent.launcher.architecture, pod.image_digest)
-            for pod in self.seen.pods
-            if pod.agent and pod.agent.launcher and pod.agent.launcher.architecture
-        }
-        return any(
-            one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
-            for one, other in combinations(found, 2)
-        )
+        return digests_are_of_one_platform(self.seen)
+
+
+def digests_are_of_one_platform(seen: Observation) -> bool:
+    """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
+    found = {
+        (pod.first_image, pod.agent.launcher.architecture, pod.image_digest)
+        for pod in seen.pods
+        if pod.agent and pod.agent.launcher and pod.agent.launcher.architecture
+    }
+    return any(
+        one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
+        for one, other in combinations(found, 2)
+    )
 
 
 def copy_problem(pod: PodObservation, now: datetime) -> str:

@@ -2,6 +2,7 @@
 
 from datetime import datetime
 
+from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.metric_kinds import scraped
 from hotupgrade_operator.kube.timestamps import EPOCH
@@ -84,6 +85,8 @@ def stop_other_upgrades(
         progress = pod.agent.progress if pod.agent else None
         if standing is not Standing.OTHER or progress is None:
             continue
+        if progress.state is PodState.RETURNING:
+            continue  # its old process has ended
         if progress.revision != stable_target(status, pod).revision:
             actions.append(RollBack(pod, progress.id, progress.revision, message))
     return actions

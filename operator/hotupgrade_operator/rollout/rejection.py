@@ -19,6 +19,7 @@ from hotupgrade_operator.rollout.blockers import copy_failed, hand_over_failed
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.fallback import token_of
 from hotupgrade_operator.rollout.image_copies import copy_problem
+from hotupgrade_operator.rollout.twin_images import start_problem
 
 
 @dataclass(frozen=True)
@@ -50,6 +51,8 @@ def find_rejection(
             continue
         if standing is Standing.RUNNING and not rolls_instead and (why := copy_problem(pod, now)):
             return Rejection(revision, pod.name, FailureReason.FETCH_FAILED.value, why)
+        if standing is Standing.RUNNING and (why := start_problem(pod, desired.target, now)):
+            return Rejection(revision, pod.name, FailureReason.START_FAILED.value, why)
         if standing is Standing.FAILED and progress is not None:
             reason = progress.reason.value if progress.reason else Reason.FAILED
             return Rejection(revision, pod.name, reason, progress.message)

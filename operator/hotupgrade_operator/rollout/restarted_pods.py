@@ -105,7 +105,7 @@ def with_readers(commands: list[Action]) -> list[Action]:
             actions.append(
                 AddImageContainer(pod, name, pod.first_image, "", settings=given.settings)
             )
-        elif reader is not None and reader.finished_at and not reader.problem:
+        elif reader is not None and reader.passed:
             actions.append(action)
     return actions
 

@@ -12,6 +12,7 @@ from hotupgrade_operator.model.standing import Standing, failed_hand_over, lacke
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.own_servers import old_version_may_answer
 from hotupgrade_operator.status.preflight_check import PreflightCheck
+from hotupgrade_operator.validation.whole_image import missing_twin
 
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
 
@@ -27,13 +28,16 @@ def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
     yield from _findings(
         PreflightCheck.PODS_CAPABLE, "every pod can be upgraded hot", _incapable(pods)
     )
+    if seen.whole_image:
+        missing = ((pod, BLOCK, why) for pod in pods if (why := missing_twin(pod)))
+        yield from _findings(PreflightCheck.TWIN, "every pod has a twin", missing)
     handoff = seen.spec.handoff
     if handoff.resources is HandoffResources.RESIZE and any(map(_keeps_memory, pods)):
         yield from _findings(PreflightCheck.MEMORY_RETURNED, "", _warnings(pods, _keeps_memory))
     if handoff.resources is not HandoffResources.IGNORE:
         text = "every memory limit leaves room for a second process"
         yield from _findings(PreflightCheck.MEMORY_HEADROOM, text, _short_of_memory(pods, handoff))
-    if plan.target.artifact is not None and waiting:
+    if plan.target.artifact is not None and waiting and not seen.whole_image:
         limit = plan.target.artifact.size_limit_bytes
         text = "every store has room for the artifact"
         yield from _findings(PreflightCheck.STORE_ROOM, text, _short_of_store_room(waiting, limit))

@@ -5,6 +5,7 @@ from enum import StrEnum
 
 class PreflightCheck(StrEnum):
     PODS_CAPABLE = "PodsCapable"
+    TWIN = "Twin"
     MEMORY_HEADROOM = "MemoryHeadroom"
     MEMORY_RETURNED = "MemoryReturned"
     STORE_ROOM = "StoreRoom"

@@ -135,7 +135,7 @@ def _brought(seen: Observation, plan: Plan) -> str:
     if not plan.target.image or plan.target.image != image.ref:
         return ""
     hot = any(pod.committed_revision == plan.target.revision for pod in seen.pods)
-    return f"; a hot upgrade brought {image.path}" if hot else ""
+    return f"; a hot upgrade brought {image.path or 'the whole image'}" if hot else ""
 
 
 def _complete_reason(plan: Plan) -> str:

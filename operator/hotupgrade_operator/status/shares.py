@@ -14,7 +14,7 @@ from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.waves import first_wave_left
 
-FLIPPED = (PodState.WATCHING, PodState.COMMITTING)
+FLIPPED = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 ROUND_SECONDS = 10  # each other value is one more write of the status
 
 

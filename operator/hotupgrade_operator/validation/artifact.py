@@ -5,7 +5,7 @@ from collections.abc import Mapping
 
 import msgspec
 
-from hotupgrade_api.artifact import ARCHIVES
+from hotupgrade_api.artifact import ARCHIVES, is_whole_image
 from hotupgrade_api.artifact_host import host_of_source
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.resource import Artifact, PlatformArtifact, Source
@@ -30,6 +30,7 @@ def artifact_problem(artifact: Artifact | None) -> str:
         return f"spec.artifact has {size} bytes: must have {MAX_BYTES} at most"
     return (
         _beside_image(artifact)
+        or _beside_whole_image(artifact)
         or _secret_problem(artifact)
         or _source_problem("spec.artifact.source", artifact.source)
         or _platforms_problem(artifact.platforms)
@@ -50,6 +51,16 @@ def _beside_image(artifact: Artifact) -> str:
         if used:
             return f"spec.artifact.{name} is set with source.oci: must not be set; {advice}"
     return ""
+
+
+def _beside_whole_image(artifact: Artifact) -> str:
+    oci = artifact.source.oci if artifact.source else None
+    if oci is None or not is_whole_image(artifact):
+        return ""
+    used = {"source.oci.ref": oci.ref, "source.oci.path": oci.path, "replaces": artifact.replaces}
+    name = next((name for name, value in used.items() if value), "")
+    advice = "must not be set, because the whole image of the workload is brought"
+    return f"spec.artifact.{name} is set with scope Image: {advice}" if name else ""
 
 
 def _secret_problem(artifact: Artifact) -> str:

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 import msgspec
 
+from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
 from hotupgrade_operator.model.condition import Reason
@@ -24,7 +25,7 @@ def with_followed_image(seen: Observation) -> Observation:
     artifact, source = seen.spec.artifact, image_source(seen.spec.artifact)
     if artifact is None or artifact.source is None or source is None or source.ref:
         return seen
-    seen = replace(seen, follows_workload=True)
+    seen = replace(seen, follows_workload=True, whole_image=is_whole_image(artifact))
     image = seen.template_image
     if problem := _problem(seen, image):
         return replace(seen, refusal=Refusal(Reason.INVALID_SPEC, problem))
@@ -46,6 +47,9 @@ def _problem(seen: Observation, image: str) -> str:
         return f"{FIELD}: must be set for a {ref.kind}; followed are {kinds} of apps/v1"
     if not seen.can_follow:
         return f"{FIELD}: must be set, or the chart installed with images.follow: true"
+    if seen.whole_image and not seen.can_change_images:
+        scope = "spec.artifact.source.oci.scope is Image"
+        return f"{scope}: must be Path, or the chart installed with images.whole: true"
     if seen.spec.traffic_routing is not None:
         return f"{FIELD}: must be set with spec.trafficRouting"
     if not image:

@@ -23,17 +23,25 @@ from hotupgrade_operator.model.image_source import (
     name_with_digest,
     with_digest,
 )
-from hotupgrade_operator.model.observation import Comparison, Observation, PodObservation
+from hotupgrade_operator.model.observation import (
+    Comparison,
+    ImageCheck,
+    Observation,
+    PodObservation,
+)
+
+WHOLE_IMAGE = "spec.artifact.source.oci.scope Image brings such a release hot"
 
 
 @dataclass(frozen=True)
 class Compared:
     """image: None while it is not known yet. waiting: the comparisons without a result.
-    unavailable: why a node cannot pull the image."""
+    unavailable: why a node cannot pull the image. check: what a whole image waits for."""
 
     image: ResolvedImage | None
     waiting: tuple[Comparison, ...] = ()
     unavailable: str = ""
+    check: ImageCheck | None = None
 
 
 @dataclass(frozen=True)
@@ -162,7 +170,9 @@ def _result(comparison: Comparison, pod: PodObservation) -> _Result:
     if listed.finished_at and pod.image_digest not in ("", image_digest(listed.image)):
         return replace(result, obstacle=f"cannot list {first}: the tag names another image now")
     if compared.problem:
-        return replace(result, obstacle=f"{compared.problem} (compared with {pod.first_image})")
+        why = f"{compared.problem} (compared with {pod.first_image})"
+        has_no_twin = comparison.wanted.only_file  # mode Signal
+        return replace(result, obstacle=why if has_no_twin else f"{why}; {WHOLE_IMAGE}")
     if not (listed.finished_at and compared.finished_at):
         return result
     try:

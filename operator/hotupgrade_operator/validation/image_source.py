@@ -25,7 +25,7 @@ from hotupgrade_operator.model.image_source import (
 from hotupgrade_operator.model.observation import ImageCheck, Observation, Refusal
 from hotupgrade_operator.model.revisions import is_rejected, wanted_revision
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.validation import hot_obstacles
+from hotupgrade_operator.validation import hot_obstacles, whole_image
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.followed_image import with_followed_image
 from hotupgrade_operator.validation.image_comparison import compare
@@ -74,6 +74,8 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     check = _check(seen, source)
     if seen.workload.held and (why := hot_obstacles.of_template(seen)):
         return _for_new_pods(seen, check, why)
+    if seen.whole_image:
+        return _with_whole_image(seen, source, check)
     compared = compare(seen, source)
     if compared.waiting and any(pod.image_container_forbidden for pod in seen.pods):
         return _forbidden(seen, check)
@@ -86,11 +88,23 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
         return _for_new_pods(replace(seen, comparisons=()), check, why) if why else resolved
     if compared.unavailable:
         return _refused(seen, _unavailable(check, compared.unavailable))
-    pod = "a pod" if seen.pods else "the first pod"
-    text = f"{pod} pulls the image {source.ref} and compares it with its own"
+    return _refused(seen, _resolving(seen, f"{source.ref} and compares it with its own"))
+
+
+def _with_whole_image(seen: Observation, source: OciSource, check: ImageCheck) -> Observation:
+    found = whole_image.resolve(seen, source)
+    if found.image is not None:
+        return _resolved(seen, found.image)
+    if found.unavailable:
+        return _refused(seen, _unavailable(check, found.unavailable), found.check)
+    return _refused(seen, _resolving(seen, source.ref), found.check)
+
+
+def _resolving(seen: Observation, what: str) -> Refusal:
+    text = f"{'a pod' if seen.pods else 'the first pod'} pulls the image {what}"
     if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
         text += f"; the last try failed: {error}"
-    return _refused(seen, Refusal(Reason.RESOLVING_IMAGE, text, temporary=True))
+    return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
 
 
 def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource) -> Observation:
@@ -105,7 +119,7 @@ def _with_checked_image(seen: Observation, check: ImageCheck, source: OciSource)
         for container in pod.image_containers
         if container.name == check.container
     ]
-    done = next((each for each in found if each.finished_at and not each.problem), None)
+    done = next((each for each in found if each.passed), None)
     if done is not None:
         name = name_with_digest(check.ref, done.image)
         if name:

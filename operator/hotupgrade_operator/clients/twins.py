@@ -1,0 +1,69 @@
+"""Changes the images and CPU requests of the app's container and its twin."""
+
+from collections.abc import Mapping
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
+from hotupgrade_operator.clients.api_call import decode_answer
+from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.clients.object_client import JSON_PATCH, MERGE_BY_NAME, ObjectClient
+from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.resource import PODS
+from hotupgrade_operator.kube.twin_pod import ImageChange
+
+REFUSED_SECONDS = 60.0
+MOST_REFUSALS = 5  # in a row: the API server's policy may not know the newest template yet
+
+
+class Twins:
+    """Every request raises ApiError, and returns the pod after it."""
+
+    def __init__(self, api: client.ApiClient, *, enabled: bool) -> None:
+        """enabled: whether the operator may change images of pods."""
+        self.enabled = enabled
+        self._pods = ObjectClient(api, PODS)
+        self._refusals = Expiring[tuple[int, str]](REFUSED_SECONDS)
+
+    def refusal(self, pod_uid: str) -> str:
+        """Why the last changes of an image in this pod were refused, for a while."""
+        count, why = self._refusals.get(pod_uid) or (0, "")
+        return why if count >= MOST_REFUSALS else ""
+
+    async def change_image(self, pod: Pod, change: ImageChange) -> Pod:
+        """Only if the container still has the image that was observed: a second change would
+        restart it again."""
+        path, meta = f"/spec/containers/{change.container.index}/image", pod.metadata
+        notes = {annotation_of(change.role): change.version, ANNOTATION_CHANGES: change.changes}
+        body = [
+            {"op": "test", "path": "/metadata/uid", "value": meta.uid},
+            {"op": "test", "path": path, "value": change.container.image},
+            {"op": "replace", "path": path, "value": change.image},
+            *(_annotate(name, value) for name, value in notes.items()),
+        ]
+        try:
+            raw = await self._pods.patch(meta.namespace, meta.name, body, JSON_PATCH)
+        except ApiError as error:
+            if error.refused:
+                count, _ = self._refusals.get(meta.uid) or (0, "")
+                self._refusals.put(meta.uid, (count + 1, str(error)))
+            raise
+        self._refusals.forget(meta.uid)
+        return await decode_answer(raw, Pod)
+
+    async def request_cpu(self, pod: Pod, millicores: Mapping[str, int]) -> Pod:
+        """millicores: by the container's name."""
+        containers = [
+            {"name": name, "resources": {"requests": {"cpu": f"{amount}m"}}}
+            for name, amount in millicores.items()
+        ]
+        body, meta = {"spec": {"containers": containers}}, pod.metadata
+        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME, "resize")
+        return await decode_answer(raw, Pod)
+
+
+def _annotate(name: str, value: object) -> dict[str, str]:
+    path = f"/metadata/annotations/{name.replace('/', '~1')}"
+    return {"op": "add", "path": path, "value": msgspec.json.encode(value).decode()}

@@ -1,0 +1,24 @@
+"""The containers that try a whole image in a pod, before the twin or the app's container gets it.
+
+A container that cannot start makes its pod unready. An ephemeral one does not.
+"""
+
+import hashlib
+
+from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.model.observation import PodObservation
+
+
+def check_name(ref: str, occasion: str) -> str:
+    """ref: the image as the workload names it. Another occasion gets another container."""
+    return f"{PREFIX}fits-{short_digest(ref)}-{short_digest(occasion) if occasion else ''}"
+
+
+def checks_of(pod: PodObservation, ref: str) -> list[ImageContainer]:
+    """The oldest first."""
+    begins = check_name(ref, "")
+    return [each for each in pod.image_containers if each.name.startswith(begins)]
+
+
+def short_digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:10]
