@@ -1989,6 +1989,9 @@ spec:
                     description: 'The number in status.upgrades. 0: there is no log.'
                   pod:
                     type: string
+                  twin:
+                    type: string
+                    description: The twin's name, if the new process ran there.
                   since:
                     type: string
                     description: When the upgrade of the pod started. RFC 3339.

@@ -72,7 +72,7 @@ def test_an_obstacle_in_one_first_image_rolls_and_is_named(strategy: Strategy) -
     w.apply(spec(FOLLOWS, strategy=strategy))
     w.differences["app:0"] = OBSTACLE
     until_it_rolls(w)
-    assert w.message("Fallback").endswith(f"{OBSTACLE} (compared with app:0)")
+    assert f"{OBSTACLE} (compared with app:0); " in w.message("Fallback")
     assert w.started == []
     assert_one_rolling_update_ends(w)
     assert w.seen.status.rejected_revision == ""

@@ -23,6 +23,7 @@ from hotupgrade_operator.model.actions import (
     RollBack,
     SetWeight,
     StartUpgrade,
+    TwinAction,
 )
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation
@@ -88,13 +89,26 @@ def audit_text(action: PodAction, seen: Observation) -> str:
             return "push the CA bundle"
         case PublishRevision():
             return f"publish revision {action.revision}"
-        case AddImageContainer() if action.comparison is not None:
-            return f"compare image {action.image} with {action.pod.first_image}"
-        case AddImageContainer() if action.settings:
-            return "read the values of its ConfigMaps and Secrets"
         case AddImageContainer():
-            verb = "copy" if action.copy else "check"
-            return f"{verb} {action.path} of image {action.image}"
+            return _container_text(action)
+        case CheckImage() | ChangeImage() | RequestCpu():
+            return _twin_text(action)
+        case Enlarge():
+            return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
+        case GiveBack():
+            return "restore the memory limit"
+
+
+def _container_text(action: AddImageContainer) -> str:
+    if action.comparison is not None:
+        return f"compare image {action.image} with {action.pod.first_image}"
+    if action.settings:
+        return "read the values of its ConfigMaps and Secrets"
+    return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
+
+
+def _twin_text(action: TwinAction) -> str:
+    match action:
         case CheckImage():
             return f"check image {action.image}"
         case ChangeImage():
@@ -102,10 +116,6 @@ def audit_text(action: PodAction, seen: Observation) -> str:
         case RequestCpu():
             each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
             return f"request CPU: {', '.join(each)}"
-        case Enlarge():
-            return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
-        case GiveBack():
-            return "restore the memory limit"
 
 
 def _attempt(action: RollBack | SetWeight | Promote, seen: Observation) -> dict[str, str]:

@@ -124,7 +124,7 @@ class TwinPod:
 
     @property
     def became_unready(self) -> bool:
-        """Whether the last change made the pod unready. A later change of Ready has another cause."""
+        """Whether the last change made the pod unready. What comes later has another cause."""
         if not (self.has_restarted and self.changes.ready_since) or self.stayed_ready:
             return False
         started = datetime.fromisoformat(self.of(self.changes.role).status.started_at)
@@ -176,7 +176,10 @@ class TwinPod:
 def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
     """app, twin: the containers' names. None if the pod has no such containers."""
     notes = pod.metadata.annotations
-    first, second = _container(pod, app, notes.app_version), _container(pod, twin, notes.twin_version)
+    first, second = (
+        _container(pod, app, notes.app_version),
+        _container(pod, twin, notes.twin_version),
+    )
     if first is None or second is None:
         return None
     ready = next((each for each in pod.status.conditions if each.type == "Ready"), None)

@@ -6,6 +6,7 @@ A container that cannot start makes its pod unready. An ephemeral one does not.
 import hashlib
 
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.model.actions import CheckImage, TwinAction
 from hotupgrade_operator.model.observation import PodObservation
 
 
@@ -18,6 +19,10 @@ def checks_of(pod: PodObservation, ref: str) -> list[ImageContainer]:
     """The oldest first."""
     begins = check_name(ref, "")
     return [each for each in pod.image_containers if each.name.startswith(begins)]
+
+
+def add_check(pod: PodObservation, name: str, image: str) -> list[TwinAction]:
+    return [] if pod.image_container_error else [CheckImage(pod, name, image)]
 
 
 def short_digest(text: str) -> str:

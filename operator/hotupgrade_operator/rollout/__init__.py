@@ -12,7 +12,7 @@ Start with plan.make. Its phases, in order:
                       (fallback, remaining_blocker, repeated_rollout)
     action_list       the commands to agents, routes and the workload
                       (pod_commands, start_upgrade, resizes, desired_traffic), and what brings an
-                      image into a pod (image_copies, twin_images)
+                      image into a pod (image_copies, twin_images, idle_twin)
 
 All of them count pods with pod_counts, blockers and unresponsive_pods.
 """

@@ -18,6 +18,7 @@ from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.rollout import (
     held_rollout,
+    idle_twin,
     image_copies,
     pod_commands,
     resizes,
@@ -56,7 +57,7 @@ def list_actions(
     actions += image_copies.copy_images(seen, status, target, state.standings)
     actions += twin_images.check_image(seen)
     actions += twin_images.change_images(seen, status, target, state.standings, now)
-    actions += twin_images.restore(actions, state.standings, now)
+    actions += idle_twin.restore(actions, state.standings, now)
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
     keep = weights.pods_that_keep_their_label(seen, traffic)

@@ -3,28 +3,24 @@
 hotupgrade_api/twin.py has the order. To the rest of the plan, this is one upgrade of the pod.
 """
 
-from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime
 
-from hotupgrade_api.agent_messages import FINAL, AgentStatus, Progress
+from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
-from hotupgrade_api.twin import ContainerVersion, Part, Role
+from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.kube.twin_pod import CANNOT_START, ImageChange, TwinPod
 from hotupgrade_operator.model.actions import (
-    Action,
     ChangeImage,
     CheckImage,
-    RequestCpu,
-    StartUpgrade,
     TwinAction,
 )
-from hotupgrade_operator.model.image_checks import check_name, checks_of, short_digest
+from hotupgrade_operator.model.image_checks import add_check, check_name, checks_of, short_digest
 from hotupgrade_operator.model.image_source import (
     image_source,
     is_of_repository,
@@ -35,6 +31,7 @@ from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target, entry
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import stable_target
+from hotupgrade_operator.rollout.idle_twin import split_cpu
 from hotupgrade_operator.rollout.image_copies import digests_are_of_one_platform
 
 FRESH_SECONDS = 120.0  # a node removes no image that it pulled more recently (imageMinimumGCAge)
@@ -90,13 +87,6 @@ def change_images(
     return actions
 
 
-def restore(actions: Iterable[Action], standings: Standings, now: datetime) -> list[TwinAction]:
-    """For each pod without an upgrade. actions: of this plan."""
-    pods = [pod for pod, where in standings if pod.twin and where is not Standing.ABSENT]
-    begins = {each.pod.name for each in actions if isinstance(each, StartUpgrade)} if pods else ()
-    return [each for pod in pods if pod.name not in begins for each in _restored(pod, now)]
-
-
 def start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
     """Why no container of the pod can start with the target's image; empty if one still may."""
     progress = pod.agent.progress if pod.agent else None
@@ -107,7 +97,9 @@ def start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
         is_down = twin.status.reason in CANNOT_START
         return f"container {twin.name} cannot start: {twin.status.reason}" if is_down else ""
     source = image_source(target.artifact)
-    check = _check(pod, _Image(target.image, image_digest(source.ref) if source else ""), progress.id, now)
+    check = _check(
+        pod, _Image(target.image, image_digest(source.ref) if source else ""), progress.id, now
+    )
     return f"the image cannot start: {check.problem}" if check and check.cannot_start else ""
 
 
@@ -117,17 +109,6 @@ def return_change(twin: TwinPod, progress: Progress, now: datetime) -> ImageChan
     if not image or twin.app.version.upgrade == progress.id or twin.back_off_left(image, now):
         return None
     return twin.change(Role.APP, image, twin.twin.version, now)
-
-
-def cpu_to_give_back(twin: TwinPod, agent: AgentStatus) -> dict[str, int]:
-    """The CPU requests of a new pod, by container; empty if it has them, or cannot get them yet."""
-    is_due = twin.twin.millicores > twin.idle_millicores and _is_at_rest(agent)
-    return _requests(twin, twin.idle_millicores) if is_due else {}
-
-
-def _requests(twin: TwinPod, of_twin: int) -> dict[str, int]:
-    total = twin.app.millicores + twin.twin.millicores
-    return {twin.app.name: total - of_twin, twin.twin.name: of_twin}
 
 
 def _awaited(pod: PodObservation) -> Progress | None:
@@ -164,7 +145,7 @@ def _to_twin(
 ) -> list[TwinAction]:
     check, twin = _check(pod, image, progress.id, now), pod.twin
     if check is None:
-        return _add_check(pod, check_name(image.ref, progress.id), image.to_pull)
+        return add_check(pod, check_name(image.ref, progress.id), image.to_pull)
     digest = image.digest or image_digest(check.image)
     if twin is None or not (check.passed and digest):
         return []
@@ -175,15 +156,7 @@ def _to_twin(
     # With its present name, the app's container would not restart.
     next_image = unique if final == twin.app.image else final
     change = twin.change(Role.TWIN, unique, version, now, next_image)
-    return [ChangeImage(pod, change), *_split_cpu(pod, twin)]
-
-
-def _split_cpu(pod: PodObservation, twin: TwinPod) -> list[RequestCpu]:
-    """Without a request, the twin gets almost no CPU while the app starts in its own container."""
-    half = (twin.app.millicores + twin.twin.millicores) // 2
-    if twin.twin.millicores >= half or twin.app.notices_cpu_request:
-        return []
-    return [RequestCpu(pod, _requests(twin, half))]
+    return [ChangeImage(pod, change), *split_cpu(pod, twin)]
 
 
 def _to_app(pod: PodObservation, progress: Progress, now: datetime) -> list[TwinAction]:
@@ -193,43 +166,15 @@ def _to_app(pod: PodObservation, progress: Progress, now: datetime) -> list[Twin
     if change.container.pulls_always:  # so it needs the registry, although the node has the image
         name = check_name(change.image, progress.id + Role.APP)
         if (check := pod.image_container(name)) is None:
-            return _add_check(pod, name, change.image)
+            return add_check(pod, name, change.image)
         if not check.passed:
             return []
     return [ChangeImage(pod, change)]
 
 
-def _restored(pod: PodObservation, now: datetime) -> list[TwinAction]:
-    """The twin gives its CPU back. After a rollback, it gets the image of the app's container."""
-    twin, agent = pod.twin, pod.agent
-    if twin is None or agent is None or not _is_at_rest(agent):
-        return []
-    cpu = cpu_to_give_back(twin, agent)
-    actions: list[TwinAction] = [RequestCpu(pod, cpu)] if cpu else []
-    app, last = twin.app, agent.progress.id if agent.progress else ""
-    if twin.twin.version.revision == app.version.revision or twin.became_unready:
-        return actions
-    digest = image_digest(app.image) or twin.first_digest
-    image = with_tag(app.image, f"hotupgrade-{short_digest(last + Role.TWIN)}", digest)
-    if not image_digest(app.image) and not is_of_repository(app.status.image_id, app.image):
-        name = check_name(app.image, last)  # the node may know the digest only by another name
-        if (check := pod.image_container(name)) is None:
-            return [*actions, *_add_check(pod, name, image)]
-        if not check.passed:
-            return actions
-    version = ContainerVersion(revision=app.version.revision)
-    return [*actions, ChangeImage(pod, twin.change(Role.TWIN, image, version, now))]
-
-
-def _is_at_rest(agent: AgentStatus) -> bool:
-    """Whether the app runs in its own container, and the twin is idle or down."""
-    both, progress = agent.launchers, agent.progress
-    if both is None or both.app is None or (progress and progress.state not in FINAL):
-        return False
-    return both.app.part is Part.ALONE and (both.twin is None or both.twin.part is Part.IDLE)
-
-
-def _check(pod: PodObservation, image: _Image, upgrade: str, now: datetime) -> ImageContainer | None:
+def _check(
+    pod: PodObservation, image: _Image, upgrade: str, now: datetime
+) -> ImageContainer | None:
     """The upgrade's own check, or else a recent one of the same image; None: it needs one."""
     if own := pod.image_container(check_name(image.ref, upgrade)):
         return own
@@ -239,7 +184,3 @@ def _check(pod: PodObservation, image: _Image, upgrade: str, now: datetime) -> I
     is_same = image.digest in ("", image_digest(last.image))
     is_known = is_same and is_of_repository(last.image, image.ref)
     return last if is_known and seconds_since(last.finished_at, now) < FRESH_SECONDS else None
-
-
-def _add_check(pod: PodObservation, name: str, image: str) -> list[TwinAction]:
-    return [] if pod.image_container_error else [CheckImage(pod, name, image)]

@@ -1,0 +1,101 @@
+"""What can happen during an upgrade with scope Image."""
+
+from tests.e2e.load import Load
+from tests.e2e.node import processes_of
+from tests.e2e.test_followed_image import is_held
+from tests.e2e.test_operator_killed import kill_leader
+from tests.e2e.whole_image import (
+    SECONDS,
+    assert_same_and_always_ready,
+    containers,
+    deployed,
+    is_at_rest,
+    release,
+    set_image,
+    until_rejected,
+    until_upgraded,
+)
+from tests.e2e.workload import response
+
+STEPS = ({"setWeight": 50}, {"pause": {}})
+
+
+def until_paused(namespace, pod):
+    """Until both versions answer."""
+    namespace.until_condition("web", "Ready", "Paused")
+    both = {"v2", "v4"}
+    namespace.until("both answer", lambda: {response(pod) for _ in range(40)} == both, SECONDS)
+
+
+def has_image(namespace, container, image):
+    """The twin has its own tags, so it counts as changed if it has one."""
+    found = containers(namespace)[container]["image"]
+    return found.startswith(f"{image}@") or ":hotupgrade-" in found
+
+
+def test_weights_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
+    first, second = release(images, "0", "v2"), release(images, "1", "v4")
+    pod = deployed(namespace, first, steps=STEPS)
+    load = Load(namespace, "web")
+    set_image(namespace, second)
+    until_paused(namespace, pod)
+    namespace.request("web", "abort")
+    until_rejected(namespace, second)
+    namespace.until("the twin is reset", lambda: is_at_rest(namespace))
+    report = load.stop()
+    assert {response(pod) for _ in range(20)} == {"v2"}
+    assert containers(namespace)["web"]["status"]["restartCount"] == 0
+    assert_same_and_always_ready(namespace, pod)
+    assert report.failed == 0, report
+
+    namespace.request("web", "retry")
+    until_paused(namespace, pod)
+    namespace.kubectl("delete", "pod", pod.name)
+    successor = namespace.ready_pod("web")
+    until_paused(namespace, successor)
+    namespace.request("web", "promote")
+    until_upgraded(namespace)
+    assert response(successor) == "v4"
+    assert containers(namespace)["web"]["image"].startswith(f"{second}@")
+
+
+def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
+    namespace, images, cluster
+):
+    first, second = release(images, "0", "v2"), release(images, "1", "v4")
+    pod = deployed(namespace, first)
+    load = Load(namespace, "web")
+    set_image(namespace, second)
+    for container in ("web-twin", "web"):
+        changed = lambda name=container: has_image(namespace, name, second)  # noqa: E731
+        namespace.until(f"{container} has the image", changed, SECONDS)
+        agents = [
+            each for each in processes_of(pod.uid, "serve") if "supervise" not in each.command
+        ]
+        assert agents
+        for agent in agents:
+            agent.kill()
+        if container == "web-twin":
+            namespace.until("a leader to kill", lambda: kill_leader(cluster))
+    third = release(images, "2", "v2")
+    set_image(namespace, third)
+    until_upgraded(namespace)
+    namespace.until("the twin is idle", lambda: is_at_rest(namespace))
+    report = load.stop()
+    assert response(pod, "/env?RELEASE") == "2"
+    assert containers(namespace)["web"]["image"].startswith(f"{third}@")
+    assert_same_and_always_ready(namespace, pod)
+    assert report.failed == 0, report
+
+
+def test_a_pod_that_cannot_have_a_twin_is_rolled_and_preflight_says_why(namespace, images):
+    hook = {"lifecycle": {"preStop": {"httpGet": {"path": "/", "port": "http"}}}}
+    pod = deployed(namespace, release(images, "0", "v2"), app=hook)
+    (finding,) = (each for each in namespace.status("web").preflight if each.check == "Twin")
+    assert (finding.level, "preStop" in finding.message) == ("Block", True), finding
+    set_image(namespace, release(images, "1", "v4"))
+    until_upgraded(namespace)
+    assert not is_held(namespace)
+    assert "preStop" in namespace.status("web").image.refused
+    after = namespace.until("a new pod", lambda: [p for p in namespace.pods("web") if p != pod])
+    assert [response(each) for each in after if each.uid != pod.uid] == ["v4"]
