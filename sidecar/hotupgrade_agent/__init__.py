@@ -10,7 +10,7 @@ The modules and packages. Each may import only those listed before it (`make lin
     folders      programs that are folders, on the store's volume
     stored_settings  the values of ConfigMaps and Secrets, on the store's volume
     store        the volume with staged artifacts and the journal
-    launcher     the client of the launcher's socket, and the launcher's replacement
+    launcher     the clients of the launchers' sockets, and the launchers' replacement
     telemetry    metrics
     fetch        downloads, verifies and stages artifacts
     probe        health checks of the new process
@@ -26,4 +26,8 @@ One hot upgrade:
     3. driver/driver.py asks upgrade/next_action.py for the next action, does it, and saves the
        journal as upgrade/events.py changes it; until the upgrade is committed or rolled back
     4. server/status_api.py reports each change to the operator
+
+In a pod with a twin (hotupgrade_api/twin.py), launcher/pair_client.py sends the same commands to
+the launcher that has the upgrade. driver/twin_steps.py adds the wait for the twin's image and the
+return, as upgrade/moves.py decides.
 """

@@ -35,21 +35,31 @@ async def serve(settings: Settings) -> None:
     from hotupgrade_agent.driver.driver import Driver  # noqa: PLC0415
     from hotupgrade_agent.driver.pod_upgrade import PodUpgrade  # noqa: PLC0415
     from hotupgrade_agent.fetch.outbound import Outbound  # noqa: PLC0415
-    from hotupgrade_agent.launcher.client import LauncherClient  # noqa: PLC0415
+    from hotupgrade_agent.launcher.client import Launcher, LauncherClient  # noqa: PLC0415
     from hotupgrade_agent.launcher.update import update  # noqa: PLC0415
     from hotupgrade_agent.probe.health_checker import HealthChecker  # noqa: PLC0415
     from hotupgrade_agent.server.server import Server  # noqa: PLC0415
 
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
-    launcher = LauncherClient(settings.socket)
+    upgrade = PodUpgrade(store, time.time)
+    clients = [LauncherClient(path) for path in (settings.socket, settings.twin_socket) if path]
+    launcher: Launcher = clients[0]
+    reported, both = launcher, None
+    if settings.twin_socket:
+        from hotupgrade_agent.launcher import pair_client  # noqa: PLC0415
+
+        both = pair_client.BothLaunchers(*clients)
+        launcher = pair_client.UpgradeLauncher(both, lambda: upgrade.journal)
+        reported = pair_client.PodLauncher(both, lambda: upgrade.journal, store.current)
     health = HealthChecker(launcher, settings.default_health, settings.pod_ip)
     outbound = Outbound(settings.proxies, settings.artifact_ca, settings.secrets)
-    upgrade = PodUpgrade(store, time.time)
     driver = Driver(upgrade, launcher, store, health, outbound, settings.watched)
+    if both:
+        driver.use_twin(both)
     if settings.watched and store.settings.versions() is None:
         store.settings.write_versions(versions_now(settings.watched))
     pem = await asyncio.to_thread(pem_from_child, settings.pod_name[:64])
-    await Server(settings, store, launcher, upgrade, pem).start()
+    await Server(settings, store, reported, upgrade, pem).start()
 
     async def restore() -> None:
         """In parallel with the driver: an upgrade or a rollback does not wait for a slow source."""
@@ -61,7 +71,7 @@ async def serve(settings: Settings) -> None:
 
     tasks = [asyncio.create_task(restore()), asyncio.create_task(driver.run())]
     if binary := launcher_binary():
-        tasks.append(asyncio.create_task(update(launcher, store, binary)))
+        tasks.append(asyncio.create_task(update(clients, store, binary)))
     stop = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, stop.set)

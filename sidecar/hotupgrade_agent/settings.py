@@ -35,6 +35,7 @@ class Settings:
     app_volumes: list[str]  # where the app's container mounts volumes
     watched: list[WatchedObject]  # for spec.restartOn
     socket: Path
+    twin_socket: Path | None  # None: the pod has no twin
     bind_address: str | None  # None: every address
     agent_port: int
     metrics_port: int
@@ -82,6 +83,7 @@ class Settings:
             app_volumes=parsed(layout.ENV_APP_VOLUMES, list[str], "[]"),
             watched=parsed(layout.ENV_WATCHED, list[WatchedObject], "[]"),
             socket=Path(text(layout.ENV_SOCKET, layout.SOCKET_PATH)),
+            twin_socket=Path(twin) if (twin := env.get(layout.ENV_TWIN_SOCKET)) else None,
             bind_address=env.get(layout.ENV_BIND_ADDRESS) or None,
             agent_port=number(layout.ENV_AGENT_PORT, layout.AGENT_PORT),
             metrics_port=number(layout.ENV_METRICS_PORT, layout.METRICS_PORT),

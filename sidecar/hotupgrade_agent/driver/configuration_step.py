@@ -14,6 +14,7 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.launcher_commands import Program, StartConfiguration
 from hotupgrade_api.restart import Configuration, ReadSettings, Values, WatchedObject
 from hotupgrade_api.revision import program_of, restart_of
@@ -32,15 +33,19 @@ class ConfigurationStep:
 
     def of(self, journal: Journal) -> Configuration | None:
         """None if no process of this pod has had other variables than its container."""
-        given = journal.command.configuration
-        if given is None and self.store.settings.values(journal.progress.previous_revision):
+        given, serving = journal.command.configuration, journal.progress.previous_revision
+        if given is not None:
+            return given
+        if self.store.settings.values(serving) or (journal.launcher and self._variables(serving)):
             return Configuration()  # the operator has lost its status
-        return given
+        return None
 
     async def known_program(self, journal: Journal) -> Program | None:
         """The program if it needs no staging: a restart must not depend on the artifact's source.
         Raises Failed."""
         command, given = journal.command, self.of(journal)
+        if is_whole_image(command.artifact):
+            return OWN_PROGRAM
         if given is None:
             return None
         if given.own_program or command.artifact is None:
@@ -72,21 +77,21 @@ class ConfigurationStep:
             program = msgspec.structs.replace(program, settings=None)
         elif given.values is Values.KEEP:
             values = program.settings.values if program.settings else self._values(serving)
-            stored.write_values(record.revision, values)
+            # After a move, the process has those of a container that has just started.
+            stored.write_values(record.revision, {} if journal.launcher else values)
         else:
             stored.write_values(record.revision, self._values(record.revision))
             program = msgspec.structs.replace(program, settings=None)
-        before = self.store.revision(serving)
-        variables = (before.variables if before else {}) | given.variables
-        return msgspec.structs.replace(
-            record, program=program, variables=variables, own_program=not program.file
-        )
+        variables = self._variables(serving) | given.variables
+        return msgspec.structs.replace(record, program=program, variables=variables)
 
     def for_launcher(
         self, journal: Journal, record: RevisionRecord | None
     ) -> StartConfiguration | None:
         """record: the result of `prepare`. Raises Failed."""
         given = self.of(journal)
+        if journal.launcher is not None and record is not None:
+            return self._for_move(journal, record, given or Configuration())
         if given is None or record is None:
             return None
         if given.values is Values.KEEP:
@@ -102,6 +107,20 @@ class ConfigurationStep:
             settings=read.settings if given.settings else None,
             of_image=read.variables,
         )
+
+    def _for_move(
+        self, journal: Journal, record: RevisionRecord, given: Configuration
+    ) -> StartConfiguration:
+        """The container has just started: its files and values of objects are today's. But it has
+        the literal values of the pod's spec, which earlier restarts may have replaced."""
+        now = self._variables(journal.progress.previous_revision)
+        expected = {name: value for name, value in given.expected.items() if name not in now}
+        variables = self._values(record.revision) | record.variables
+        return StartConfiguration(variables=variables, expected=expected)
+
+    def _variables(self, revision: str) -> dict[str, str]:
+        record = self.store.revision(revision)
+        return record.variables if record else {}
 
     def _values(self, revision: str) -> dict[str, str]:
         """Empty if its process had those of the container."""

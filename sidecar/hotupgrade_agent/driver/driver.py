@@ -6,6 +6,7 @@ A restarted agent reads the journal, gets the launcher's status, and continues.
 import asyncio
 import logging
 from collections.abc import Sequence
+from typing import TYPE_CHECKING
 
 from hotupgrade_agent.driver.configuration_step import ConfigurationStep
 from hotupgrade_agent.driver.fetch_step import FetchStep
@@ -13,16 +14,20 @@ from hotupgrade_agent.driver.health_steps import HealthSteps
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.driver.process_steps import ProcessSteps
 from hotupgrade_agent.fetch.outbound import DIRECT, Outbound
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.failure import Failed, advice_for_archive
 from hotupgrade_agent.upgrade.journal import Journal, recovered
 from hotupgrade_agent.upgrade.next_action import Action, next_action
-from hotupgrade_api.agent_messages import FINAL, FailureReason
+from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherErrorCode, LauncherStatus
 from hotupgrade_api.restart import WatchedObject
+
+if TYPE_CHECKING:
+    from hotupgrade_agent.driver.twin_steps import TwinSteps
+    from hotupgrade_agent.launcher.pair_client import BothLaunchers
 
 log = logging.getLogger("hotupgrade.agent")
 
@@ -36,7 +41,7 @@ class Driver:
     def __init__(
         self,
         upgrade: PodUpgrade,
-        launcher: LauncherClient,
+        launcher: Launcher,
         store: Store,
         health: HealthChecker,
         outbound: Outbound = DIRECT,
@@ -49,6 +54,14 @@ class Driver:
         self._fetch = FetchStep(upgrade, store, health, outbound, configuration)
         self._health = HealthSteps(upgrade, launcher, health)
         self._process = ProcessSteps(upgrade, launcher, store, health.startup, configuration)
+        self._twin: TwinSteps | None = None
+
+    def use_twin(self, both: "BothLaunchers") -> None:
+        """Call it before `run`, in a pod with a twin."""
+        # Imported here: other pods need no memory for it.
+        from hotupgrade_agent.driver.twin_steps import TwinSteps  # noqa: PLC0415
+
+        self._twin = TwinSteps(self._upgrade, both, self._store, self._process, self._health)
 
     async def run(self) -> None:
         """Until cancelled. After an unexpected error the step is tried again, MOST_ERRORS times."""
@@ -77,6 +90,9 @@ class Driver:
         if journal.progress.state in FINAL:
             self._upgrade.write_if_missing()
             return False
+        if self._twin and journal.progress.state is PodState.RETURNING:
+            await self._save(await self._twin.go_back(journal))
+            return True
         status = await self._launcher.status()
         if journal is not self._upgrade.journal:
             return True  # a command arrived
@@ -91,15 +107,22 @@ class Driver:
             folder = self._store.folders.only_folder(command.revision)
             advice = advice_for_archive(command.artifact, reason, folder)
             after = events.failed(journal, reason, f"{advice}{error}")
-        await self._upgrade.save(events.merged(after, self._upgrade.journal or journal))
+        await self._save(after)
         return True
+
+    async def _save(self, after: Journal) -> None:
+        """With the commands that arrived during the action."""
+        await self._upgrade.save(events.merged(after, self._upgrade.journal or after))
 
     async def _recover(self) -> bool:
         """Continues from the launcher's status if the journal was damaged."""
         if not self._store.has_lost_journal():
             return False
-        status = await self._launcher.status()
-        found = recovered(status, self._store.current(), self._upgrade.clock())
+        if self._twin:
+            found = await self._twin.recovered()
+        else:
+            status = await self._launcher.status()
+            found = recovered(status, self._store.current(), self._upgrade.clock())
         if found is None or self._upgrade.journal is not None:  # a command arrived
             return False
         log.warning("continues upgrade %s from the launcher's status", found.command.id)
@@ -110,7 +133,8 @@ class Driver:
         """The journal after the action."""
         match action:
             case Action.FETCH:
-                return await self._fetch.fetch(journal, status)
+                await_twin = self._twin.await_twin if self._twin else None
+                return await self._fetch.fetch(journal, status, await_twin)
             case Action.START:
                 return await self._process.start(journal, status)
             case Action.AWAIT_LISTENING | Action.AWAIT_STOP:
@@ -134,7 +158,8 @@ class Driver:
                     await self._process.retire(journal)
                 return await self._health.watch(journal)
             case Action.COMMIT:
-                return await self._process.commit(journal)
+                moves = self._twin if journal.launcher else None
+                return await (moves.promote if moves else self._process.commit)(journal)
             case Action.ROLL_BACK:
                 return await self._process.roll_back(journal)
         return journal

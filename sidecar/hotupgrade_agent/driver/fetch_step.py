@@ -1,6 +1,8 @@
 """The first step of an upgrade: fetches the artifact onto the store."""
 
 import time
+from collections.abc import Callable, Coroutine
+from typing import Any
 
 import msgspec
 
@@ -14,12 +16,14 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.artifact import Artifact, is_whole_image
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.launcher_messages import LauncherStatus, Program
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.store_records import RevisionRecord
+
+AwaitTwin = Callable[[Journal, LauncherStatus], Coroutine[Any, Any, None]]
 
 
 class FetchStep:
@@ -37,12 +41,22 @@ class FetchStep:
         self._health = health
         self._outbound = outbound
 
-    async def fetch(self, journal: Journal, status: LauncherStatus) -> Journal:
-        """Raises Failed, also if it is already clear that a later step would fail."""
+    async def fetch(
+        self, journal: Journal, status: LauncherStatus, await_twin: AwaitTwin | None
+    ) -> Journal:
+        """Raises Failed, also if it is already clear that a later step would fail. await_twin: None
+        in a pod without a twin."""
+        if is_whole_image(journal.command.artifact) and not (await_twin and status.pairing):
+            raise Failed(FailureReason.NOT_HOT_CAPABLE, "the pod has no twin for scope Image")
         if not status.hot_capable:
             raise Failed(FailureReason.NOT_HOT_CAPABLE, status.reason)
         self._health.checks(journal, status)
         began = time.monotonic()
+        if await_twin is not None:
+            await self._upgrade.unless_rolled_back(await_twin(journal, status))
+            journal = self._upgrade.journal or journal
+            if journal.progress.state is not PodState.FETCHING:
+                return journal
         if not await self._upgrade.unless_rolled_back(self._record(journal, status)):
             return self._upgrade.journal or journal
         return events.staged(journal, (time.monotonic() - began) * 1000)
@@ -60,6 +74,7 @@ class FetchStep:
                 program=program,
                 version=command.version,
                 artifact=command.artifact,
+                own_program=not program.file,
             )
             own = program_of(command.revision)
             if own != command.revision and program.file and self._store.revision(own) is None:

@@ -5,7 +5,7 @@ import time
 from collections.abc import Awaitable, Callable
 
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
-from hotupgrade_agent.launcher.client import LauncherClient
+from hotupgrade_agent.launcher.client import Launcher
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade import events, probation
 from hotupgrade_agent.upgrade.failure import Failed
@@ -22,9 +22,7 @@ class HealthSteps:
     """Each step ends early when a command arrives, and raises Failed if the process is
     unhealthy."""
 
-    def __init__(
-        self, upgrade: PodUpgrade, launcher: LauncherClient, health: HealthChecker
-    ) -> None:
+    def __init__(self, upgrade: PodUpgrade, launcher: Launcher, health: HealthChecker) -> None:
         self._upgrade = upgrade
         self._launcher = launcher
         self._health = health

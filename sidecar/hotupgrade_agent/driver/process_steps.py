@@ -8,7 +8,7 @@ import msgspec
 from hotupgrade_agent.driver.configuration_step import ConfigurationStep
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher import commands
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.failure import Failed, check_base
@@ -22,8 +22,10 @@ from hotupgrade_api.launcher_messages import (
     PromoteCommand,
     RetireCommand,
     RollbackCommand,
+    StartCommand,
     WeightCommand,
 )
+from hotupgrade_api.store_records import RevisionRecord
 
 log = logging.getLogger("hotupgrade.agent")
 
@@ -34,7 +36,7 @@ class ProcessSteps:
     def __init__(
         self,
         upgrade: PodUpgrade,
-        launcher: LauncherClient,
+        launcher: Launcher,
         store: Store,
         startup: Startup,
         configuration: ConfigurationStep,
@@ -56,22 +58,24 @@ class ProcessSteps:
         if saved is None or saved.progress.state is not PodState.STARTING:
             return saved or journal  # the command to roll back arrived
         if (other := unfinished_upgrade(status)) not in ("", command.id):
-            # Started by hand, or for an agent that was killed during its start.
             log.warning("upgrade %s was not started by this agent: rolled back", other)
-            await self._end(RollbackCommand(upgrade=other, message="it has no owner"))
+            await self.end(commands.disown(other))
         record = self._store.revision(command.revision)
         has_record = command.artifact is not None or self._configuration.of(journal) is not None
         if record is None and has_record:  # it was damaged
             return events.moved(journal, PodState.FETCHING)
-        configuration = self._configuration.for_launcher(journal, record)
-        status = await self._launcher.call(
-            commands.start(journal, record, self._store.root, timeout, configuration)
-        )
+        status = await self._launcher.call(self.start_command(journal, record))
         if record is not None and record.program.file:
             self._store.write_revision(msgspec.structs.replace(record, base=status.base))
         # Only now does the launcher know which file is replaced, and its digest.
         check_base(command.expected_base, status.base.image, status.base.sha256)
         return events.moved(self._upgrade.journal or journal, PodState.PROBING)
+
+    def start_command(self, journal: Journal, record: RevisionRecord | None) -> StartCommand:
+        """Raises Failed."""
+        timeout = listen_timeout(journal.command.handoff, self._startup)
+        configuration = self._configuration.for_launcher(journal, record)
+        return commands.start(journal, record, self._store.root, timeout, configuration)
 
     async def _await_listener(
         self, journal: Journal, status: LauncherStatus, seconds: float
@@ -108,23 +112,23 @@ class ProcessSteps:
         """Changes `current` first: after the promote there is no old process to roll back to."""
         command, previous = journal.command, journal.progress.previous_revision
         self._store.commit(command.revision)
-        status, refusal = await self._end(PromoteCommand(upgrade=command.id))
+        status, refusal = await self.end(PromoteCommand(upgrade=command.id))
         if refusal and status.revision != command.revision:  # the container restarted: superseded
             self._store.commit(previous)
             raise Failed(FailureReason.PROCESS_EXITED, refusal)
-        self._prune({command.revision, previous})
+        self.prune({command.revision, previous})
         return events.committed(journal, self._upgrade.clock())
 
     async def roll_back(self, journal: Journal) -> Journal:
         """The launcher first: users do not wait for the store."""
         previous = journal.progress.previous_revision
-        status, refusal = await self._end(commands.rollback(journal))
+        status, refusal = await self.end(commands.rollback(journal))
         rollback_ms = status.upgrade.rollback_ms if status.upgrade and not refusal else 0.0
         self._store.commit(previous)
-        self._prune({previous})
+        self.prune({previous})
         return events.rolled_back(journal, rollback_ms, self._upgrade.clock())
 
-    async def _end(self, command: PromoteCommand | RollbackCommand) -> tuple[LauncherStatus, str]:
+    async def end(self, command: PromoteCommand | RollbackCommand) -> tuple[LauncherStatus, str]:
         """The launcher's status after the upgrade's end, and why it refused the command, if it did:
         it may no longer know the upgrade. Raises LauncherUnreachable if the upgrade continues."""
         refusal = ""
@@ -136,7 +140,7 @@ class ProcessSteps:
             raise LauncherUnreachable(f"cannot end upgrade {command.upgrade}: {refusal}")
         return status, refusal
 
-    def _prune(self, keep: set[str]) -> None:
+    def prune(self, keep: set[str]) -> None:
         try:
             self._store.prune(keep)
             self._store.remove_copies()

@@ -1,6 +1,8 @@
 """The client of the launcher's socket. The app could answer instead: answers are untrusted."""
 
 import asyncio
+import socket
+from abc import ABC, abstractmethod
 from pathlib import Path
 
 import msgspec
@@ -16,6 +18,7 @@ from hotupgrade_api.launcher_messages import (
     StatusCommand,
     WaitCommand,
 )
+from hotupgrade_api.twin import Launchers
 
 ANSWER_SECONDS = 30.0
 
@@ -32,10 +35,14 @@ class LauncherRefused(Exception):
         self.code = code
 
 
-class LauncherClient:
-    def __init__(self, socket: Path, answer_seconds: float = ANSWER_SECONDS) -> None:
-        self._socket = socket
-        self._answer_seconds = answer_seconds
+class Launcher(ABC):
+    """One launcher, or the two of a pod with a twin."""
+
+    launchers: Launchers | None = None  # at the last status; None: there is only one
+
+    @abstractmethod
+    async def call(self, command: LauncherCommand) -> LauncherStatus:
+        """Sends one command. Raises LauncherUnreachable or LauncherRefused."""
 
     async def status(self) -> LauncherStatus:
         return await self.call(StatusCommand())
@@ -48,8 +55,16 @@ class LauncherClient:
         """Returns at the first change after that sequence, or after so many seconds."""
         return await self.call(WaitCommand(after=after, timeout_seconds=seconds))
 
-    async def call(self, command: LauncherCommand) -> LauncherStatus:
-        """Sends one command. Raises LauncherUnreachable or LauncherRefused.
+
+class LauncherClient(Launcher):
+    def __init__(self, path: Path, answer_seconds: float = ANSWER_SECONDS) -> None:
+        self._socket = path
+        self._answer_seconds = answer_seconds
+
+    async def call(
+        self, command: LauncherCommand, link: socket.socket | None = None
+    ) -> LauncherStatus:
+        """link: attached to the command.
 
         The answer to a start has no timeout: the launcher hashes the file first, and would start it
         although nobody waits. If the launcher dies, the connection ends.
@@ -57,7 +72,7 @@ class LauncherClient:
         seconds = None if isinstance(command, StartCommand) else self._answer_seconds
         try:
             async with asyncio.timeout(seconds):
-                answer = await self._exchange(msgspec.json.encode(command))
+                answer = await self._exchange(msgspec.json.encode(command) + b"\n", link)
         except (
             OSError,
             TimeoutError,
@@ -75,10 +90,13 @@ class LauncherClient:
             raise LauncherUnreachable("cannot read the launcher's answer: it is empty")
         return answer.status
 
-    async def _exchange(self, line: bytes) -> LauncherAnswer:
+    async def _exchange(self, line: bytes, link: socket.socket | None) -> LauncherAnswer:
         reader, writer = await asyncio.open_unix_connection(self._socket, limit=MAX_LINE)
         try:
-            writer.write(line + b"\n")
+            if link is not None:  # a stream cannot send descriptors
+                with writer.get_extra_info("socket").dup() as raw_socket:
+                    line = line[socket.send_fds(raw_socket, [line], [link.fileno()]) :]
+            writer.write(line)
             await writer.drain()
             raw = await reader.readuntil(b"\n")
         finally:

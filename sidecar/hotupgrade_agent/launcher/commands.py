@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import HandoffResources
 from hotupgrade_api.later_reasons import NEAREST
@@ -32,7 +32,7 @@ def start(
         program = msgspec.structs.replace(record.program, file=file)
     handoff = command.handoff
     return StartCommand(
-        upgrade=command.id,
+        upgrade=upgrade_id(journal),
         revision=command.revision,
         version=command.version,
         program=program,
@@ -46,6 +46,11 @@ def start(
         ),
         ignore_memory=handoff.resources is HandoffResources.IGNORE,
     )
+
+
+def disown(upgrade: str) -> RollbackCommand:
+    """For an upgrade that was started by hand, or for an agent that was killed during its start."""
+    return RollbackCommand(upgrade=upgrade, message="it has no owner")
 
 
 def rollback(journal: Journal) -> RollbackCommand:

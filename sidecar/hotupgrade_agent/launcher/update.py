@@ -7,6 +7,7 @@ in the app's container keeps running, and replaces itself in its own process (`r
 import asyncio
 import hashlib
 import logging
+from collections.abc import Sequence
 from enum import Enum
 from pathlib import Path
 
@@ -18,6 +19,7 @@ from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     ReexecCommand,
 )
+from hotupgrade_api.twin import Part
 
 log = logging.getLogger("hotupgrade.agent")
 
@@ -41,7 +43,8 @@ def next_step(status: LauncherStatus, version: str) -> Step:
     """Pure. An upgrade is finished first: the replacement would end its connections."""
     if status.launcher_version == version:
         return Step.DONE
-    if unfinished_upgrade(status):
+    is_linked = status.pairing is not None and status.pairing.part in (Part.GIVING, Part.TAKING)
+    if is_linked or unfinished_upgrade(status):
         return Step.WAIT
     return Step.REPLACE
 
@@ -55,9 +58,16 @@ async def version_of(binary: Path) -> str:
     return output.decode(errors="replace").strip()
 
 
-async def update(launcher: LauncherClient, store: Store, binary: Path) -> None:
+async def update(launchers: Sequence[LauncherClient], store: Store, binary: Path) -> None:
+    """One after the other: each copies the file to the same place."""
+    version = await version_of(binary)
+    for launcher in launchers:
+        await _update(launcher, store, binary, version)
+
+
+async def _update(launcher: LauncherClient, store: Store, binary: Path, version: str) -> None:
     """Until the launcher has this binary's version, or refuses it permanently."""
-    version, logged = await version_of(binary), ""
+    logged = ""
     while version:
         try:
             step = next_step(status := await launcher.status(), version)

@@ -4,7 +4,7 @@ import asyncio
 from collections.abc import Callable
 from functools import partial
 
-from hotupgrade_agent.launcher.client import LauncherClient
+from hotupgrade_agent.launcher.client import Launcher
 from hotupgrade_agent.probe.checks import Check, checks, startup_check
 from hotupgrade_agent.probe.probe import generation_of, probe
 from hotupgrade_agent.upgrade.failure import Failed
@@ -17,7 +17,7 @@ from hotupgrade_api.launcher_messages import LauncherStatus
 class HealthChecker:
     """Each method raises Failed if the launcher has rolled the upgrade back."""
 
-    def __init__(self, launcher: LauncherClient, default: HealthDefault, pod_ip: str = "") -> None:
+    def __init__(self, launcher: Launcher, default: HealthDefault, pod_ip: str = "") -> None:
         """pod_ip: empty if unknown."""
         self._launcher = launcher
         self._default = default

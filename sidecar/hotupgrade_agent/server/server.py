@@ -9,7 +9,7 @@ from aiohttp.http import HttpProcessingError
 from prometheus_client import generate_latest
 
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable
+from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable
 from hotupgrade_agent.server.listener import Listener
 from hotupgrade_agent.server.messages import operator_only, refusals
 from hotupgrade_agent.server.pod_api import PodApi
@@ -37,7 +37,7 @@ class Server:
         self,
         settings: Settings,
         store: Store,
-        launcher: LauncherClient,
+        launcher: Launcher,
         upgrade: PodUpgrade,
         pem: bytes,
     ) -> None:

@@ -11,7 +11,7 @@ from aiohttp import web
 
 from hotupgrade_agent import watched_objects
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable, serving_revision
+from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
 from hotupgrade_agent.server import messages
 from hotupgrade_agent.server.listener import Listener
 from hotupgrade_agent.server.messages import Refused
@@ -31,7 +31,7 @@ MAX_WAIT_SECONDS = 60.0
 class StatusApi:
     settings: Settings
     store: Store
-    launcher: LauncherClient
+    launcher: Launcher
     upgrade: PodUpgrade
     target: Target
     listener: Listener
@@ -114,6 +114,7 @@ class StatusApi:
             store_room_bytes=self.store.room_bytes(),
             watchable=True,
             objects=self._objects(),
+            launchers=self.launcher.launchers,
         )
 
     def _objects(self) -> ObjectChanges | None:

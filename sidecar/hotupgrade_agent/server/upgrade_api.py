@@ -8,7 +8,7 @@ import msgspec
 from aiohttp import web
 
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable, serving_revision
+from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
 from hotupgrade_agent.server.messages import Refused, read
 from hotupgrade_agent.server.status_api import StatusApi
 from hotupgrade_agent.server.target import Target
@@ -34,7 +34,7 @@ log = logging.getLogger("hotupgrade.agent")
 class UpgradeApi:
     target: Target
     store: Store
-    launcher: LauncherClient
+    launcher: Launcher
     upgrade: PodUpgrade
     status: StatusApi
 
@@ -48,6 +48,9 @@ class UpgradeApi:
             raise Refused(AgentErrorCode.UNAVAILABLE, str(error)) from error
         if self._is_known(command):  # another request arrived during the launcher's answer
             return await self.status.answer(request)
+        is_displaced = launcher.pairing and serving_revision(launcher) != self.store.current()
+        if is_displaced and not launcher.hot_capable:  # even its rollback would commit what serves
+            raise Refused(AgentErrorCode.CONFLICT, f"cannot start {command.id}: {launcher.reason}")
         log.info(
             "audit: upgrade %s to revision %s (%s)", command.id, command.revision, command.version
         )
@@ -107,7 +110,8 @@ class UpgradeApi:
 
     async def roll_back(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, RollbackRequest))
-        self._journal_of(command, {PodState.COMMITTED, PodState.COMMITTING}, "roll back")
+        too_late = {PodState.COMMITTING, PodState.RETURNING, PodState.COMMITTED}
+        self._journal_of(command, too_late, "roll back")
         log.info("audit: roll back %s: %s", command.id, command.message)
         await self.upgrade.roll_back(command.message)
         return await self.status.answer(request)

@@ -12,7 +12,7 @@ from prometheus_client import (
 from hotupgrade_agent.telemetry.launcher_metrics import LauncherInfo
 from hotupgrade_agent.telemetry.process_metrics import PodConnections, ProcessGenerations
 from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 
 STEERING_BUCKETS = (0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 1)
 # Removes the _created series, which nobody uses.
@@ -116,6 +116,10 @@ def upgrade_ended(progress: Progress) -> None:
             histogram.observe(milliseconds / 1000)
 
 
+def _runs(found: ProcessGeneration) -> bool:
+    return bool(found.pid) or (found.remote and found.state is not ProcessState.EXITED)
+
+
 class Drains:
     """Observes each drain once, from the launcher's list of processes that ended recently."""
 
@@ -123,7 +127,7 @@ class Drains:
         self._last = (0.0, 0)  # start time and number of the last process that was counted
 
     def update(self, launcher: LauncherStatus) -> None:
-        ended = [g for g in launcher.generations if g.drain_ms and not g.pid]
+        ended = [g for g in launcher.generations if g.drain_ms and not _runs(g)]
         for found in sorted(ended, key=lambda g: g.number):
             if (found.started_at, found.number) > self._last:
                 self._last = (found.started_at, found.number)
@@ -144,7 +148,7 @@ def update(launcher: LauncherStatus | None, flipped_at: float) -> None:
     PROCESSES.update(launcher.generations)
     DRAINS.update(launcher)
     HOT_CAPABLE.set(launcher.hot_capable)
-    PROCESS_GENERATIONS.set(sum(1 for found in launcher.generations if found.pid))
+    PROCESS_GENERATIONS.set(sum(1 for found in launcher.generations if _runs(found)))
     APP_RESTARTS.set(launcher.restarts)
     MEMORY.set(launcher.memory_bytes)
     MEMORY_LIMIT.set(launcher.memory_limit_bytes)

@@ -3,7 +3,7 @@
 import msgspec
 
 from hotupgrade_agent.upgrade.failure import reason_of
-from hotupgrade_agent.upgrade.journal import Journal, with_progress
+from hotupgrade_agent.upgrade.journal import Journal, ReturnState, with_progress
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus
 
@@ -25,6 +25,8 @@ def staged(journal: Journal, fetch_ms: float) -> Journal:
 
 def probe_passed(journal: Journal) -> Journal:
     """The new process is healthy and can get connections of users."""
+    if journal.progress.state is PodState.RETURNING:
+        return msgspec.structs.replace(journal, return_state=ReturnState.PROBED)
     hold = journal.command.hold and not journal.promote
     return with_progress(journal, state=PodState.HOLDING if hold else PodState.FLIPPING)
 
@@ -68,15 +70,19 @@ def failed(journal: Journal, reason: FailureReason, message: str) -> Journal:
     """The upgrade must be rolled back. The first reason is kept."""
     if journal.progress.state in FINAL or journal.progress.state is PodState.ROLLING_BACK:
         return journal
-    # The message may quote a server's bytes, which need not be valid text.
-    text = message[:MOST_MESSAGE_CHARACTERS].encode(errors="replace").decode()
-    return with_progress(journal, state=PodState.ROLLING_BACK, reason=reason, message=text)
+    state, text = PodState.ROLLING_BACK, as_message(message)
+    return with_progress(journal, state=state, reason=reason, message=text, awaits=None)
+
+
+def as_message(text: str) -> str:
+    """It may quote a server's bytes, which need not be valid text."""
+    return text[:MOST_MESSAGE_CHARACTERS].encode(errors="replace").decode()
 
 
 def step_failed(journal: Journal, error: Exception) -> Journal:
-    """Every retry of a step failed with an unexpected error. A commit is retried forever: there may
-    be no old process to roll back to."""
-    if journal.progress.state is PodState.COMMITTING:
+    """Every retry of a step failed with an unexpected error. A commit and a return are retried
+    forever: there may be no old process to roll back to."""
+    if journal.progress.state in (PodState.COMMITTING, PodState.RETURNING):
         return journal
     why = str(error) or type(error).__name__
     return failed(journal, reason_of(error), f"the agent cannot continue: {why}")

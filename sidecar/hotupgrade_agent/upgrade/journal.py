@@ -1,5 +1,7 @@
 """Pure: the journal of this pod's upgrade, and how one starts."""
 
+from enum import StrEnum
+
 import msgspec
 
 from hotupgrade_api.agent_messages import (
@@ -12,9 +14,19 @@ from hotupgrade_api.agent_messages import (
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import is_older
 from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState
+from hotupgrade_api.twin import Role
 from hotupgrade_api.wire import Wire
 
 MOST_PAST = 20
+MOST_ID_CHARACTERS = 128
+
+
+class ReturnState(StrEnum):
+    """How far this try of the return from the twin is."""
+
+    WAITING = "waiting"
+    STARTED = "started"
+    PROBED = "probed"
 
 
 class Journal(Wire, frozen=True, kw_only=True):
@@ -29,6 +41,9 @@ class Journal(Wire, frozen=True, kw_only=True):
     prove: bool = False  # requested with promote: a probation may still follow
     retire: bool = False  # requested; progress.retired says that it was done
     past: tuple[str, ...] = ()  # IDs of earlier upgrades, the newest last
+    launcher: Role | None = None  # the one that has the upgrade; None: the app does not move
+    return_state: ReturnState = ReturnState.WAITING
+    failed_returns: int = 0
     v: int = 1
 
 
@@ -94,6 +109,18 @@ def recovered(launcher: LauncherStatus, current: str, now: float) -> Journal | N
     return Journal(command=command, progress=progress)
 
 
+def upgrade_id(journal: Journal) -> str:
+    """The ID under which the launcher knows the upgrade."""
+    if journal.progress.state is PodState.RETURNING:
+        return return_id(journal.command.id, journal.failed_returns)
+    return journal.command.id
+
+
+def return_id(command: str, failures: int) -> str:
+    """The end may be cut off: the app's container has restarted for this command."""
+    return f"return-{failures + 1}.{command}"[:MOST_ID_CHARACTERS]
+
+
 def is_outdated(command: UpgradeCommand, journal: Journal) -> bool:
     """Whether the command was sent before that of the journal, but arrived after it."""
     return command.id in journal.past or is_older(command.id, journal.command.id)
@@ -101,7 +128,7 @@ def is_outdated(command: UpgradeCommand, journal: Journal) -> bool:
 
 def serving_since(journal: Journal | None) -> float:
     """When the serving revision got all new connections, in Unix seconds; 0 if it had no flip."""
-    flipped = (PodState.WATCHING, PodState.COMMITTING, PodState.COMMITTED)
+    flipped = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING, PodState.COMMITTED)
     return journal.flipped_at if journal and journal.progress.state in flipped else 0.0
 
 

@@ -6,7 +6,7 @@ Nothing else is needed, so a restarted agent continues at the same point.
 from enum import Enum
 
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState
 
@@ -56,7 +56,7 @@ def next_action(journal: Journal, launcher: LauncherStatus) -> Action:
     state = journal.progress.state
     if launcher.stopping and state not in FINAL | ROLLBACK_STATES:
         return Action.AWAIT_STOP
-    if state in WITH_NEW_PROCESS:
+    if state in WITH_NEW_PROCESS or state is PodState.RETURNING:
         _check_launcher(journal, launcher)
         upgrade = launcher.upgrade
         if state is PodState.PROBING and upgrade and upgrade.state is UpgradeState.STARTING:
@@ -76,7 +76,7 @@ def unfinished_upgrade(launcher: LauncherStatus) -> str:
 
 def _check_launcher(journal: Journal, launcher: LauncherStatus) -> None:
     upgrade = launcher.upgrade
-    if upgrade is None or upgrade.id != journal.command.id:
+    if upgrade is None or upgrade.id != upgrade_id(journal):
         raise Failed(
             FailureReason.PROCESS_EXITED,
             "the container restarted during the upgrade",

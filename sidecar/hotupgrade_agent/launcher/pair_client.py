@@ -1,0 +1,141 @@
+"""The two launchers of a pod with a twin, behind the interface of one."""
+
+import asyncio
+import socket
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+
+from msgspec.structs import replace
+
+from hotupgrade_agent.launcher.client import (
+    Launcher,
+    LauncherClient,
+    LauncherRefused,
+    LauncherUnreachable,
+)
+from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_agent.upgrade.pair import Pair, combined, obstacle, other
+from hotupgrade_api.agent_messages import FINAL, PodState
+from hotupgrade_api.launcher_commands import GiveCommand
+from hotupgrade_api.launcher_messages import (
+    LauncherCommand,
+    LauncherErrorCode,
+    LauncherStatus,
+    PromoteCommand,
+    RollbackCommand,
+    StartCommand,
+    StatusCommand,
+)
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.twin import Part, Role
+
+BEFORE_THE_MOVE = frozenset({PodState.FETCHING, PodState.STAGED, PodState.STARTING})
+NOBODY_STEERS = "cannot reach the launcher that runs the app"
+STATUS_SECONDS = 0.25  # between two looks at the launcher that is not waited for
+RESTART_SECONDS = 0.04  # between two tries to reach a launcher that restarts
+
+
+@dataclass(frozen=True)
+class BothLaunchers:
+    app: LauncherClient
+    twin: LauncherClient
+
+    def of(self, role: Role) -> LauncherClient:
+        return self.app if role is Role.APP else self.twin
+
+    async def read(self, measure: bool = False) -> Pair:
+        async def status(client: LauncherClient) -> LauncherStatus | None:
+            with suppress(LauncherUnreachable):
+                return await client.call(StatusCommand(measure=measure))
+            return None
+
+        return Pair(*await asyncio.gather(status(self.app), status(self.twin)))
+
+    async def wait(self, role: Role, pair: Pair) -> None:
+        """Returns when this launcher has changed, ended or may be back, or after a short time."""
+        if (status := pair.of(role)) is not None:
+            with suppress(LauncherUnreachable):
+                await self.of(role).wait(status.sequence, STATUS_SECONDS)
+                return
+        await asyncio.sleep(RESTART_SECONDS)
+
+    async def move(self, to: Role, command: StartCommand) -> LauncherStatus:
+        """Links the launchers, and starts the new process. Repeating it has no effect."""
+        taker, giver = self.of(to), self.of(other(to))
+        status = await taker.status()
+        if status.upgrade is not None and status.upgrade.id == command.upgrade:
+            return status
+        has = status.pairing.container.revision if status.pairing else ""
+        if has != program_of(command.revision):
+            why = f"cannot start {command.revision}: the {to} container has the image of {has}"
+            raise LauncherRefused(LauncherErrorCode.CONFLICT, why)
+        giving, taking = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+        try:
+            with taking:
+                with giving:
+                    await giver.call(GiveCommand(), giving)
+                return await taker.call(command, taking)
+        except LauncherRefused as error:
+            # The start of an agent that was killed may still be under way.
+            status = await taker.status()
+            is_known = status.upgrade is not None and status.upgrade.id == command.upgrade
+            if not is_known and status.pairing and status.pairing.part is not Part.IDLE:
+                raise LauncherUnreachable(str(error)) from error
+            if not is_known:
+                raise
+            return status
+
+
+class UpgradeLauncher(Launcher):
+    """For the driver: sends each command to the launcher that has the journal's upgrade."""
+
+    def __init__(self, both: BothLaunchers, journal: Callable[[], Journal | None]) -> None:
+        self._both = both
+        self._journal = journal
+
+    async def call(self, command: LauncherCommand) -> LauncherStatus:
+        journal = self._journal()
+        if journal is None or journal.launcher is None:
+            return await self._both.app.call(command)
+        role = journal.launcher
+        if isinstance(command, StartCommand):
+            return await self._both.move(role, command)
+        if journal.progress.state in BEFORE_THE_MOVE:
+            role = (await self._both.read()).steering() or Role.APP
+        try:
+            return await self._both.of(role).call(command)
+        except LauncherUnreachable:
+            if not isinstance(command, StatusCommand | PromoteCommand | RollbackCommand):
+                raise
+            # Without a link the upgrade has ended, which the other status shows. The container may
+            # not be back for minutes.
+            status = await self._both.of(other(role)).status()
+            if status.pairing is None or status.pairing.part is not Part.ALONE:
+                raise
+            return status
+
+
+class PodLauncher(Launcher):
+    """For status and metrics: reports both launchers as one. It takes no other command."""
+
+    def __init__(
+        self, both: BothLaunchers, journal: Callable[[], Journal | None], current: Callable[[], str]
+    ) -> None:
+        """current: returns the committed revision."""
+        self._both = both
+        self._journal = journal
+        self._current = current
+
+    async def call(self, command: LauncherCommand) -> LauncherStatus:
+        assert isinstance(command, StatusCommand), "only the driver commands a launcher"
+        journal = self._journal()
+        pair = await self._both.read(command.measure)
+        self.launchers = pair.launchers()
+        status = combined(pair)
+        if status is None:
+            raise LauncherUnreachable(NOBODY_STEERS)
+        at_rest = journal is self._journal() and journal and journal.progress.state in FINAL
+        if at_rest and (why := obstacle(status, self._current())):
+            return replace(status, hot_capable=False, reason=why)
+        return status

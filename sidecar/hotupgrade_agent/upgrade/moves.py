@@ -1,0 +1,179 @@
+"""Pure: the decisions of an upgrade that moves the app to the twin and back.
+
+See hotupgrade_api/twin.py.
+"""
+
+from enum import Enum
+
+from msgspec.structs import replace
+
+from hotupgrade_agent.upgrade import events
+from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_agent.upgrade.journal import (
+    Journal,
+    ReturnState,
+    recovered,
+    return_id,
+    upgrade_id,
+    with_progress,
+)
+from hotupgrade_agent.upgrade.pair import Pair, other
+from hotupgrade_api.agent_messages import FailureReason, PodState, Progress, UpgradeCommand
+from hotupgrade_api.artifact import IMAGE_REVISION, is_whole_image
+from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState, UpgradeStatus
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.twin import Part, Role
+
+RETRY_PAUSES = (1.0, 2.0, 4.0)  # seconds before each further try of the return
+
+
+class Return(Enum):
+    """The next action in the state RETURNING."""
+
+    WAIT = "wait"
+    START = "start"
+    PROBE = "probe"
+    PROMOTE = "promote"
+    COMMIT = "commit"
+    COUNT_FAILURE = "count the failure"
+    GIVE_UP = "give up"
+    END_WITHOUT_TWIN = "end without the twin"  # the app's launcher has started its own program
+
+
+def needs_twin(command: UpgradeCommand, app: LauncherStatus) -> bool:
+    """Raises Failed for a file that was made for the first image, if the container has another."""
+    has = app.pairing.container.revision if app.pairing else IMAGE_REVISION
+    if command.artifact is None or is_whole_image(command.artifact):
+        return app.pairing is not None and program_of(command.revision) != has
+    if has != IMAGE_REVISION:
+        why = "the app's container no longer has the pod's first image, which the artifact is for"
+        raise Failed(FailureReason.NOT_HOT_CAPABLE, why)
+    return False
+
+
+def awaiting(journal: Journal, pair: Pair, role: Role) -> Journal:
+    """Asks for the image of this container only while its restart cannot disturb the app. The
+    request stays during that restart."""
+    command, part = journal.command, pair.part(role)
+    is_idle = part is Part.IDLE or (part is None and journal.progress.awaits is role)
+    is_due = is_idle and not pair.is_ready(role, command.id, command.revision)
+    is_wanted = is_due and pair.serves_alone(other(role))
+    if journal.return_state is not ReturnState.WAITING:  # it has had the image
+        is_wanted = False
+    return with_progress(journal, awaits=role if is_wanted else None)
+
+
+def promoted(journal: Journal, status: LauncherStatus) -> Journal:
+    """status: after the promote in the twin. Raises Failed if the twin has lost the upgrade."""
+    found = _upgrade_of(journal, status)
+    if found is None or found.state is not UpgradeState.PROMOTED:
+        why = found.message if found else "the twin's container restarted during the upgrade"
+        raise Failed(FailureReason.PROCESS_EXITED, why)
+    return replace(events.moved(journal, PodState.RETURNING), launcher=Role.APP)
+
+
+def next_return(journal: Journal, pair: Pair) -> Return:
+    """Nothing else is needed, so a restarted agent continues at the same point."""
+    found = _upgrade_of(journal, pair.app)
+    if found is not None and found.state is UpgradeState.PROMOTED:
+        return Return.COMMIT
+    if pair.app is None or pair.app.stopping:
+        return Return.WAIT
+    if found is not None and found.state is not UpgradeState.ROLLED_BACK:
+        if found.state is UpgradeState.STARTING:
+            return Return.WAIT
+        return Return.PROMOTE if journal.return_state is ReturnState.PROBED else Return.PROBE
+    if pair.part(Role.TWIN) in (None, Part.IDLE):
+        return Return.END_WITHOUT_TWIN if pair.serves_alone(Role.APP) else Return.WAIT
+    if pair.twin is not None and pair.twin.stopping:
+        return Return.WAIT
+    if found is not None or journal.return_state is not ReturnState.WAITING:
+        return Return.COUNT_FAILURE
+    if journal.failed_returns > len(RETRY_PAUSES):
+        return Return.GIVE_UP
+    is_ready = pair.is_ready(Role.APP, journal.command.id, journal.command.revision)
+    return Return.START if is_ready and pair.serves_alone(Role.TWIN) else Return.WAIT
+
+
+def why_return_failed(journal: Journal, pair: Pair) -> str:
+    found = _upgrade_of(journal, pair.app)
+    return found.message if found else "the app's container restarted"
+
+
+def return_started(journal: Journal) -> Journal:
+    return replace(with_progress(journal, awaits=None), return_state=ReturnState.STARTED)
+
+
+def return_failed(journal: Journal, why: str) -> Journal:
+    """The next try has another ID."""
+    return replace(
+        with_progress(journal, message=events.as_message(why)),
+        failed_returns=journal.failed_returns + 1,
+        return_state=ReturnState.WAITING,
+    )
+
+
+def pause_before_return(journal: Journal) -> float:
+    return (0.0, *RETRY_PAUSES, 0.0)[min(journal.failed_returns, len(RETRY_PAUSES) + 1)]
+
+
+def returned(journal: Journal, now: float) -> Journal:
+    return events.committed(with_progress(journal, awaits=None, message=""), now)
+
+
+def given_up(journal: Journal, now: float) -> Journal:
+    why = (
+        f"the app stays in the twin, because {journal.failed_returns} tries to return to its own "
+        f"container failed: {journal.progress.message}"
+    )
+    return _ended(journal, FailureReason.NOT_HOT_CAPABLE, why, now)
+
+
+def ended_without_twin(journal: Journal, serving: str, is_configured: bool, now: float) -> Journal:
+    """serving: the revision that the app's launcher has started. is_configured: a process of the
+    command's revision would have got the variables of earlier restarts."""
+    if serving == journal.command.revision and is_configured:
+        return returned(journal, now)
+    lacks = "" if is_configured else " without its variables"
+    runs = f"{serving}{lacks}" if serving == journal.command.revision else serving
+    why = f"the twin's container ended before the app had returned, and revision {runs} runs"
+    return _ended(journal, FailureReason.PROCESS_EXITED, why, now)
+
+
+def recovered_from(pair: Pair, current: str, now: float) -> Journal | None:
+    """Like `recovered`. An app that was promoted in the twin returns."""
+    app, twin = pair.app, pair.twin
+    if app is not None and app.pairing is not None and app.upgrade is not None:
+        command = app.pairing.container.upgrade
+        for failures in range(len(RETRY_PAUSES) + 1):
+            if app.upgrade.id == return_id(command, failures):
+                journal = _returning(command, app.upgrade.revision, twin, current)
+                return replace(journal, failed_returns=failures)
+    if twin is None or twin.upgrade is None or pair.part(Role.TWIN) in (Part.IDLE, Part.GIVING):
+        return recovered(app, current, now) if app else None
+    if twin.upgrade.state is UpgradeState.PROMOTED:
+        return _returning(twin.upgrade.id, twin.upgrade.revision, twin, current)
+    found = recovered(twin, current, now)
+    return found and replace(found, launcher=Role.TWIN)
+
+
+def _returning(identity: str, revision: str, twin: LauncherStatus | None, current: str) -> Journal:
+    """`current` may be the new revision already. Then only the twin knows the previous one."""
+    revision, previous = revision or IMAGE_REVISION, current
+    if current == revision and twin is not None and twin.upgrade is not None:
+        old = (each.revision for each in twin.generations if each.number == twin.upgrade.replaces)
+        previous = next(old, "") or IMAGE_REVISION
+    command = UpgradeCommand(pod_uid="", hot_upgrade_uid="", revision=revision, id=identity)
+    progress = Progress(
+        id=identity, revision=revision, state=PodState.RETURNING, previous_revision=previous
+    )
+    return Journal(command=command, progress=progress, launcher=Role.APP)
+
+
+def _ended(journal: Journal, reason: FailureReason, why: str, now: float) -> Journal:
+    return events.rolled_back(events.failed(journal, reason, why), 0.0, now)
+
+
+def _upgrade_of(journal: Journal, status: LauncherStatus | None) -> UpgradeStatus | None:
+    found = status.upgrade if status else None
+    return found if found is not None and found.id == upgrade_id(journal) else None
