@@ -3,13 +3,15 @@
 An operator cannot read a status with a failure reason that it does not know. So it names the later
 reasons that it knows in its request, and the agent replaces the others with the nearest reason of
 the first release: GET /v1/status?reasons=A,B
+
+The same holds for the state `returning`, which other operators get as `committing`.
 """
 
 from collections.abc import Collection
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import AgentStatus, FailureReason
+from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus, TakenBack, UpgradeStatus
 
 PARAMETER = "reasons"
@@ -18,7 +20,7 @@ NEAREST = {
     FailureReason.RESOURCE_SHORTAGE: FailureReason.MEMORY_HEADROOM,
     FailureReason.OTHER_LIBRARIES: FailureReason.START_FAILED,
 }
-QUERY = f"{PARAMETER}={','.join(NEAREST)}"
+QUERY = f"{PARAMETER}={','.join([*NEAREST, PodState.RETURNING])}"
 STATUS_PATH = f"/v1/status?{QUERY}"
 
 
@@ -28,6 +30,8 @@ def readable(status: AgentStatus, known: Collection[str]) -> AgentStatus:
     if progress is not None and progress.reason is not None:
         reason = FailureReason(_known(progress.reason, known))
         progress = replace(progress, reason=reason)
+    if progress and progress.state is PodState.RETURNING and progress.state not in known:
+        progress = replace(progress, state=PodState.COMMITTING)
     if launcher is not None:
         launcher = _of_launcher(launcher, known)
     return replace(status, progress=progress, launcher=launcher)

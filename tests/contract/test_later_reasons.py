@@ -4,9 +4,10 @@ from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
+from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState, Progress
-from hotupgrade_api.later_reasons import NEAREST, readable
+from hotupgrade_api.later_reasons import NEAREST, QUERY, readable
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     Mode,
@@ -59,7 +60,17 @@ def test_agent_reports_only_reasons_that_an_earlier_operator_knows(release: Path
 def test_no_other_field_has_values_that_an_earlier_operator_does_not_know(release: Path) -> None:
     known, now = choices((release / "surface.txt").read_text().splitlines()), surface.lines()
     later = {field: words - known.get(field, words) for field, words in choices(now).items()}
-    assert {field for field, words in later.items() if words} <= set(reasons(status("Requested")))
+    replaced = {"progress.state", *reasons(status("Requested"))}
+    assert {field for field, words in later.items() if words} <= replaced
+
+
+@pytest.mark.parametrize("release", RELEASED, ids=lambda path: path.name)
+def test_agent_reports_only_states_that_the_operator_knows(release: Path) -> None:
+    known = choices((release / "surface.txt").read_text().splitlines())
+    for state in PodState:
+        found = replace(status("Requested"), progress=Progress(id="u1", revision="r1", state=state))
+        assert readable(found, known=()).progress.state in known["progress.state"]
+        assert readable(found, known=QUERY.partition("=")[2].split(",")) == found
 
 
 @pytest.mark.parametrize("reason", NEAREST)
