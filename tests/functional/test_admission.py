@@ -274,3 +274,22 @@ async def test_idle_connections_of_strangers_are_bounded_and_pods_are_injected()
             for _, writer in idle:
                 writer.close()
             await asyncio.gather(*ended, return_exceptions=True)
+
+
+@pytest.mark.parametrize(
+    ("whole_images", "limits", "why"),
+    [
+        ("true", {"memory": "64Mi"}, ""),
+        ("false", {"memory": "64Mi"}, "images.whole"),
+        ("true", {"cpu": "1", "memory": "64Mi"}, "before 1.36"),  # this API server is older
+    ],
+)
+async def test_twin_depends_on_the_chart_and_on_the_version_of_kubernetes(
+    whole_images: str, limits: dict[str, str], why: str
+) -> None:
+    async with webhook(WHOLE_IMAGES=whole_images) as asked:
+        await put_hot_upgrade(asked.server, artifact={"source": {"oci": {"scope": "Image"}}})
+        patched = values(await asked.review(pod(resources={"limits": limits})))
+    record = json.loads(patched["/metadata/annotations"][ANNOTATION_INJECTED])
+    assert why in record.get("noTwin", "")
+    assert len(patched["/spec/containers"]) == (1 if why else 2)

@@ -147,3 +147,24 @@ def test_label_in_the_selector_is_refused() -> None:
     (found,) = findings(workload, hot_upgrade())
     assert found.path == "spec.selector.matchLabels.hotupgrade.io/name"
     assert "in the pod template alone" in found.remedy
+
+
+@pytest.mark.parametrize(
+    ("fields", "why"),
+    [
+        ({"lifecycle": {"preStop": {"sleep": {"seconds": 5}}}}, ""),
+        ({"readinessProbe": {"grpc": {"port": 8080}}}, ""),
+        ({"readinessProbe": {"exec": {"command": ["true"]}}}, "of kind exec"),
+        ({"lifecycle": {"postStart": {"sleep": {"seconds": 5}}}}, "postStart"),
+        ({"lifecycle": {"preStop": {"httpGet": {"port": 8080}}}}, "preStop"),
+        ({"resources": {"claims": [{"name": "gpu"}]}}, "resources.claims"),
+        ({"restartPolicyRules": [{"action": "RestartAllContainers"}]}, "all containers"),
+    ],
+)
+def test_pods_that_cannot_have_a_twin_are_a_warning(fields: Object, why: str) -> None:
+    web = {"name": "web", "image": "web:1", "command": ["/app/server"], **fields}
+    whole = hot_upgrade(artifact={"source": {"oci": {"scope": "Image"}}})
+    found = findings(deployment(None, web), whole)
+    assert [(each.severity, why in each.message) for each in found] == (
+        [(Severity.WARNING, True)] if why else []
+    )
