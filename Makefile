@@ -82,9 +82,9 @@ e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in an hour; make conformance ONLY="nginx redis", or ONLY=--pools
 	nice $(BIN)/python -m tests.conformance $(ONLY)
 
-images-conformance: cluster-build  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go"
-	$(BIN)/python -m tests.image_corpus $(ONLY)
-	$(IN_CLUSTER) -m tests.image_corpus $(ONLY)
+images-conformance: cluster-build  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go" SCOPE=Image
+	$(BIN)/python -m tests.image_corpus --scope $(or $(SCOPE),Path) $(ONLY)
+	$(IN_CLUSTER) -m tests.image_corpus --scope $(or $(SCOPE),Path) $(ONLY)
 
 cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
 	$(BIN)/python -m tests.cluster shell

@@ -3,6 +3,8 @@
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, replace
 
+from tests.cluster.images import debian
+from tests.cluster.images.artifacts import NGINX_PATH, artifact
 from tests.image_corpus import layouts
 from tests.image_corpus.layouts import Content, Layout
 
@@ -29,7 +31,7 @@ class Case:
 
     @property
     def app(self) -> str:
-        return NAMES[self.layout]
+        return "nginx" if self.layout is layouts.nginx else NAMES[self.layout]
 
     def images(self) -> tuple[Content, Content]:
         first, second = self.layout(1, 1), self.layout(self.code, self.page)
@@ -113,4 +115,35 @@ CASES = (
         "USER differs",
         second=lambda image: replace(image, user=1001),
     ),
+)
+
+
+def _next_nginx(image: Content) -> Content:
+    return _file(f"/{NGINX_PATH}", artifact("nginx").file.read_bytes())(image)
+
+
+def _whole(layout: Layout, release: str, second: Change, both: Change = _unchanged) -> Case:
+    return Case(layout, release, True, "", page=2, both=both, second=second)
+
+
+def _as_user(user: int) -> Change:
+    return lambda image: replace(image, user=user)
+
+
+def _on_debian(image: Content) -> Content:
+    return replace(image, base=(debian.base(),))
+
+
+# With scope Image, every release is hot.
+WHOLE_CASES = (
+    _whole(layouts.go, "the base image, from none to Debian", _on_debian),
+    _whole(
+        layouts.python,
+        "the runtime, from 3.11 to 3.12",
+        lambda image: replace(image, base=layouts.next_python()),
+    ),
+    _whole(layouts.python, "`USER`, from root to another", _as_user(layouts.USER), _as_user(0)),
+    _whole(layouts.nginx, "nginx and its pages", _next_nginx),
+    _whole(layouts.nginx, "the same, without root", _next_nginx, _as_user(layouts.USER)),
+    *(replace(case, hot=True, says="") for case in CASES),
 )

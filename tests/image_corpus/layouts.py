@@ -15,12 +15,13 @@ from tests.cluster.cache import cached, digest
 from tests.cluster.images import debian
 from tests.cluster.images.catalogue import BUSYBOX
 from tests.cluster.images.layer import Entry, Layer, cached_layer, tree, write_layer
-from tests.conformance.pins import DOTNET, Debian, publish_dotnet
+from tests.conformance.pins import DOTNET, Conda, Debian, publish_dotnet
 from tests.installed import installed
 
 APPS = Path(__file__).parent / "apps"
 USER = 1000
 RUBY = ("ruby", "ruby3.1", "libruby3.1", "ruby-rubygems", "libyaml-0-2")
+NEXT_PYTHON = Conda("Python 3.12", ("python=3.12",))
 PASSES_ON = b'#!/bin/sh\nset -e\nexec "$@"\n'
 
 
@@ -88,6 +89,24 @@ def python(code: int, page: int) -> Content:
     files = {"server.py": _source("server.py", code), "/entrypoint.sh": PASSES_ON}
     command = ("/entrypoint.sh", "python3", "-m", "server")
     return Content((debian.base(),), command, _with_data("/app", files, page))
+
+
+def next_python() -> tuple[Layer, ...]:
+    """A base whose `python3` is a later one than Debian's, with its own libraries."""
+    link = Entry("usr/local/bin/python3", link="/opt/python/bin/python3")
+
+    def runtime(to: Path) -> None:
+        for name in ("bin", "lib"):
+            _copy(NEXT_PYTHON.get() / name, to / "python" / name)
+
+    return _with_runtime("next-python", NEXT_PYTHON.what, "opt", runtime, link)
+
+
+def nginx(code: int, page: int) -> Content:
+    """As in its official image, it starts as root, and its workers have another user."""
+    words = b'code-%d <!--# echo var="nginx_version" --> <!--# include file="page.txt" -->' % code
+    files = {"index.html": words, "/etc/nginx/nginx.conf": _source("nginx.conf", code)}
+    return Content((debian.nginx(),), ("nginx",), _with_data("/app", files, page), user=0)
 
 
 def node(code: int, page: int) -> Content:

@@ -1,10 +1,13 @@
 """Deploys the first image of a case, sets the second one, and compares with a new pod."""
 
+import threading
 import uuid
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME
+from tests.cluster.images.catalogue import BUSYBOX
 from tests.cluster.images.image import ENVIRONMENT, Image
 from tests.cluster.images.layer import Entry, layer_of, write_layer
 from tests.e2e.cluster import Object
@@ -12,18 +15,24 @@ from tests.e2e.manifests import PORT
 from tests.e2e.namespace import Namespace
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.workload import UPGRADE_SECONDS, response
+from tests.image_corpus import likeness
 from tests.image_corpus.cases import Case
 from tests.image_corpus.layouts import Content
+
+RESOURCES = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
+PUSHING = threading.Lock()  # a Registry packs one image at a time
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """ready: the message of the condition. fresh: the answer of a pod without hotupgrade."""
+    """ready: the message of the condition. fresh: the answer of a pod without hotupgrade.
+    differences: from that pod, besides the answer; only with scope Image."""
 
     hot: bool
     ready: str
     answers: set[str]
     fresh: str
+    differences: tuple[str, ...] = ()
 
     def problem(self, case: Case) -> str:
         """Empty if the case has ended as it must."""
@@ -31,38 +40,59 @@ class Outcome:
             return f"the pods answer {sorted(self.answers)}, and a new one {self.fresh!r}"
         if self.hot != case.hot or case.says not in self.ready:
             return f"Ready says: {self.ready}"
-        return ""
+        return "; ".join(self.differences)
 
 
-def try_case(case: Case, namespace: Namespace, registry: Registry) -> Outcome:
+def try_case(
+    case: Case, namespace: Namespace, registry: Registry, scope: OciScope = OciScope.PATH
+) -> Outcome:
     """namespace: without pod security, which most images do not meet as they are."""
     old, new = case.images()
-    first, second = _push(old, registry), _push(new, registry)
-    namespace.apply(pull_secret(), _hot_upgrade())
+    if scope is OciScope.IMAGE:
+        tool = {likeness.BUSYBOX_PATH: BUSYBOX.read_bytes()}
+        old, new = (replace(each, files={**each.files, **tool}) for each in (old, new))
+    with PUSHING:
+        first, second = _push(old, registry), _push(new, registry)
+    namespace.apply(pull_secret(), _hot_upgrade(scope))
     namespace.until("the operator sees it", lambda: namespace.conditions("web"))
-    fresh = {"apiVersion": "v1", "kind": "Pod", **_template("fresh", second, new)}
-    namespace.apply(_deployment(first, old), fresh)
+    fresh = {"apiVersion": "v1", "kind": "Pod", **_template("fresh", second, new, scope)}
+    namespace.apply(_deployment(_template("web", first, old, scope)), fresh)
     before = _settled(namespace, "")
     namespace.kubectl("set", "image", "deployment/web", f"web={second}")
-    after = _settled(namespace, second)
+    hot = _settled(namespace, second) == before
     return Outcome(
-        hot=after == before,
+        hot=hot,
         ready=namespace.conditions("web")["Ready"].message,
         answers={response(pod, new.path) for pod in namespace.pods("web")},
         fresh=response(namespace.ready_pod("fresh"), new.path),
+        differences=_differences(namespace) if hot and scope is OciScope.IMAGE else (),
     )
 
 
-def _settled(namespace: Namespace, image: str) -> set[str]:
-    """The pods' UIDs, once they run the followed image. image: empty for the first one."""
+def _settled(namespace: Namespace, image: str) -> set[tuple[str, str]]:
+    """The pods' UIDs and addresses, once they run the followed image. image: empty for the first
+    one."""
 
-    def uids() -> set[str]:
+    def identities() -> set[tuple[str, str]]:
         status, pods = namespace.status("web"), namespace.pods("web")
         ready = any(c.type == "Ready" and c.status == "True" for c in status.conditions)
         done = ready and status.image.ref == image and all(p.ready and p.revision for p in pods)
-        return {pod.uid for pod in pods} if done else set()
+        return {(pod.uid, pod.address) for pod in pods} if done else set()
 
-    return namespace.until(f"the pods run {image or 'the first image'}", uids, UPGRADE_SECONDS)
+    what = f"the pods run {image or 'the first image'}"
+    return namespace.until(what, identities, UPGRADE_SECONDS)
+
+
+def _differences(namespace: Namespace) -> tuple[str, ...]:
+    def has_its_cpu() -> bool:
+        """The twin keeps a part until its process has drained."""
+        (raw,) = namespace.cluster.list("pod", namespace.name, "app=web")
+        return bool(raw["spec"]["containers"][0]["resources"] == RESOURCES)
+
+    namespace.until("the app's container has its whole request again", has_its_cpu)
+    (pod,) = namespace.pods("web")
+    seen = (likeness.appearance(namespace, name) for name in (pod.name, "fresh"))
+    return tuple(likeness.differences(*seen))
 
 
 def _push(content: Content, registry: Registry) -> str:
@@ -87,11 +117,11 @@ def _entry(content: Content, path: str, data: bytes) -> Entry:
     return Entry(path[1:], data, 0o600 if path.endswith("setting.txt") else mode, owner=owner)
 
 
-def _hot_upgrade() -> Object:
+def _hot_upgrade(scope: OciScope) -> Object:
     """The README's, with short waits."""
     spec = {
         "workloadRef": {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"},
-        "artifact": {"source": {"oci": {}}},
+        "artifact": {"source": {"oci": {"scope": scope.value}}},
         "handoff": {"rollbackWindowSeconds": 1, "drainSeconds": 1},
     }
     return {
@@ -102,8 +132,7 @@ def _hot_upgrade() -> Object:
     }
 
 
-def _deployment(image: str, content: Content) -> Object:
-    template = _template("web", image, content)
+def _deployment(template: Object) -> Object:
     template["metadata"] = {"labels": {"app": "web", LABEL_NAME: "web"}}
     spec = {"replicas": 1, "selector": {"matchLabels": {"app": "web"}}, "template": template}
     return {
@@ -114,7 +143,7 @@ def _deployment(image: str, content: Content) -> Object:
     }
 
 
-def _template(app: str, image: str, content: Content) -> Object:
+def _template(app: str, image: str, content: Content, scope: OciScope) -> Object:
     probe = {
         "httpGet": {"path": content.path, "port": PORT},
         "periodSeconds": 1,
@@ -125,6 +154,7 @@ def _template(app: str, image: str, content: Content) -> Object:
         "image": image,
         "command": list(content.command),
         "readinessProbe": probe,
+        "resources": RESOURCES if scope is OciScope.IMAGE else {},
     }
     spec = {
         "containers": [container],

@@ -8,4 +8,5 @@ app.MapGet("/", () =>
     string[] files = [own + "page.txt", app.Environment.ContentRootPath + "/setting.txt", "/etc/release", "tmp/written"];
     return string.Join(" ", ["code-1", .. files.Select(File.ReadAllText), app.Configuration["RELEASE"]]);
 });
+Console.WriteLine("started code-1");
 app.Run("http://0.0.0.0:8080");

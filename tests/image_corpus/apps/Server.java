@@ -14,6 +14,7 @@ public class Server {
                 body.write(text.getBytes());
             }
         });
+        System.out.println("started code-1");
         server.start();
     }
 }

@@ -1,6 +1,7 @@
 const fs = require("fs");
 const join = require("joiner"); // from node_modules, one folder up
 
+console.log("started code-1");
 require("http").createServer((_, response) => {
   fs.writeFileSync(`${__dirname}/../tmp/written`, "written");
   const files = [`${__dirname}/../page.txt`, "setting.txt", "/etc/release", "tmp/written"];

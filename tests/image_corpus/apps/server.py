@@ -1,6 +1,7 @@
 """Answers with all that a release can change."""
 
 import os
+import platform
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -15,10 +16,12 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(200)
         self.end_headers()
         variables = [os.environ.get(name, "") for name in ("RELEASE", "DEBUG")]
-        self.wfile.write(" ".join(["code-1", *found, *variables, str(os.getuid())]).encode())
+        process = [str(os.getuid()), platform.python_version()]
+        self.wfile.write(" ".join(["code-1", *found, *variables, *process]).encode())
 
     def log_message(self, *_: object) -> None:
         pass
 
 
+print("started code-1", flush=True)
 ThreadingHTTPServer(("", 8080), Handler).serve_forever()

@@ -3,6 +3,7 @@ require "socket"
 
 root = File.expand_path("..", __dir__)
 server = TCPServer.new("0.0.0.0", 8080)
+warn "started code-1"
 loop do
   Thread.new(server.accept) do |client|
     nil until client.gets.to_s.strip.empty?
