@@ -94,6 +94,17 @@ async def test_scope_image_is_written_and_its_costs_are_named(plugin, images):
     assert "Costs: two starts, two drains and two restarts" in done.output
 
 
+async def test_scope_stays_if_the_chart_does_not_allow_whole_images(operated, images):
+    await deploy(operated, app(images.open))
+    assert (await operated.run("enable", "deploy/shop")).code == 0
+    done = await operated.run("enable", "deploy/shop", "--scope", "Image")
+    assert done.code == 1
+    assert "so its scope stays Path" in done.error
+    assert "images.whole" in done.error
+    artifact = operated.server.get("hotupgrades", "shop", "shop")["spec"]["artifact"]
+    assert artifact == {"source": {"oci": {"scope": "Path"}}}
+
+
 @pytest.mark.parametrize(
     ("artifact", "why"),
     [
