@@ -4,6 +4,7 @@ from tests.e2e.load import Load
 from tests.e2e.node import processes_of
 from tests.e2e.test_followed_image import is_held
 from tests.e2e.test_operator_killed import kill_leader
+from tests.e2e.test_reporting import panicking_image
 from tests.e2e.whole_image import (
     SECONDS,
     assert_same_and_always_ready,
@@ -86,6 +87,15 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     assert containers(namespace)["web"]["image"].startswith(f"{third}@")
     assert_same_and_always_ready(namespace, pod)
     assert report.failed == 0, report
+
+
+def test_the_log_of_a_failed_version_is_that_of_the_twin(namespace, images):
+    deployed(namespace, release(images, "0", "v2"))
+    bad = panicking_image(images)
+    set_image(namespace, bad)
+    until_rejected(namespace, bad)
+    namespace.until("the log is read", lambda: namespace.status("web").failure_log.note)
+    assert sorted(namespace.status("web").failure_log.lines) == ["no key", "reading the key"]
 
 
 def test_a_pod_that_cannot_have_a_twin_is_rolled_and_preflight_says_why(namespace, images):

@@ -30,7 +30,7 @@ def deployed(namespace, image, kind="Deployment", app=None, **options):
     usual = Options(1, handoff=handoff, pull_secrets=(PULL_SECRET,), resources=resources)
     server, chosen = replace(GO, image=image), replace(usual, **options)
     hot_upgrade = manifests.hot_upgrade("web", server, chosen, None, kind)
-    hot_upgrade["spec"]["artifact"] = WHOLE
+    hot_upgrade["spec"] |= {"artifact": WHOLE, "failureLogLines": 5}
     workload = manifests.deployment("web", server, chosen, kind)
     spec = workload["spec"]["template"]["spec"]
     (container,) = spec["containers"]

@@ -9,6 +9,8 @@ import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
+from hotupgrade_api.resource import ANNOTATION_INJECTED
+from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.agents import AgentUnreachable
@@ -18,9 +20,15 @@ from hotupgrade_operator.controller.orphans import OrphanCleanup
 from hotupgrade_operator.kube.enlargement import ANNOTATION, Enlargement, enlarge
 from tests.functional.operator_parts import embedded_api, until
 from tests.unit.resized_world import container
+from tests.unit.twin_world import launchers
 from tests.unit.world import NOW, pod
 
 NEW = "0123456789abcdef"
+TWIN_NOTES = {
+    ANNOTATION_INJECTED: '{"container":"web","twin":"web-twin"}',
+    ANNOTATION_TWIN: f'{{"revision":"{NEW}","upgrade":"i"}}',
+    ANNOTATION_CHANGES: '{"at":"2026-01-01T00:00:00Z","nextImage":"web:2@sha256:2"}',
+}
 
 
 @dataclass
@@ -57,10 +65,10 @@ def says(state: PodState | None) -> AgentStatus:
 
 @asynccontextmanager
 async def released(
-    note: Enlargement | None = None, **said: AgentStatus | None
+    note: Enlargement | None = None, *, twin: bool = False, **said: AgentStatus | None
 ) -> AsyncIterator[tuple[OrphanCleanup, Agents, ApiServer]]:
     """Pods of these names, whose label says that they run the new revision. note: what was added to
-    their memory."""
+    their memory. twin: each has one with the new image, and half of the CPU."""
     async with embedded_api() as (server, api):
         agents, pods = Agents({}), PodCache(api)
         for number, (name, answer) in enumerate(said.items(), 1):
@@ -77,6 +85,10 @@ async def released(
                 },
                 "status": {"podIP": f"10.0.0.{number}", "phase": "Running"},
             }
+            if twin:
+                annotations |= TWIN_NOTES
+                half = {"image": "web:1", "resources": {"requests": {"cpu": "50m"}}}
+                body["spec"]["containers"] = [{"name": n, **half} for n in ("web", "web-twin")]
             await server.put(kind_of("pods"), "app", body)
         watch = asyncio.create_task(pods.run())
         await until(pods.synced.is_set)
@@ -132,3 +144,22 @@ async def test_enlarged_container_gets_its_memory_back_when_one_process_is_left(
         agents.said["10.0.0.1:9440"] = idle
         assert await cleanup.clean_up("app", "web") is None
         assert limit() == "100Mi"
+
+
+async def test_app_in_the_twin_gets_its_image_and_then_its_cpu_back() -> None:
+    returning = says(PodState.RETURNING)
+    progress = msgspec.structs.replace(returning.progress, awaits=Role.APP)
+    waits = msgspec.structs.replace(returning, progress=progress, launchers=launchers(Role.TWIN))
+    async with released(twin=True, web=waits) as (cleanup, agents, server):
+
+        def containers() -> list[tuple[str, str]]:
+            found = server.get("pods", "app", "web")["spec"]["containers"]
+            return [(each["image"], each["resources"]["requests"]["cpu"]) for each in found]
+
+        assert await cleanup.clean_up("app", "web") is True
+        assert containers() == [("web:2@sha256:2", "50m"), ("web:1", "50m")]
+        done = msgspec.structs.replace(says(PodState.COMMITTED), launchers=launchers(Role.APP))
+        agents.said["10.0.0.1:9440"] = done
+        assert await cleanup.clean_up("app", "web") is True
+        assert await cleanup.clean_up("app", "web") is None
+        assert containers() == [("web:2@sha256:2", "100m"), ("web:1", "0m")]

@@ -119,7 +119,7 @@ class TwinWorld(ImageWorld):
 
     def _change_image(self, action):
         change, name = action.change, action.pod.name
-        raw, index = self.raw[name], change.container.index
+        raw, index = self.raw[name], list(Role).index(change.role)
         assert self.find(name).agent.launchers.of(change.role).part is Part.IDLE
         assert raw["spec"]["containers"][index]["image"] == change.container.image != change.image
         raw["spec"]["containers"][index]["image"] = change.image

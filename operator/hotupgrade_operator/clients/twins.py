@@ -9,7 +9,7 @@ from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.expiring import Expiring
-from hotupgrade_operator.clients.object_client import JSON_PATCH, MERGE_BY_NAME, ObjectClient
+from hotupgrade_operator.clients.object_client import MERGE_BY_NAME, ObjectClient
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import PODS
 from hotupgrade_operator.kube.twin_pod import ImageChange
@@ -33,18 +33,16 @@ class Twins:
         return why if count >= MOST_REFUSALS else ""
 
     async def change_image(self, pod: Pod, change: ImageChange) -> Pod:
-        """Only if the container still has the image that was observed: a second change would
-        restart it again."""
-        path, meta = f"/spec/containers/{change.container.index}/image", pod.metadata
-        notes = {annotation_of(change.role): change.version, ANNOTATION_CHANGES: change.changes}
-        body = [
-            {"op": "test", "path": "/metadata/uid", "value": meta.uid},
-            {"op": "test", "path": path, "value": change.container.image},
-            {"op": "replace", "path": path, "value": change.image},
-            *(_annotate(name, value) for name, value in notes.items()),
-        ]
+        """Repeating it has no effect. With the UID, a later pod of this name refuses it."""
+        values = {annotation_of(change.role): change.version, ANNOTATION_CHANGES: change.changes}
+        notes = {name: msgspec.json.encode(value).decode() for name, value in values.items()}
+        meta = pod.metadata
+        body = {
+            "metadata": {"uid": meta.uid, "annotations": notes},
+            "spec": {"containers": [{"name": change.container.name, "image": change.image}]},
+        }
         try:
-            raw = await self._pods.patch(meta.namespace, meta.name, body, JSON_PATCH)
+            raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME)
         except ApiError as error:
             if error.refused:
                 count, _ = self._refusals.get(meta.uid) or (0, "")
@@ -62,8 +60,3 @@ class Twins:
         body, meta = {"spec": {"containers": containers}}, pod.metadata
         raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME, "resize")
         return await decode_answer(raw, Pod)
-
-
-def _annotate(name: str, value: object) -> dict[str, str]:
-    path = f"/metadata/annotations/{name.replace('/', '~1')}"
-    return {"op": "add", "path": path, "value": msgspec.json.encode(value).decode()}

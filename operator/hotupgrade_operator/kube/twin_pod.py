@@ -57,10 +57,9 @@ class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
 @dataclass(frozen=True)
 class Container:
-    """index: in spec.containers. millicores: its CPU request."""
+    """millicores: its CPU request."""
 
     name: str
-    index: int
     image: str
     version: ContainerVersion
     status: ContainerStatus
@@ -195,11 +194,10 @@ def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
 
 def _container(pod: Pod, name: str, version: str) -> Container | None:
     statuses = (each for each in pod.status.container_statuses if each.name == name)
-    for index, each in enumerate(pod.spec.containers):
+    for each in pod.spec.containers:
         if each.name == name:
             return Container(
                 name=name,
-                index=index,
                 image=each.image,
                 version=_read(version, ContainerVersion),
                 status=next(statuses, ContainerStatus(name)),
