@@ -3,8 +3,10 @@ package cmdsocket
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"time"
@@ -110,7 +112,9 @@ func (s Server) Resume(client *os.File, answer protocol.LauncherAnswer) {
 // serveClient answers one line after the other. If readOnly is set, the client may only ask for the status.
 func (s Server) serveClient(client *os.File, readOnly error) {
 	defer client.Close()
-	lines := bufio.NewScanner(client)
+	in := &reader{client: client}
+	defer in.closeAttached()
+	lines := bufio.NewScanner(in)
 	lines.Buffer(make([]byte, 0, 1024), protocol.MaxLine)
 	for {
 		_ = client.SetReadDeadline(time.Now().Add(idleTimeout))
@@ -120,13 +124,49 @@ func (s Server) serveClient(client *os.File, readOnly error) {
 			}
 			return
 		}
-		if !reply(client, s.answer(client, lines.Bytes(), readOnly)) {
+		answer := s.answer(client, lines.Bytes(), in.attached, readOnly)
+		if in.closeAttached(); !reply(client, answer) {
 			return
 		}
 	}
 }
 
-func (s Server) answer(client *os.File, line []byte, readOnly error) protocol.LauncherAnswer {
+// A reader keeps the descriptors that arrive with a line; see SCM_RIGHTS in unix(7).
+type reader struct {
+	client   *os.File
+	attached []int
+}
+
+func (r *reader) Read(into []byte) (n int, err error) {
+	raw, err := r.client.SyscallConn()
+	if err != nil {
+		return 0, err
+	}
+	var control []byte // without room, the kernel closes further descriptors
+	if len(r.attached) == 0 {
+		control = make([]byte, unix.CmsgSpace(4))
+	}
+	var controlBytes int
+	waitErr := raw.Read(func(fd uintptr) bool {
+		n, controlBytes, _, _, err = unix.Recvmsg(int(fd), into, control, unix.MSG_CMSG_CLOEXEC)
+		return !errors.Is(err, unix.EAGAIN)
+	})
+	if err = cmp.Or(waitErr, err); err != nil {
+		return 0, err
+	}
+	_, files := netfd.ParseControlMessages(control[:controlBytes])
+	if r.attached = append(r.attached, files...); n == 0 {
+		return 0, io.EOF
+	}
+	return n, nil
+}
+
+func (r *reader) closeAttached() {
+	netfd.CloseAll(r.attached)
+	r.attached = nil
+}
+
+func (s Server) answer(client *os.File, line []byte, attached []int, readOnly error) protocol.LauncherAnswer {
 	c, refused := protocol.DecodeCommand(line)
 	if refused == nil && readOnly != nil && !c.OnlyAsks() {
 		refused = protocol.Refusal(protocol.CodeRefused, "cannot %s: %v", c.Command, readOnly)
@@ -134,6 +174,7 @@ func (s Server) answer(client *os.File, line []byte, readOnly error) protocol.La
 	if refused != nil {
 		return protocol.LauncherAnswer{Error: refused}
 	}
+	c.Attached = attached
 	return s.Handle(c, client)
 }
 

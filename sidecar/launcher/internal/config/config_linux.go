@@ -128,7 +128,7 @@ func newFlags(getenv func(string) string) (*Config, *flag.FlagSet) {
 	c := &Config{Store: getenv(storeVariable), Image: getenv(imageVariable), Handoff: protocol.DefaultHandoff, FlowIdle: defaultFlowIdle, OnExit: RestartAlways, CallsItself: true}
 	c.Role, c.Container = protocol.Role(getenv(roleVariable)), protocol.ParseContainerVersion(getenv(containerVersionVariable))
 	if c.Role != protocol.RoleApp && c.Role != protocol.RoleTwin {
-		c.Role = ""
+		c.Role, c.Container = "", protocol.ContainerVersion{}
 	}
 	c.SharedMemory, _ = strconv.ParseInt(getenv(sharedMemoryVariable), 10, 64)
 	flags := cli.NewFlags("run")

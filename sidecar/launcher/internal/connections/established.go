@@ -66,6 +66,15 @@ func (e Endpoints) each(f func(inode uint64, at Endpoint)) (err error) {
 type Server struct {
 	PIDs      []int
 	Endpoints Endpoints
+	Sockets   map[uint64]bool // the inodes that it holds, if its processes are in another container
+}
+
+func (s Server) held() map[uint64]bool {
+	if s.Sockets != nil {
+		return s.Sockets
+	}
+	held, _ := procfs.SocketsOf(s.PIDs)
+	return held
 }
 
 // Count returns the number of accepted, established connections of each server. It returns zeros if the kernel refuses.
@@ -74,7 +83,7 @@ func Count(servers []Server) []int {
 	for i, s := range servers {
 		maps.Copy(all, s.Endpoints)
 		if len(servers) > 1 { // a single server has all connections
-			held[i], _ = procfs.SocketsOf(s.PIDs)
+			held[i] = s.held()
 		}
 	}
 	_ = all.each(func(inode uint64, at Endpoint) {

@@ -5,7 +5,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockdiag"
 )
 
@@ -34,8 +33,7 @@ type UsageMeter struct {
 
 // Measure counts the connections. If the kernel refuses, it counts none.
 func (m *UsageMeter) Measure(c Comparison, now time.Time) (u Usage) {
-	ofOld, _ := procfs.SocketsOf(c.Old.PIDs)
-	ofNew, _ := procfs.SocketsOf(c.New.PIDs)
+	ofOld, ofNew := c.Old.held(), c.New.held()
 	seen, staying, arrived := map[uint64]time.Time{}, map[Endpoint]int{}, map[Endpoint]bool{}
 	isKept := func(inode uint64) bool {
 		first, known := m.firstSeen[inode]

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"hotupgrade.io/launcher/internal/cgroup"
 	"hotupgrade.io/launcher/internal/footprint"
 )
 
@@ -19,6 +18,12 @@ const (
 
 // ErrNoHeadroom is the error of Headroom.Check.
 var ErrNoHeadroom = errors.New("no memory for a second process")
+
+// Memory is what the two processes of an upgrade share, in bytes: usually the container's cgroup.
+type Memory interface {
+	Used() int64
+	Limit() int64 // 0: none
+}
 
 // Headroom has the figures, in bytes, that decide whether a second process is started. The serving process is the best
 // estimate of its size. The operator's preflight check uses the same rule.
@@ -41,8 +46,7 @@ func (h Headroom) Check() error {
 
 // WatchMemory calls full whenever the container is close to its memory limit. It returns when cancel is closed or active
 // returns false.
-func WatchMemory(cancel <-chan struct{}, active func() bool, full func(message string)) {
-	container := cgroup.Own()
+func WatchMemory(container Memory, cancel <-chan struct{}, active func() bool, full func(message string)) {
 	if container.Limit() <= 0 {
 		return
 	}

@@ -9,7 +9,6 @@ import (
 
 	"hotupgrade.io/launcher/internal/cmdsocket"
 	"hotupgrade.io/launcher/internal/environ"
-	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sdnotify"
 	"hotupgrade.io/launcher/internal/shortage"
@@ -27,6 +26,8 @@ func (l *Launcher) handle(c protocol.Command, client *os.File) protocol.Launcher
 		return l.describeServing()
 	case "start":
 		refused = l.start(c)
+	case "give":
+		refused = l.pair.Give(c, &l.starting)
 	case "weight", "retire", "promote", "rollback":
 		shortage.RetryWhile(func() bool { // the kernel may lack memory for a steering program
 			refused = l.changeUpgrade(c)
@@ -44,6 +45,7 @@ func (l *Launcher) handle(c protocol.Command, client *os.File) protocol.Launcher
 	case c.Command == "wait":
 		l.await(c.WaitTimeout(), func() bool { return l.sequence > c.After })
 	case c.Measure:
+		l.pair.MeasureRemote()
 		l.generations.Measure()
 		l.measureUsage()
 	}
@@ -108,8 +110,8 @@ func (l *Launcher) status() protocol.LauncherStatus {
 	defer l.mu.Unlock()
 	s := protocol.LauncherStatus{
 		V: protocol.Version, Sequence: l.sequence, LauncherVersion: Version, Architecture: runtime.GOARCH, Configurable: true,
-		Revision: program.ImageRevision, Superseded: l.superseded, Stopping: l.generations.Stopping, Restarts: l.restarts,
-		MemoryBytes: snapshot.Used, MemoryLimitBytes: snapshot.Limit,
+		Revision: l.container.Own.Revision, Superseded: l.superseded, Stopping: l.generations.Stopping, Restarts: l.restarts,
+		MemoryBytes: snapshot.Used, MemoryLimitBytes: snapshot.Limit, Pairing: l.pair.StatusLocked(),
 	}
 	s.Mode, s.Reason = l.mode.NameLocked()
 	s.Base, _ = l.container.Base()

@@ -15,6 +15,7 @@
 //	kept_connections.go  when kept connections are moved
 //	exit.go           exits and restarts
 //	shutdown.go       signals, and the launcher's own exit
+//	twin.go           what package pairing may do in the state machine
 //	state.go          the state that survives a reexec
 //	reexec.go         the command "reexec"
 //
@@ -39,6 +40,11 @@
 //     half handled, and no child is half reaped.
 //  9. Each process generation has its own stored descriptors. Its successor gets copies, so a rollback finds them unchanged.
 //  10. A process gets no port, option or file through the launcher that the kernel would have refused it.
+//  11. While two launchers are linked, each has a copy of every slot that the other can reach, and only one of them changes
+//     slots at a time. Only the taker attaches steering programs. Neither shuts down a slot on which the other one serves.
+//  12. A launcher signals, restarts and measures only the processes of its own container.
+//  13. A launcher with sockets or a process holds a shared lock on the store. The app's launcher starts the app by itself only
+//     if nobody holds it, and the twin's never. The part idle means that the container may be restarted without harm.
 //
 // # Locks
 //
@@ -54,5 +60,6 @@
 //  4. sdnotify.Socket.Pause, which excludes the handling of a socket's messages
 //  5. Launcher.mu
 //
-// No other lock is held while one of these is taken.
+// No other lock is held while one of these is taken. A giver waits for the taker's mu while it holds its own; see
+// pairing.Pair.TurnLocked.
 package launcher

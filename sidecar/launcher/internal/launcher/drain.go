@@ -64,6 +64,9 @@ func (l *Launcher) drain(g *process.Generation) {
 	if l.mode.Steers() {
 		l.generations.RecordPIDFiles() // the process is about to remove them
 	}
+	if g.Remote { // its own launcher drains it
+		return
+	}
 	for !l.sockets.WeightsInForce() { // it may still get new connections
 		if l.clock.Poll(g.Gone, queueInterval, time.Second, l.sockets.WeightsInForce) {
 			return

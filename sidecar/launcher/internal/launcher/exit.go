@@ -174,6 +174,9 @@ func (l *Launcher) RestartLocked(g *process.Generation, delay time.Duration) {
 
 // restart starts the version of an exited process generation again, unless another one serves by now.
 func (l *Launcher) restart(old *process.Generation) {
+	if old.Remote { // its own launcher does
+		return
+	}
 	executable, err := l.mode.Resolve(old.Spec)
 	//lint:ignore SA5001 Close is safe after an error, which is handled below.
 	defer executable.Close()
@@ -196,9 +199,7 @@ func (l *Launcher) restart(old *process.Generation) {
 		l.exitIfDoneLocked()
 		return
 	}
-	for _, u := range l.upgrades.from(old) {
-		u.Old = g
-	}
+	l.upgrades.replaceOld(old, g)
 	l.generations.Serving = g
 	l.closeUnusedStoresLocked()
 }

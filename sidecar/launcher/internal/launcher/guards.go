@@ -21,7 +21,7 @@ func (l *Launcher) runsTwo(u *upgrade) bool {
 }
 
 func (l *Launcher) guardMemory(u *upgrade) {
-	guard.WatchMemory(u.New.Gone, func() bool { return l.runsTwo(u) }, func(message string) { l.handleFullMemory(u, message) })
+	guard.WatchMemory(l.pair.Memory(), u.New.Gone, func() bool { return l.runsTwo(u) }, func(message string) { l.handleFullMemory(u, message) })
 }
 
 // handleFullMemory ends one of the two process generations before the kernel ends the container: the new one until the

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/netfd"
+	"hotupgrade.io/launcher/internal/pairing"
 	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/program"
@@ -46,6 +48,7 @@ type Launcher struct {
 	mode        mode.Mode  // does not change after the setup
 	generations *process.Table
 	sockets     *listeners.Set
+	pair        *pairing.Pair
 	upgrades    upgrades
 	commands    *os.File // the command socket; nil if there is none
 	superseded  string   // why the committed revision does not run
@@ -62,8 +65,8 @@ func newLauncher(c config.Config, timers clock.Clock, manager *sdnotify.Manager)
 	}
 	l.spawnLocked = l.spawnProcessLocked
 	l.container = &program.Container{
-		Own: program.Spec{Argv: c.Argv, Revision: program.ImageRevision, Handoff: c.Handoff}, Image: c.Image, Store: c.Store,
-		Changed: l.locked(l.ChangedLocked),
+		Own:   program.Spec{Argv: c.Argv, Revision: cmp.Or(c.Container.Revision, protocol.ImageRevision), Handoff: c.Handoff},
+		Image: c.Image, Store: c.Store, Paired: c.Role != "", Changed: l.locked(l.ChangedLocked),
 	}
 	l.generations = process.NewTable(&l.mu, timers)
 	l.sockets = listeners.NewSet(listeners.Config{
@@ -71,7 +74,7 @@ func newLauncher(c config.Config, timers clock.Clock, manager *sdnotify.Manager)
 		Exclude: c.Exclude, Inherited: c.Mode == protocol.ModeActivation,
 		FindHolders: procfs.HoldersOf, TryPauseCalls: intercept.TryPause,
 	})
-	l.generations.Sockets = l.sockets
+	l.generations.Sockets, l.pair = l.sockets, newPair(l)
 	l.mode = mode.Plain(l.modeEnv(), "")
 	return l
 }
@@ -117,6 +120,7 @@ func (l *Launcher) ChangedLocked() {
 	if l.manager != nil {
 		l.manager.Report(l.conditionLocked())
 	}
+	l.pair.ChangedLocked()
 	l.trimmer.Postpone()
 }
 

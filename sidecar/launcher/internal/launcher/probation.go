@@ -25,7 +25,7 @@ func (l *Launcher) measureUsage() {
 	u, all := active[0], procfs.Processes()
 	server := func(g *process.Generation) (s connections.Server) {
 		if g != nil && g.Alive() {
-			s = connections.Server{PIDs: g.PIDsIn(all), Endpoints: l.sockets.TrackerLocked(&g.Owner).Endpoints}
+			s = connections.Server{PIDs: g.PIDsIn(all), Endpoints: l.sockets.TrackerLocked(&g.Owner).Endpoints, Sockets: g.Measured.Sockets}
 		}
 		return s
 	}

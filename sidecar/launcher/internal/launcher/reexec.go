@@ -14,6 +14,7 @@ import (
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
+	"hotupgrade.io/launcher/internal/pairing"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/reexec"
@@ -42,11 +43,11 @@ func (l *Launcher) reexec(c protocol.Command, client *os.File) *protocol.Launche
 	for until := time.Now().Add(saveTimeout); ; time.Sleep(saveInterval) {
 		thaw := l.freeze()
 		stateFD, err = l.writeStateLocked(new(savedstate.Descriptors))
-		if thaw(); !errors.As(err, new(savedstate.Busy)) || time.Now().After(until) {
+		if thaw(); !errors.As(err, new(savedstate.Busy)) || errors.Is(err, pairing.ErrMoving) || time.Now().After(until) {
 			break
 		}
 	}
-	if errors.Is(err, errMoving) {
+	if errors.Is(err, errMoving) || errors.Is(err, pairing.ErrMoving) {
 		return protocol.Refusal(protocol.CodeBusy, "%s", err.Error())
 	}
 	if err != nil {
@@ -174,7 +175,7 @@ func (l *Launcher) resumeLocked(s state) error {
 			l.mode.EndNewLocked(u.Upgrade)
 		}
 	}
-	if g := l.generations.Serving; !g.Alive() {
+	if g := l.generations.Serving; g != nil && !g.Alive() {
 		l.RestartLocked(g, max(0, time.Until(l.generations.RestartAt)))
 	}
 	if fd := s.commands.Listener; fd != netfd.None {

@@ -72,17 +72,17 @@ func (l *Launcher) run() (exitCode int, err error) {
 		go l.manager.KeepAlive(&l.mu)
 	}
 	started := make(chan error, 1)
+	l.pair.StartApp = func() { go func() { started <- l.startFirst() }() } // signals are handled while it hashes the file
 	state, client, err := reexec.Inherited()
 	if err == nil && client != nil {
 		err = l.resume(state, client)
 	} else if err == nil {
-		if err = l.setUp(); err == nil {
-			go func() { started <- l.startFirst() }() // signals are handled while it hashes the file
-		}
+		err = l.setUp()
 	}
 	if err != nil {
 		return 1, err
 	}
+	l.pair.Begin()
 	for {
 		select {
 		case err := <-started:

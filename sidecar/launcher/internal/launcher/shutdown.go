@@ -55,7 +55,8 @@ func (l *Launcher) isStopSignalLocked(s unix.Signal) bool {
 	if g := l.generations.Serving; g != nil {
 		h = g.Spec.Handoff
 	}
-	return slices.Contains([]unix.Signal{unix.SIGTERM, unix.SIGINT, h.StopSignal(), l.mode.StopSignal(h)}, s) || l.signalled && s == unix.SIGQUIT
+	return slices.Contains([]unix.Signal{unix.SIGTERM, unix.SIGINT, h.StopSignal(), l.mode.StopSignal(h)}, s) || l.signalled && s == unix.SIGQUIT ||
+		l.pair.StopsAtLocked(s)
 }
 
 // stopLocked shuts down at a stop signal. A process generation that already got one gets another only if the launcher does,
@@ -73,7 +74,9 @@ func (l *Launcher) stopLocked(s unix.Signal) {
 	}
 	logging.Event("stopping", "signal", protocol.SignalName(s))
 	l.ChangedLocked()
-	if l.generations.Serving == nil { // the app has not started yet, and would have died of the signal
+	if l.pair.IsIdleLocked() {
+		l.exit(0)
+	} else if l.generations.Serving == nil { // the app has not started yet, and would have died of the signal
 		l.exit(128 + int(s))
 	}
 	l.exitIfDoneLocked()
@@ -101,6 +104,9 @@ func (l *Launcher) closeSockets() {
 	defer intercept.Pause()()
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if l.pair.KeepsSocketsLocked() {
+		return
+	}
 	var dark []*listeners.Owner
 	for _, u := range l.upgrades.active() {
 		if u.New.Weight == 0 {

@@ -11,6 +11,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/moving"
+	"hotupgrade.io/launcher/internal/pairing"
 	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -44,6 +45,7 @@ type launcherState struct {
 	SignalMask   signalMaskState          `json:"SignalsBlocked"`
 	Accepted     *connections.AcceptState `json:"Tally,omitempty"`
 	PendingLog   []string                 `json:"Unwritten,omitempty"`
+	Pairing      *pairing.State           `json:"Pairing,omitempty"`
 }
 
 // signalMaskState is unix.Sigset_t with a tag.
@@ -85,7 +87,7 @@ type commandsState struct {
 func (l *Launcher) saveLocked(kept *savedstate.Descriptors) (s state, err error) {
 	table := l.generations
 	switch n := forward.Active(); {
-	case table.Serving == nil:
+	case table.Serving == nil && !l.pair.IsIdleLocked():
 		return s, savedstate.Busy("the launcher is starting")
 	case table.Stopping:
 		return s, errors.New("cannot be replaced: the launcher is stopping")
@@ -98,6 +100,9 @@ func (l *Launcher) saveLocked(kept *savedstate.Descriptors) (s state, err error)
 		Superseded: l.superseded, Sequence: l.sequence, Restarts: l.restarts, LastNumber: table.LastNumber, Crashes: table.Backoff.Crashes,
 		RestartAt: table.RestartAt, SignalMask: signalMaskState(spawn.SignalMask()), Accepted: table.Accepted.Save(), PendingLog: logging.Default.Pending(),
 	}
+	if s.launcher.Pairing, err = l.pair.SaveLocked(kept); err != nil {
+		return s, err
+	}
 	s.launcher.Base, s.launcher.BaseReplaces = l.container.Base()
 	if s.launcher.State, err = l.mode.SaveLocked(kept); err != nil {
 		return s, err
@@ -109,7 +114,7 @@ func (l *Launcher) saveLocked(kept *savedstate.Descriptors) (s state, err error)
 		}
 		s.processes.Last, referenced = u.save(), append(referenced, u.Old, u.New)
 	}
-	s.processes.Serving = table.Serving.Number
+	s.processes.Serving = numberOf(table.Serving)
 	if s.processes.Generations, err = table.SaveLocked(kept, referenced, s.launcher.Signal != nil); err != nil {
 		return s, err
 	}
@@ -136,6 +141,7 @@ func (l *Launcher) restoreLocked(saved savedstate.State) (s state, err error) {
 	if l.upgrades, err = s.processes.restoreLocked(table); err != nil {
 		return s, savedstate.PartError("processes", err)
 	}
+	l.pair.RestoreLocked(own.Pairing)
 	ownerOf := func(number int) (*listeners.Owner, error) {
 		g, err := table.NumberedLocked(number)
 		if g == nil {

@@ -69,7 +69,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 	signalMode, group := reflect.TypeOf(l.mode).Elem(), fieldType(reflect.TypeFor[listeners.Set](), "groups")
 	for kind, c := range map[reflect.Type]struct{ saved, notSaved string }{
 		reflect.TypeFor[Launcher](): {
-			"container mode generations sockets upgrades commands superseded restarts sequence",
+			"container pair mode generations sockets upgrades commands superseded restarts sequence",
 			"config clock manager trimmer spawnLocked fork exitCode exitedElsewhere starting mu changed " + // created again
 				"signalled", // prevents a reexec
 		},
@@ -85,7 +85,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 			"SignalSettings link " + // from the options
 				"handOver background", // delay a reexec
 		},
-		reflect.TypeFor[program.Container]():  {"base replaces", "Own Image Store Changed mu"},
+		reflect.TypeFor[program.Container]():  {"base replaces", "Own Image Store Paired Changed mu"},
 		reflect.TypeFor[program.LinkTarget](): {"Path ID IsScript File", ""},
 		reflect.TypeFor[process.Table](): {
 			"All Serving LastNumber RestartAt Backoff Accepted removed",
@@ -96,7 +96,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 			"Owner Spec Executable Calls Notify Mover LongSlices Stopped Drain Reaped Status Exit NextMain Lineage groups forkedAt pidFiles cpuSeconds accepted",
 			"ExecDone StartError Gone " + // a reexec waits for the exec
 				"QuitAt KilledAt DumpsCore stop " + // matter only briefly
-				"connections", // measured again
+				"connections Measured", // measured again
 		},
 		reflect.TypeFor[process.Drain]():   {"Handoff BeganAt EmptyAt SignalledAt MS Cut Retired", ""},
 		reflect.TypeFor[process.Lineage](): {"Epoch Successors Handle RetiredAt", "Awaited savedHandle savedTarget"},
@@ -105,11 +105,11 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
-		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry hangups closed queues paths"},
+		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
-			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded", "ephemeral untrappedAt",
+			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt",
 		},
-		group: {"address transport slots order overflows", "openedAt perClient unsteered"},
+		group: {"address transport slots order overflows", "openedAt perClient unsteered followed sharedPath spares"},
 		fieldType(group, "slots"): {
 			"number fd inode member tainted owner place listening ephemeral private sharing sequence closedAt",
 			"listenedAt queuedSince boundAt replaced missingSince hidden probed",

@@ -106,6 +106,13 @@ func (all upgrades) from(g *process.Generation) upgrades {
 	return slices.DeleteFunc(all.active(), func(u *upgrade) bool { return u.Old != g })
 }
 
+// replaceOld records that the old process generation of the active upgrades was started again.
+func (all upgrades) replaceOld(old, next *process.Generation) {
+	for _, u := range all.from(old) {
+		u.Old = next
+	}
+}
+
 func (all upgrades) without(u *upgrade) upgrades {
 	return slices.DeleteFunc(slices.Clone(all), func(other *upgrade) bool { return other == u })
 }

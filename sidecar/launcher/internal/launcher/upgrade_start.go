@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"cmp"
 	"errors"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"hotupgrade.io/launcher/internal/environ"
 	"hotupgrade.io/launcher/internal/guard"
 	"hotupgrade.io/launcher/internal/libraries"
+	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/podsettings"
@@ -28,22 +30,26 @@ const reloadTimeout = 5 * time.Second
 func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	l.starting.Lock()
 	defer l.starting.Unlock()
+	var repeated bool
+	if l.locked(func() { repeated = l.upgrades.withID(c.Upgrade) != nil })(); repeated {
+		return nil
+	}
+	done, refused := l.pair.Take(c)
+	if refused != nil {
+		return refused
+	}
+	defer done()
 	l.generations.AwaitMainProcess()
 	l.mode.InspectServing(l.config.Handoff.Over(c.Handoff).Ready)
-	var repeated bool
-	var refused *protocol.LauncherError
 	var serving program.Spec
 	if !l.await(reloadTimeout, func() bool {
-		repeated, refused = l.upgrades.withID(c.Upgrade) != nil, l.checkStartLocked(c)
+		refused = l.checkStartLocked(c)
 		if g := l.generations.Serving; g != nil {
 			serving = g.Spec
 		}
-		return repeated || l.generations.Serving == nil || !l.generations.Serving.IsReloading()
+		return l.generations.Serving == nil || !l.generations.Serving.IsReloading()
 	}) {
 		return protocol.Refusal(protocol.CodeBusy, "cannot start %q: the app reads its configuration anew (RELOADING=1), and did not say READY=1 within %v", c.Upgrade, reloadTimeout)
-	}
-	if repeated {
-		return nil
 	}
 	if refused != nil {
 		return refused
@@ -57,7 +63,7 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 		spec.Program, spec.Revision = c.Program, c.Revision
 		l.container.ComputeBase(c.Program.Replaces)
 	}
-	if c.Configuration != nil && c.Revision != "" { // the image's own program has revisions, too
+	if l.container.Has(c.Revision) || c.Configuration != nil && c.Revision != "" && !l.container.Paired { // the image's own program has revisions, too
 		spec.Revision = c.Revision
 	}
 	var err error
@@ -86,7 +92,7 @@ func (l *Launcher) checkStartLocked(c protocol.Command) *protocol.LauncherError 
 	if why := l.mode.ObstacleLocked(); why != "" {
 		return protocol.Refusal(protocol.CodeUnsupported, "cannot upgrade hot: %s", why)
 	}
-	if refused := l.checkOthersLocked(c); refused != nil {
+	if refused := cmp.Or(l.checkOthersLocked(c), l.pair.CheckStartLocked()); refused != nil {
 		return refused
 	}
 	if l.mode.IsBusyLocked() {
@@ -131,7 +137,7 @@ func (l *Launcher) prepareNew(spec program.Spec, ignoreMemory bool) (executable 
 		return err
 	})
 	if err == nil && !ignoreMemory {
-		err = l.generations.CheckHeadroom()
+		err = l.generations.CheckHeadroom(l.pair.Memory())
 	}
 	return executable, err
 }
@@ -186,7 +192,7 @@ func reasonForStartError(err error) protocol.RollbackReason {
 		return protocol.RollbackVerificationFailed
 	case errors.Is(err, libraries.ErrMismatch):
 		return protocol.RollbackOtherLibraries
-	case errors.Is(err, mode.ErrUntrappable), errors.Is(err, workcopy.ErrNoCopy), errors.Is(err, podsettings.ErrNeedsNewPod):
+	case errors.Is(err, mode.ErrUntrappable), errors.Is(err, workcopy.ErrNoCopy), errors.Is(err, podsettings.ErrNeedsNewPod), errors.Is(err, listeners.ErrOtherUser):
 		return protocol.RollbackNotHotCapable
 	case errors.Is(err, guard.ErrNoHeadroom):
 		return protocol.RollbackMemoryHeadroom

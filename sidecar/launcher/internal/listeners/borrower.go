@@ -68,6 +68,7 @@ func (set *Set) bindLocked(owner *Owner, a sockaddr.Address, options Options, at
 	if !owner.Alive() || set.Owners.StoppingLocked() {
 		return -1, errLeftToKernel
 	}
+	defer set.changeLocked()()
 	if names := sockopt.IrreversibleNames(options); names != "" {
 		return -1, unsupported("cannot hand %v over: the app sets %s on its socket, which nobody can read back and set on another", a, names)
 	}
@@ -94,7 +95,7 @@ func (set *Set) bindLocked(owner *Owner, a sockaddr.Address, options Options, at
 	s, err := lend(owner, options, at)
 	if err != nil {
 		logging.Event("left to the kernel", "address", a.String(), "error", err.Error())
-		if errors.As(err, new(unsupportedError)) { // the app will listen on a socket of its own
+		if errors.As(err, new(unsupportedError)) && !errors.Is(err, ErrInUse) { // the app will listen on a socket of its own
 			g.overflows = true
 			err = errors.Join(err, g.steer())
 		}
@@ -164,6 +165,7 @@ func (b Borrower) listenOnce(inode uint64, backlog int) (isSlot bool, err error)
 	set := b.set
 	set.Lock.Lock()
 	defer set.Lock.Unlock()
+	defer set.changeLocked()()
 	g, s := set.findLocked(b.owner, inode)
 	if s == nil || set.Owners.StoppingLocked() {
 		return false, nil

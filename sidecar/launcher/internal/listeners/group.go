@@ -78,6 +78,10 @@ type group struct {
 	overflows bool // there were not enough slots, so the app also listens on sockets of its own
 	perClient bool // the app connects UDP sockets of this address to one client each
 	unsteered bool // the kernel may not support steering, so only one process listens at a time
+
+	followed   bool // the peer steers it and watches its queues; see shared.go
+	sharedPath bool // the peer has the same path
+	spares     *spares
 }
 
 // A transport does what depends on the type of socket. Only queued may be called without the lock.
@@ -230,7 +234,7 @@ func (g *group) refuse() {
 // close closes the launcher's copies. It keeps the slots, because they record their owners.
 func (g *group) close(dark []*Owner) {
 	for _, s := range g.slots {
-		if s.member && (s.owner == nil || slices.Contains(dark, s.owner)) {
+		if s.member && !g.followed && (s.owner == nil || slices.Contains(dark, s.owner)) {
 			g.transport.refuse(s)
 		}
 	}

@@ -95,7 +95,7 @@ func (g *group) checkFileLimit() error {
 func (g *group) add(options Options, at procfs.Descriptor) (*slot, error) {
 	s := &slot{number: g.lowestFreeNumber()}
 	var err error
-	if s.fd, err = g.transport.open(s.number, options, at); err != nil {
+	if s.fd, err = g.openSocket(s.number, options, at); err != nil {
 		return nil, err
 	}
 	if s.inode, err = procfs.OwnInode(s.fd); err != nil {
@@ -169,7 +169,11 @@ func (i Inherited) SetPlace(at procfs.Descriptor) { i.slot.place = at }
 
 // OpenLocked gives the owner a listening socket to inherit. If unsteered is set, a new group uses no steering program.
 func (set *Set) OpenLocked(owner *Owner, a sockaddr.Address, unsteered bool) (Inherited, error) {
+	defer set.changeLocked()()
 	g := set.groups[a]
+	if g != nil && g.hasOtherUser() && !procfs.MayBind(uint32(procfs.Self), a.Port) { // a free slot needs no bind
+		return Inherited{}, fmt.Errorf("cannot bind %v: %w", a, unix.EACCES)
+	}
 	if g == nil {
 		if err := removeStale(a); err != nil {
 			return Inherited{}, err

@@ -31,6 +31,8 @@ type Set struct {
 	groups map[sockaddr.Address]*group
 	index  slotIndex
 	retry  steerRetry
+	shared sharedState
+	spares spares
 
 	hangups netfd.Watcher // reports listeners that the app has shut down
 	closed  closedWatcher
@@ -88,6 +90,7 @@ type Owner struct {
 	StartedAt    time.Time
 	ListenedAt   time.Time
 	ReadyTimeout time.Duration
+	Remote       bool // it runs in the other container of the pod
 	FlowsEnded   bool // its UDP flows go to other owners
 
 	ephemeral   ephemeralPorts
@@ -140,6 +143,7 @@ func (set *Set) Watch() error {
 // newGroup returns an empty group that uses the set's AttachTCP.
 func (set *Set) newGroup(a sockaddr.Address) *group {
 	g := newGroup(a)
+	g.spares, g.followed = &set.spares, set.shared.follows && !a.IsPath()
 	if t, ok := g.transport.(*tcp); ok && set.AttachTCP != nil {
 		t.attach = set.AttachTCP
 	}
@@ -177,12 +181,14 @@ func (set *Set) IsEmptyLocked() bool { return len(set.groups) == 0 }
 
 // ReleaseLocked frees all slots of an owner. Connections that are queued on them are forwarded, or wait for the next owner.
 func (set *Set) ReleaseLocked(owner *Owner) {
+	defer set.changeLocked()()
 	set.slotsLocked(owner, func(_ *group, s *slot) { s.free() })
 	set.queues.checkOftenLocked()
 }
 
 // RefuseLocked stops listening on the addresses that no process serves, so that clients and probes fail at once.
 func (set *Set) RefuseLocked() {
+	defer set.changeLocked()()
 	for _, g := range set.groups {
 		g.refuse()
 	}
@@ -192,6 +198,7 @@ func (set *Set) RefuseLocked() {
 // refuses new clients, as it would without a launcher. The slots of the dark owners leave their groups first, while the
 // launcher can still steer. Trapped calls must be paused.
 func (set *Set) CloseLocked(dark []*Owner) {
+	set.shared = sharedState{}
 	for _, g := range set.groups {
 		g.close(dark)
 	}
@@ -200,7 +207,7 @@ func (set *Set) CloseLocked(dark []*Owner) {
 // RemovePathsLocked removes the files of Unix sockets, after the app has exited.
 func (set *Set) RemovePathsLocked() {
 	for _, g := range set.groups {
-		if p, ok := g.transport.(*unixPath); ok {
+		if p, ok := g.transport.(*unixPath); ok && !g.sharedPath {
 			p.removeAll()
 		}
 	}

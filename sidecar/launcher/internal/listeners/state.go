@@ -140,10 +140,11 @@ func (set *Set) ResumeLocked() {
 }
 
 func (s *slot) save(kept *savedstate.Descriptors) slotState {
+	sharing := s.sharing.save()
 	saved := slotState{
 		Number: s.number, FD: kept.Keep(s.fd), Inode: s.inode, PlacePID: s.place.PID, PlaceFD: s.place.FD,
 		Listening: s.listening, Member: s.member, Ephemeral: s.ephemeral, Sequence: s.sequence, Closed: s.isClosed(),
-		Private: s.private, Tainted: s.tainted, Sharing: &sharingState{s.sharing.user, s.sharing.reusePort, s.sharing.reuseAddress},
+		Private: s.private, Tainted: s.tainted, Sharing: &sharing,
 	}
 	if s.owner != nil {
 		saved.Owner = s.owner.Number
@@ -163,6 +164,16 @@ func (saved slotState) restore(owner *Owner) *slot {
 	return s
 }
 
+func (s sharing) save() sharingState { return sharingState{s.user, s.reusePort, s.reuseAddress} }
+
+func (f socketFile) save(slot int) socketFileState {
+	return socketFileState{slot, f.name, f.inode, f.previous, f.previousCtime.Sec, f.previousCtime.Nsec}
+}
+
+func (f socketFileState) restore() socketFile {
+	return socketFile{f.Name, f.Inode, f.Previous, unix.Timespec{Sec: f.CtimeSec, Nsec: f.CtimeNsec}}
+}
+
 func (saved *sharingState) restore() sharing {
 	if saved == nil {
 		return sharing{user: -1, reusePort: true}
@@ -176,8 +187,7 @@ func (g *group) saveTransport(kept *savedstate.Descriptors) *transportState {
 	case *unixPath:
 		saved.Folder, saved.Current, saved.Unlinked, saved.User = kept.Keep(t.folder), t.current, t.unlinked, savedstate.SaveCredentials(t.user)
 		for _, number := range slices.Sorted(maps.Keys(t.files)) {
-			f := t.files[number]
-			saved.Files = append(saved.Files, socketFileState{number, f.name, f.inode, f.previous, f.previousCtime.Sec, f.previousCtime.Nsec})
+			saved.Files = append(saved.Files, t.files[number].save(number))
 		}
 	case *unixAbstract:
 		saved.Socket = kept.Keep(t.fd)
@@ -197,7 +207,7 @@ func (saved *transportState) restore(g *group, slots int) {
 	case *unixPath:
 		t.folder, t.current, t.unlinked, t.user = saved.Folder, saved.Current, saved.Unlinked, saved.User.Restore()
 		for _, f := range saved.Files {
-			t.files[f.Slot] = socketFile{f.Name, f.Inode, f.Previous, unix.Timespec{Sec: f.CtimeSec, Nsec: f.CtimeNsec}}
+			t.files[f.Slot] = f.restore()
 		}
 	case *unixAbstract:
 		t.fd, t.copies = saved.Socket, slots

@@ -25,6 +25,7 @@ type steerRetry struct {
 
 // SteerLocked puts the owners' weights in force on all addresses. After an error it retries in the background.
 func (set *Set) SteerLocked() (err error) {
+	defer set.changeLocked()()
 	for _, g := range set.groups {
 		g.syncOrder()
 		err = errors.Join(err, g.steer())
@@ -77,7 +78,7 @@ func logSteeringError(err error) {
 }
 
 func (g *group) steer() error {
-	if len(g.order) == 0 || g.unsteered {
+	if len(g.order) == 0 || g.unsteered || g.followed && !g.address.IsPath() {
 		return nil
 	}
 	if g.overflows && g.address.Kind == sockaddr.TCP {

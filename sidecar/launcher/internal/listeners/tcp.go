@@ -25,7 +25,13 @@ func OpenTCP(a sockaddr.Address, options Options) (int, error) {
 	if err != nil {
 		return -1, fmt.Errorf("cannot open a socket for %v: %w", a, err)
 	}
-	if err = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1); err == nil {
+	return bindTCP(fd, a, options)
+}
+
+// bindTCP closes the socket if it fails.
+func bindTCP(fd int, a sockaddr.Address, options Options) (int, error) {
+	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+	if err == nil {
 		err = bindToGroup(fd, a, options)
 	}
 	if err != nil {

@@ -43,7 +43,12 @@ func (u *udp) open(_ int, options Options, _ procfs.Descriptor) (int, error) {
 	if err != nil {
 		return -1, fmt.Errorf("cannot open a socket for %v: %w", u.address, err)
 	}
-	err = bindToGroup(fd, u.address, options)
+	return u.bind(fd, options)
+}
+
+// bind closes the socket if it fails.
+func (u *udp) bind(fd int, options Options) (int, error) {
+	err := bindToGroup(fd, u.address, options)
 	if errors.Is(err, unix.EADDRINUSE) && u.sockets > 0 {
 		err = u.bindBesideClientSockets(fd)
 	}

@@ -43,6 +43,10 @@ func (b Borrower) ConnectsUDP(at procfs.Descriptor) {
 	if s == nil || b.set.Owners.StoppingLocked() {
 		return
 	}
+	defer b.set.changeLocked()()
+	if g, s = b.udpSlotLocked(at); s == nil { // the peer may have dropped it
+		return
+	}
 	g.syncOrder()
 	g.addPlaceholderBefore(s)
 	isAlternative := func(other *slot) bool {

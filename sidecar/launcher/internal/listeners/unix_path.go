@@ -193,7 +193,8 @@ func (p *unixPath) steer(order []*slot) error {
 	if best.owner == nil || p.wasRenamed() {
 		return nil
 	}
-	if err := p.user.WithFileUser(func() error { return p.linkTo(best.number) }); err != nil {
+	// Only its owner may link to a socket; see protected_hardlinks in proc_sys_fs(5). The peer tries it, too.
+	if err := p.user.WithFileUser(func() error { return p.linkTo(best.number) }); err != nil && !best.owner.Remote {
 		return fmt.Errorf("cannot lead %v to slot %d: %w", p.address, best.number, err)
 	}
 	return nil

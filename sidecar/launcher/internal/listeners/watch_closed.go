@@ -96,8 +96,11 @@ func (w *closedWatcher) appendHeld(held []heldSlot, now time.Time) (_ []heldSlot
 	reloading, changed := now.Before(w.reloadUntil), false
 	for _, g := range w.set.groups {
 		for _, s := range g.slots {
-			if s.owner == nil || s.fd < 0 || s.hidden || w.set.Inherited && !s.isStalled(now) {
+			if s.owner == nil || s.owner.Remote || s.fd < 0 || s.hidden || w.set.Inherited && !s.isStalled(now) {
 				continue
+			}
+			if s.owner.State == protocol.ProcessDraining && g.hasOtherUser() {
+				continue // it gets no clients, and a new slot would need a spare
 			}
 			held = append(held, heldSlot{s, s.owner, s.owner.PID, s.place, !s.missingSince.IsZero()})
 			if s.replaced && !reloading { // the app has kept it
@@ -124,6 +127,7 @@ func (w *closedWatcher) update(slots []heldSlot, holders map[uint64]procfs.Descr
 	defer resume()
 	w.set.Lock.Lock()
 	defer w.set.Lock.Unlock()
+	defer w.set.changeLocked()()
 	changed := false
 	for _, s := range slots {
 		g, current := w.set.findLocked(s.owner, s.inode)

@@ -79,7 +79,13 @@ func (w *queueWatcher) check(now time.Time) {
 		return
 	}
 	w.hasOrphans, w.hasUndecided = false, false
+	if set.shared.peer != nil && !set.shared.follows {
+		defer set.shared.peer.PublishLocked()
+	}
 	for a, g := range set.groups {
+		if g.followed {
+			continue
+		}
 		if a.Kind == sockaddr.UDP && set.decideLocked(g, now) {
 			w.hasUndecided = true
 		}

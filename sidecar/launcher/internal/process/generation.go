@@ -58,6 +58,13 @@ type Generation struct {
 	connections int // at the last measurement
 	cpuSeconds  float64
 	accepted    float64
+	Measured    Measured // only if it is remote
+}
+
+// Measured is what the launcher of the other container has last measured of a remote process generation.
+type Measured struct {
+	Status  protocol.ProcessGeneration
+	Sockets map[uint64]bool // the inodes that its processes hold
 }
 
 // Drain records the progress of a drain.

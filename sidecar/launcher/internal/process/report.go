@@ -54,15 +54,18 @@ func (t *Table) RecentSnapshot() Snapshot {
 	return t.TakeSnapshot()
 }
 
-// CheckHeadroom returns an error if the container has no memory for a second process like the serving one.
-func (t *Table) CheckHeadroom() error {
-	if cgroup.Own().Limit() <= 0 {
+// CheckHeadroom returns an error if there is no memory for a second process like the serving one.
+func (t *Table) CheckHeadroom(memory guard.Memory) error {
+	if memory.Limit() <= 0 {
 		return nil
 	}
 	s := t.TakeSnapshot()
 	t.Lock.Lock()
-	pids := t.Serving.PIDsIn(s.Processes)
+	pids, remote, measured := t.Serving.PIDsIn(s.Processes), t.Serving.Remote, t.Serving.Measured
 	t.Lock.Unlock()
+	if remote {
+		return guard.Headroom{Limit: memory.Limit(), Used: memory.Used(), Process: measured.Status.RSSBytes}.Check()
+	}
 	return guard.Headroom{Limit: s.Limit, Used: s.Used, Process: procfs.ResidentBytes(pids)}.Check()
 }
 
@@ -76,7 +79,9 @@ func (t *Table) Measure() {
 	running := slices.DeleteFunc(slices.Clone(t.All), func(g *Generation) bool { return !g.Alive() })
 	servers := make([]connections.Server, len(running))
 	for i, g := range running {
-		servers[i] = connections.Server{PIDs: procfs.Family(all, g.PID), Endpoints: t.Sockets.TrackerLocked(&g.Owner).Endpoints}
+		if !g.Remote {
+			servers[i] = connections.Server{PIDs: procfs.Family(all, g.PID), Endpoints: t.Sockets.TrackerLocked(&g.Owner).Endpoints}
+		}
 	}
 	t.Lock.Unlock()
 	counts, seconds := connections.Count(servers), make([]float64, len(servers))
@@ -119,8 +124,13 @@ func (t *Table) DescribeLocked(g *Generation, s Snapshot, sockets []protocol.Soc
 		SHA256: g.Executable.SHA256, Weight: g.Weight, Exit: g.Exit, Sockets: sockets, Probe: mark,
 		StartedAt: float64(g.StartedAt.UnixMilli()) / 1000, DrainMS: g.Drain.MS, Cut: g.Drain.Cut,
 	}
-	p.Moved = g.Mover.Moved.Load()
+	p.Moved, p.Remote = g.Mover.Moved.Load(), g.Remote
 	if !g.Alive() {
+		return p
+	}
+	if m := g.Measured.Status; g.Remote {
+		p.Says, p.Reloading, p.Stored, p.RSSBytes, p.Hidden = g.Notify.Status, m.Reloading, m.Stored, m.RSSBytes, m.Hidden
+		p.Connections, p.CPUSeconds, p.Accepted = m.Connections, m.CPUSeconds, m.Accepted
 		return p
 	}
 	pids := g.PIDsIn(s.Processes)

@@ -38,6 +38,7 @@ type GenerationState struct {
 	Reaped         bool                  `json:"Reaped"`
 	Stopped        bool                  `json:"Stopped"`
 	FlowsEnded     bool                  `json:"FlowsOver,omitempty"`
+	Remote         bool                  `json:"Remote,omitempty"`
 	LongSlices     bool                  `json:"LongTurns,omitempty"`
 	WhyNoTrace     string                `json:"Untraced"`
 	Drain          drainState            `json:"Drain"`
@@ -136,7 +137,7 @@ func (g *Generation) save(kept *savedstate.Descriptors) (GenerationState, error)
 		return GenerationState{}, savedstate.Busy(fmt.Sprintf("process generation %d is being started", g.Number))
 	}
 	s := GenerationState{
-		Number: g.Number, PID: g.PID, State: g.State, Weight: g.Weight, StartedAt: g.StartedAt, ListenedAt: g.ListenedAt, FlowsEnded: g.FlowsEnded,
+		Number: g.Number, PID: g.PID, State: g.State, Weight: g.Weight, StartedAt: g.StartedAt, ListenedAt: g.ListenedAt, FlowsEnded: g.FlowsEnded, Remote: g.Remote,
 		Spec: g.Spec.Save(), Executable: executableState{Argv: g.Executable.Argv, Env: g.Executable.Env, SHA256: g.Executable.SHA256},
 		Exit: g.Exit, Status: uint32(g.Status), Reaped: g.Reaped, Stopped: g.Stopped, LongSlices: g.LongSlices,
 		Drain: drainState{program.HandoffState(g.Drain.Handoff), g.Drain.BeganAt, g.Drain.EmptyAt, g.Drain.SignalledAt, g.Drain.Cut, g.Drain.Retired}, DrainMS: g.Drain.MS,
@@ -181,7 +182,7 @@ func (s GenerationState) Restore() *Generation {
 	g.Exit, g.Status, g.Reaped, g.Stopped, g.LongSlices = s.Exit, unix.WaitStatus(s.Status), s.Reaped, s.Stopped, s.LongSlices
 	g.Drain = Drain{protocol.Handoff(s.Drain.Handoff), s.Drain.BeganAt, s.Drain.EmptyAt, s.Drain.SignalledAt, s.DrainMS, s.Drain.Cut, s.Drain.Retired}
 	g.cpuSeconds, g.accepted, g.NextMain, g.forkedAt, g.groups = s.CPUSeconds, s.Accepted, s.NextMain, s.ForkedAt, s.Groups
-	g.Notify = s.Notify.Restore()
+	g.Remote, g.Notify = s.Remote, s.Notify.Restore()
 	g.Mover.Moved.Store(s.Moved)
 	g.Notify.Status, g.Notify.ExtendedUntil, g.Notify.ReloadingUntil = s.NotifyStatus, s.ExtendedUntil, s.ReloadingUntil
 	g.Calls.PID, g.Calls.Image, g.Calls.WhyNoTrace, g.Calls.Listener = s.PID, image, s.WhyNoTrace, s.Listener

@@ -76,8 +76,19 @@ func (t *Table) NumberedLocked(number int) (*Generation, error) {
 	return nil, fmt.Errorf("there is no process generation %d", number)
 }
 
-// AnyAliveLocked reports whether a process generation has not exited.
-func (t *Table) AnyAliveLocked() bool { return slices.ContainsFunc(t.All, (*Generation).Alive) }
+// AnyAliveLocked reports whether a process generation has not exited. A stopping launcher does not wait for a remote one.
+func (t *Table) AnyAliveLocked() bool {
+	return slices.ContainsFunc(t.All, func(g *Generation) bool { return g.Alive() && !(g.Remote && t.Stopping) })
+}
+
+// ForgetServingLocked prepares for a time in which the app runs in the other container.
+func (t *Table) ForgetServingLocked() {
+	for _, g := range t.All {
+		g.Notify.Store.Close()
+	}
+	t.Serving, t.RestartAt, t.Backoff.Crashes = nil, time.Time{}, 0
+	t.Accepted = connections.AcceptCounter{Read: t.Accepted.Read, Credit: t.Accepted.Credit}
+}
 
 // OtherHasWeightLocked reports whether a process generation other than g runs and has weight.
 func (t *Table) OtherHasWeightLocked(g *Generation) bool {

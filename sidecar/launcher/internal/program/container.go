@@ -19,6 +19,7 @@ type Container struct {
 	Own     Spec   // the command as the image has it
 	Image   string // the image's name
 	Store   string // "": none
+	Paired  bool   // the container gets other images while its pod runs, and Own.Revision says which it has
 	Changed func() // is called when Base has a new result
 
 	mu       sync.Mutex
@@ -39,10 +40,18 @@ func (c *Container) Committed() (spec Spec, superseded string) {
 		}
 		return c.Own, superseded
 	}
-	c.ComputeBase(record.Program.Replaces)
-	base, _ := c.Base()
-	if why := artifact.Supersedes(base, *record); why != "" {
-		return c.Own, why
+	if c.Paired && (record.OwnProgram || c.Own.Revision != protocol.ImageRevision) {
+		go c.ComputeBase("")
+		if !c.Has(record.Revision) {
+			return c.Own, ""
+		}
+		record.OwnProgram = true
+	} else {
+		c.ComputeBase(record.Program.Replaces)
+		base, _ := c.Base()
+		if why := artifact.Supersedes(base, *record); why != "" {
+			return c.Own, why
+		}
 	}
 	spec = c.Own
 	spec.Revision, spec.Version, spec.Configured = record.Revision, record.Version, environ.FromMap(record.Variables)
@@ -53,6 +62,9 @@ func (c *Container) Committed() (spec Spec, superseded string) {
 	}
 	return spec, ""
 }
+
+// Has reports whether the program of a revision is the container's own.
+func (c *Container) Has(revision string) bool { return protocol.ProgramOf(revision) == c.Own.Revision }
 
 // ComputeBase hashes the image's file that a revision replaces, unless that is known.
 func (c *Container) ComputeBase(replaces string) {

@@ -20,9 +20,6 @@ import (
 	"hotupgrade.io/launcher/internal/spawn"
 )
 
-// ImageRevision is the name of the revision that the container's image has.
-const ImageRevision = "image"
-
 // A Spec is a version of the app. It is kept for as long as the version may have to be restarted.
 type Spec struct {
 	Argv     []string          // the container's command

@@ -162,6 +162,8 @@ type Command struct {
 
 	File   string `json:"file,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
+
+	Attached []int `json:"-"` // descriptors that came with the line; they are closed after the command
 }
 
 // Steering is the method by which traffic to one address is divided among the process generations.

@@ -3,12 +3,23 @@ package protocol
 import (
 	"cmp"
 	"encoding/json"
+	"strings"
 )
 
 // This file is the counterpart of api/hotupgrade_api/twin.py.
 
 // ImageRevision is the revision of the program in the pod's first image.
 const ImageRevision = "image"
+
+const restartMark = "-"
+
+// ProgramOf returns a revision without the number of its restart; see api/hotupgrade_api/revision.py.
+func ProgramOf(revision string) string {
+	if program, found := strings.CutSuffix(strings.TrimRight(revision, "0123456789"), restartMark); found && !strings.HasSuffix(revision, restartMark) {
+		return program
+	}
+	return revision
+}
 
 // Role says which of a pod's two containers a launcher runs in. It is empty if the pod has no twin.
 type Role string

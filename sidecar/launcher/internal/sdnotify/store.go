@@ -118,7 +118,9 @@ func (s *Store) closeIf(matches func(StoredFile) bool) {
 		if !matches(f) {
 			return false
 		}
-		s.watcher.Remove(f.FD)
+		if s.watcher != nil {
+			s.watcher.Remove(f.FD)
+		}
 		_ = unix.Close(f.FD)
 		return true
 	})

@@ -1,0 +1,34 @@
+package launcher
+
+import (
+	"hotupgrade.io/launcher/internal/pairing"
+	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// newPair connects package pairing to the state machine.
+func newPair(l *Launcher) *pairing.Pair {
+	core := pairing.Core{
+		Changed: l.ChangedLocked, RollBack: l.RollBackLocked, Restart: l.RestartLocked, Drain: l.DrainLocked,
+		MoveConnections: l.moveConnectionsLocked, ExitIfDone: l.exitIfDoneLocked,
+		CloseSockets: func() { go l.closeSockets() },
+		Inspect: func() {
+			l.generations.AwaitMainProcess()
+			l.mode.InspectServing(l.config.Handoff.Ready)
+		},
+		CheckStart: func() *protocol.LauncherError {
+			if !l.mode.Steers() {
+				return protocol.Refusal(protocol.CodeUnsupported, "cannot move the app to another container: in mode signal it has its own sockets")
+			}
+			return l.checkStartLocked(protocol.Command{Upgrade: "a move"})
+		},
+		Upgrading: func() *process.Generation {
+			if u := l.upgrades.find(func(u *upgrade) bool { return !u.State.Final() }); u != nil {
+				return u.New
+			}
+			return nil
+		},
+		Restarted: func(old, next *process.Generation) { l.upgrades.replaceOld(old, next) },
+	}
+	return pairing.New(pairing.Env{Config: l.config, Lock: &l.mu, Generations: l.generations, Sockets: l.sockets, Core: core})
+}
