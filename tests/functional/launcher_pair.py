@@ -15,8 +15,10 @@ from typing import Any
 from tests.functional.launcher_process import go_server, launcher_binary, until
 
 OPTIONS = ("--on-exit", "restart-once", "--drain", "5s")
-# Each container has its own file system at the folder `private`.
-ENTER = 'mount -t tmpfs -o mode=777 none "$0" && exec "$@"'
+# Each container has its own file system at the folder `private`, with a mounted file in it.
+ENTER = """mount -t tmpfs -o mode=777 none "$0" && touch "$0/file" &&
+mount --bind "$0/file" "$0/file" && exec "$@"
+"""
 
 
 def children(pid: int) -> list[int]:
@@ -39,8 +41,9 @@ class Container:
         options: Sequence[str] = (),
         user: int = 0,
         env: dict[str, str] | None = None,
+        capable: bool = False,
     ) -> None:
-        """Starts the container, or restarts it with another image. It has no capabilities."""
+        """Starts or restarts the container. Root has capabilities only if capable."""
         self.kill()
         self.socket.unlink(missing_ok=True)
         variables = {
@@ -55,7 +58,7 @@ class Container:
                     *("unshare", "--pid", "--fork", "--mount-proc"),
                     *("sh", "-c", ENTER, str(self.folder / "private")),
                     *("setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups"),
-                    *("--bounding-set=-all", "--inh-caps=-all"),
+                    *(() if capable else ("--bounding-set=-all", "--inh-caps=-all")),
                     *(str(self.folder / "launcher"), "run", "--socket", str(self.socket)),
                     *(*OPTIONS, *options, "--", *command),
                 ],
@@ -172,4 +175,4 @@ def pod(folder: Path) -> Iterator[tuple[Container, Container]]:
         for container in containers:
             container.kill()
             if container.log.exists():
-                print(container.role, container.log.read_text()[-6000:], sep="\n")  # noqa: T201
+                print(container.role, container.log.read_text()[-6000:], sep="\n")

@@ -6,13 +6,16 @@ import json
 import os
 import signal
 import socket
+import sys
+import urllib.request
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import pytest
 
-from tests.functional.datagrams import Traffic, asked_once
+from tests.functional.activated_server import SERVER as ACTIVATED
+from tests.functional.datagrams import Flow, Traffic, asked_once
 from tests.functional.launcher_pair import Container, living, pod, server
 from tests.functional.launcher_process import (
     Load,
@@ -66,6 +69,10 @@ def probed(port: int, mark: dict[str, int]) -> str:
         return answer_of(probe)
 
 
+def slots(container: Container) -> list[int]:
+    return [len(g["sockets"][0]["slots"]) for g in living(container.say("status"))]
+
+
 def assert_none_failed(load: Load) -> None:
     report = load.stop()
     assert report["failed"] == 0, report
@@ -77,6 +84,8 @@ def test_app_moves_to_the_twin_and_back_without_a_failed_request(
     app, twin = containers
     idle = twin.say("status")
     assert (idle["pairing"]["part"], idle["revision"], living(idle)) == ("idle", "r2", [])
+    mounted = set(idle["pairing"]["mountedFiles"])
+    assert mounted & {f"{folder}/private", f"{folder}/private/file"} == {f"{folder}/private/file"}
     load = Load(url(port))
     status = twin.take(app, "u1", revision="r2", version="2")
     old, new = living(status)
@@ -99,7 +108,9 @@ def test_app_moves_to_the_twin_and_back_without_a_failed_request(
     assert app.say("status")["pairing"]["part"] == "idle"
     app.move(twin, "return", revision="r2-3")
     assert_none_failed(load)
-    assert (app.say("status")["revision"], versions(url(port))) == ("r2-3", {"v2"})
+    status = app.say("status")
+    assert (status["revision"], status["base"]["image"]) == ("r2-3", "app:1")
+    assert versions(url(port)) == {"v2"}
 
 
 @pytest.mark.parametrize("retire", [False, True])
@@ -274,13 +285,14 @@ def test_all_kinds_of_sockets_move_to_images_with_other_users(
     run(app, "v1", 0)
     app.serves()
     until("the path", path.exists)
+    path.chmod(0o777)
     loads = [Load(url(port), "-rate", "100"), unix_load(path, "-rate", "100")]
     traffic = Traffic(udp, pause=0.02)
     try:
         run(twin, "v2", USER)
         twin.take(app, "bad")
         twin.say("weight", upgrade="bad", weight=100)
-        assert versions_at(path) == {"v2"}
+        assert (versions_at(path), path.stat().st_mode & 0o777) == ({"v2"}, 0o777)
         twin.say("rollback", upgrade="bad")
         twin.becomes("idle")
         app.serves()
@@ -300,6 +312,30 @@ def test_all_kinds_of_sockets_move_to_images_with_other_users(
         assert len(living(twin.say("status"))[0]["sockets"]) == len(addresses)
 
 
+def test_stored_descriptors_move_and_survive_a_crash_meanwhile(containers: Pod) -> None:
+    app, twin = containers
+    port = free_port()
+
+    def get(path: str) -> str:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}{path}", timeout=20) as answer:
+            return str(answer.read().decode())
+
+    for container in containers:
+        options = ["--mode=activation", f"--listen=http=tcp://127.0.0.1:{port}"]
+        container.run([sys.executable, ACTIVATED], options=options, capable=True)
+    app.serves()
+    get("/store?state=kept")
+    get("/barrier")
+    twin.take(app, "u1")
+    app.kill_app()
+    status = twin.wait_for("the restart", lambda s: s["upgrade"]["replaces"] != 1)
+    assert status["upgrade"]["state"] == "listening"
+    assert json.loads(get("/given"))["given"][1]["text"] == "kept"
+    twin.say("promote", upgrade="u1")
+    app.becomes("idle")
+    assert json.loads(get("/given"))["given"][1]["text"] == "kept"
+
+
 def test_nginx_with_a_listener_for_each_worker_moves_and_reloads_meanwhile(
     containers: Pod, folder: Path
 ) -> None:
@@ -315,9 +351,6 @@ def test_nginx_with_a_listener_for_each_worker_moves_and_reloads_meanwhile(
     def run(container: Container, version: str, workers: int, user: int) -> None:
         command = [installed("nginx"), "-c", str(configure(version, workers)), "-e", "stderr"]
         container.run(command, version, ["--stop-signal=SIGQUIT"], user)
-
-    def slots(container: Container) -> list[int]:
-        return [len(g["sockets"][0]["slots"]) for g in living(container.say("status"))]
 
     run(app, "v1", 2, USER)
     app.serves()
@@ -339,32 +372,60 @@ def test_nginx_with_a_listener_for_each_worker_moves_and_reloads_meanwhile(
     assert versions(url(port), 40) == {"v2"}
 
 
+def test_udp_flow_stays_with_the_old_process_until_its_drain(containers: Pod, folder: Path) -> None:
+    app, twin = containers
+    port = server_port()
+    for container, version in ((app, "v1"), (twin, "v2")):
+        command = server(folder, version, f"udp:127.0.0.1:{port}")
+        container.run(command, version, ["--flow-idle=100ms"], capable=True)
+    assert living(app.serves())[0]["sockets"][0]["steering"] == "flows"
+    flow = Flow(port)
+    with flow.socket:
+        assert flow.ask() == "v1"
+        twin.take(app, "u1")
+        twin.say("weight", upgrade="u1", weight=100)
+        assert (flow.ask(), asked_once(port)) == ("v1", "v2")
+        twin.say("promote", upgrade="u1")
+        app.becomes("idle")
+        assert flow.ask() == "v2"
+
+
+def test_launcher_that_may_chown_needs_no_spare_sockets(containers: Pod, folder: Path) -> None:
+    app, twin = containers
+    port = free_port()
+    command = odd_server_for_all(folder, "many_listeners_on_one_port", port)
+    app.run(command, user=USER, env={"VERSION": "v1", "COUNT": "1"})
+    twin.run(command, "r2", env={"VERSION": "v2", "COUNT": "80"}, capable=True)
+    app.serves()
+    twin.move(app, "u1")
+    until("all listeners", lambda: slots(twin) == [80])
+    assert versions(url(port)) == {"v2"}
+
+
 def test_more_slots_than_one_message_holds_move(containers: Pod, folder: Path) -> None:
     app, twin = containers
     port = free_port()
     command = odd_server_for_all(folder, "many_listeners_on_one_port", port)
 
-    def slots(container: Container) -> list[int]:
-        return [len(g["sockets"][0]["slots"]) for g in living(container.say("status"))]
-
-    for container, version in ((app, "v1"), (twin, "v2")):
-        container.run(command, version, env={"VERSION": version, "COUNT": "300"})
+    app.run(command, env={"VERSION": "v1", "COUNT": "260"})
+    twin.run(command, "r2", env={"VERSION": "v2", "COUNT": "2"})
     app.serves()
-    until("all listeners", lambda: slots(app) == [300])
+    until("all listeners", lambda: slots(app) == [260])
     twin.take(app, "u1")
-    until("all listeners of both", lambda: slots(twin) == slots(app) == [300, 300])
+    until("all listeners of both", lambda: slots(twin) == slots(app) == [260, 2])
     twin.kill()
     app.serves()
     assert versions(url(port), 100) == {"v1"}
 
 
-def test_headroom_counts_only_if_both_containers_share_a_limit(
-    containers: Pod, port: int, folder: Path
+@pytest.mark.parametrize(("ignore", "reason"), [(False, "MemoryHeadroom"), (True, "OutOfMemory")])
+def test_memory_limit_of_the_pod_applies_to_a_move(
+    containers: Pod, port: int, folder: Path, ignore: bool, reason: str
 ) -> None:
     app, twin = containers
     limit = {"HOTUPGRADE_SHARED_MEMORY_BYTES": str(1 << 20)}
     twin.run(server(folder, "v2", f"127.0.0.1:{port}"), "r2", env=limit)
-    assert twin.take(app, "u1")["upgrade"]["reason"] == "MemoryHeadroom"
-    twin.becomes("idle")
+    twin.take(app, "u1", ignoreMemory=ignore)
+    assert twin.becomes("idle")["upgrade"]["reason"] == reason
     app.serves()
     assert versions(url(port)) == {"v1"}

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"golang.org/x/sys/unix"
+
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -44,6 +46,27 @@ func ask(t *testing.T, socket, line string) string {
 	_ = peer.SetDeadline(time.Now().Add(10 * time.Second))
 	_, _ = peer.Write([]byte(line + "\n")) // fails if the line is too long
 	return firstLine(t, peer)
+}
+
+func TestAttachedDescriptorIsClosedBeforeTheAnswer(t *testing.T) {
+	peer, err := netfd.DialUnix(startServer(t), time.Second)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer peer.Close()
+	var pipe [2]int
+	if err := unix.Pipe2(pipe[:], unix.O_NONBLOCK|unix.O_CLOEXEC); err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(pipe[0])
+	err = unix.Sendmsg(int(peer.Fd()), []byte(`{"command":"give"}`+"\n"), unix.UnixRights(pipe[1]), nil, 0)
+	if err := errors.Join(err, unix.Close(pipe[1])); err != nil {
+		t.Fatal(err)
+	}
+	answer := firstLine(t, peer)
+	if n, err := unix.Read(pipe[0], make([]byte, 1)); n != 0 || err != nil {
+		t.Errorf("after the answer %s the pipe is still open: %v", answer, err)
+	}
 }
 
 func firstLine(t *testing.T, peer *os.File) string {

@@ -68,6 +68,9 @@ func newLauncher(c config.Config, timers clock.Clock, manager *sdnotify.Manager)
 		Own:   program.Spec{Argv: c.Argv, Revision: cmp.Or(c.Container.Revision, protocol.ImageRevision), Handoff: c.Handoff},
 		Image: c.Image, Store: c.Store, Paired: c.Role != "", Changed: l.locked(l.ChangedLocked),
 	}
+	if l.container.Paired { // it may get the app by a move, which computes no base
+		l.container.SetBase(protocol.Base{Image: c.Image}, "")
+	}
 	l.generations = process.NewTable(&l.mu, timers)
 	l.sockets = listeners.NewSet(listeners.Config{
 		Lock: &l.mu, Clock: timers, Owners: l.generations, Events: l.socketEvents(),

@@ -330,7 +330,7 @@ func (g *group) adopt(s *slot) {
 	switch t := g.transport.(type) {
 	case *unixPath:
 		if _ = t.openFolder(); len(t.files) == 0 {
-			t.user = procfs.Credentials{UID: unix.Geteuid(), GID: unix.Getegid()}
+			t.user, t.adopted = procfs.Credentials{UID: unix.Geteuid(), GID: unix.Getegid()}, true
 		}
 	case *unixAbstract:
 		if t.copies++; t.fd < 0 {

@@ -29,6 +29,7 @@ type unixPath struct {
 	files   map[int]socketFile // by slot number
 	current uint64             // the inode that the launcher last put at the path
 
+	adopted    bool        // the launcher of the other container has created it
 	unlinked   bool        // the only owner called unlink, and the launcher kept the path
 	atRisk     bool        // a process that cannot be inspected called unlink while the path existed
 	forwarding atomic.Bool // forwarded connections wait for room in the queue of the path's slot
@@ -79,6 +80,9 @@ func (p *unixPath) create(number int, options Options, mode uint32) (int, error)
 	}
 	if !missing && stat.Ino != p.current {
 		return -1, fmt.Errorf("cannot bind %v: the path is taken: %w", p.address, unix.EADDRINUSE)
+	}
+	if p.adopted && !missing && int(stat.Uid) != p.user.UID {
+		mode |= stat.Mode & 0o777 // the app cannot chmod another user's file at the path, and its clients must still connect
 	}
 	f := socketFile{name: p.hiddenName(strconv.Itoa(number)), previous: stat.Ino, previousCtime: stat.Ctim}
 	p.remove(f.name) // a killed launcher may have left it

@@ -17,6 +17,7 @@
 package pairing
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"sync"
@@ -142,6 +143,7 @@ func (p *Pair) becomeIdleLocked() {
 		_ = unix.Close(p.storeLock)
 	}
 	p.storeLock, p.runs, p.taking = netfd.None, false, false
+	p.side = cmp.Or(p.side, protocol.PartTaking) // connections may still be forwarded
 	logging.Event("leaves the app to the other container")
 	p.Core.Changed()
 }

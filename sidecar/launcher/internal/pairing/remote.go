@@ -72,18 +72,15 @@ func stateAt(weight int) protocol.ProcessState {
 // remoteLocked returns the remote process generation with a number, or nil. With add, it adds one that it does not know.
 func (p *Pair) remoteLocked(number int, add bool) *process.Generation {
 	table := p.Generations
-	if g, _ := table.NumberedLocked(number); g != nil || !add {
-		if g == nil || !g.Remote {
-			return nil
-		}
+	if g, _ := table.NumberedLocked(number); g != nil && g.Remote {
 		return g
+	} else if g != nil || !add {
+		return nil
 	}
 	g := process.New(number, program.Spec{Argv: p.Config.Argv, Handoff: p.Config.Handoff}, program.Executable{}, 0)
 	g.Remote = true
 	close(g.ExecDone)
-	last := table.LastNumber
 	table.AddLocked(g)
-	table.LastNumber = max(last, number)
 	p.skipPeersNumberLocked()
 	return g
 }

@@ -131,7 +131,7 @@ func (p *Pair) orderLocked() (o order) {
 	if old.Drain.Retired {
 		o.Retired = old.Number
 	}
-	if !old.KilledAt.IsZero() {
+	if !old.KilledAt.IsZero() && !p.Generations.Stopping {
 		o.Killed = old.Number
 	}
 	return o

@@ -94,7 +94,7 @@ func (s sharedFiles) Unlink(name string) (protected bool) {
 			other.recordPIDFile(f)
 		}
 	}
-	if old := t.Serving; old != nil && old.Alive() && g.Stopped && g.Number > old.Number && pid == g.PID {
+	if old := t.Serving; old != nil && old.Alive() && !old.Remote && g.Stopped && g.Number > old.Number && pid == g.PID {
 		old.claimPIDFile(f, pid)
 	}
 	return false

@@ -46,10 +46,10 @@ func NewTable(lock sync.Locker, c clock.Clock) *Table {
 	return t
 }
 
-// AddLocked adds the process generation with the next number, and removes the oldest exited ones.
+// AddLocked adds a process generation, and removes the oldest exited ones.
 func (t *Table) AddLocked(g *Generation) {
 	g.Executable.File = nil // its creator closes it
-	t.All, t.LastNumber = append(t.All, g), g.Number
+	t.All, t.LastNumber = append(t.All, g), max(t.LastNumber, g.Number)
 	t.removed = slices.DeleteFunc(t.removed, func(old *Generation) bool { return !old.Calls.IsServing() })
 	exited := 0
 	for i, old := range slices.Backward(t.All) {

@@ -11,11 +11,9 @@ import (
 // ImageRevision is the revision of the program in the pod's first image.
 const ImageRevision = "image"
 
-const restartMark = "-"
-
 // ProgramOf returns a revision without the number of its restart; see api/hotupgrade_api/revision.py.
 func ProgramOf(revision string) string {
-	if program, found := strings.CutSuffix(strings.TrimRight(revision, "0123456789"), restartMark); found && !strings.HasSuffix(revision, restartMark) {
+	if program, restart, _ := strings.Cut(revision, "-"); program != "" && restart != "" && strings.Trim(restart, "0123456789") == "" {
 		return program
 	}
 	return revision
