@@ -59,6 +59,16 @@ def url(port: int) -> str:
     return f"http://127.0.0.1:{port}/"
 
 
+def test_idle_launcher_leaves_no_socket_that_the_next_user_cannot_replace(
+    containers: Pod, folder: Path
+) -> None:
+    _, twin = containers
+    twin.run(server(folder, "v1"), user=USER)
+    twin.becomes("idle")
+    twin.signal(signal.SIGTERM)
+    assert (twin.exit_code(), twin.socket.exists()) == (0, False)
+
+
 def probed(port: int, mark: dict[str, int]) -> str:
     with closing(socket.socket()) as probe:
         probe.settimeout(20)
