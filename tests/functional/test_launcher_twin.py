@@ -322,6 +322,20 @@ def test_all_kinds_of_sockets_move_to_images_with_other_users(
         assert len(living(twin.say("status"))[0]["sockets"]) == len(addresses)
 
 
+def test_other_user_cannot_take_a_path_in_a_sticky_folder(containers: Pod, folder: Path) -> None:
+    app, twin = containers
+    path = folder / "sticky/app.sock"
+    path.parent.mkdir()
+    path.parent.chmod(0o1777)
+    app.run(server(folder, "v1", f"unix:{path}"), user=USER)
+    twin.run(server(folder, "v2", f"unix:{path}"), "r2", user=OTHER_USER)
+    app.serves()
+    twin.take(app, "u1")
+    failed = twin.becomes("idle")["upgrade"]
+    assert (failed["reason"], "sticky bit" in failed["message"]) == ("NotHotCapable", True)
+    assert versions_at(path) == {"v1"}
+
+
 def test_stored_descriptors_move_and_survive_a_crash_meanwhile(containers: Pod) -> None:
     app, twin = containers
     port = free_port()

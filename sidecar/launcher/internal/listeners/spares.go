@@ -8,6 +8,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/sockaddr"
 )
 
 // All sockets of a reuseport group must belong to one user. After a move to an image with another USER, the launcher can create
@@ -17,13 +18,17 @@ import (
 // minSpares is the number of spares of each kind, in addition to two for each slot.
 const minSpares = 64
 
-// ErrOtherUser means that a listener needs a spare socket, and that none is left.
-var ErrOtherUser = errors.New("its sockets belong to the user of an earlier image, and the spare ones are used up; only a new pod gets more")
+// ErrOtherUser means that an address cannot be handed over to an image with another user.
+var ErrOtherUser = errors.New("it belongs to the user of an earlier image")
 
-// A noSpareError is also ErrInUse, because the app's own socket could not listen beside the slots either.
-type noSpareError struct{ error }
+// An otherUserError is also ErrInUse, because the app's own socket could not listen beside the slots either.
+type otherUserError struct{ error }
 
-func (e noSpareError) Unwrap() []error { return []error{e.error, ErrOtherUser, ErrInUse} }
+func (e otherUserError) Unwrap() []error { return []error{e.error, ErrOtherUser, ErrInUse} }
+
+func otherUser(a sockaddr.Address, why string) error {
+	return otherUserError{unsupported("cannot hand %v over: %v, and %s", a, ErrOtherUser, why)}
+}
 
 // A socketKind says which groups a spare can join.
 type socketKind struct {
@@ -75,7 +80,7 @@ func (g *group) openSocket(number int, options Options, at procfs.Descriptor) (i
 	fd, err := k.create()
 	if err != nil {
 		if fd = g.spares.take(k); fd == netfd.None {
-			return fd, noSpareError{unsupported("cannot hand %v over: %v", g.address, ErrOtherUser)}
+			return fd, otherUser(g.address, "the spare sockets of that user are used up")
 		}
 	}
 	if u, isUDP := g.transport.(*udp); isUDP {

@@ -39,12 +39,12 @@ func (b Borrower) PlacedUDP(at procfs.Descriptor) {
 func (b Borrower) ConnectsUDP(at procfs.Descriptor) {
 	b.set.Lock.Lock()
 	defer b.set.Lock.Unlock()
-	g, s := b.udpSlotLocked(at)
-	if s == nil || b.set.Owners.StoppingLocked() {
+	if _, s := b.udpSlotLocked(at); s == nil || b.set.Owners.StoppingLocked() {
 		return
 	}
 	defer b.set.changeLocked()()
-	if g, s = b.udpSlotLocked(at); s == nil { // the peer may have dropped it
+	g, s := b.udpSlotLocked(at)
+	if s == nil { // the peer may have dropped it
 		return
 	}
 	g.syncOrder()

@@ -29,7 +29,7 @@ type unixPath struct {
 	files   map[int]socketFile // by slot number
 	current uint64             // the inode that the launcher last put at the path
 
-	adopted    bool        // the launcher of the other container has created it
+	peerUser   *int        // who created the last socket that came from the other container; nil if none did
 	unlinked   bool        // the only owner called unlink, and the launcher kept the path
 	atRisk     bool        // a process that cannot be inspected called unlink while the path existed
 	forwarding atomic.Bool // forwarded connections wait for room in the queue of the path's slot
@@ -81,7 +81,10 @@ func (p *unixPath) create(number int, options Options, mode uint32) (int, error)
 	if !missing && stat.Ino != p.current {
 		return -1, fmt.Errorf("cannot bind %v: the path is taken: %w", p.address, unix.EADDRINUSE)
 	}
-	if p.adopted && !missing && int(stat.Uid) != p.user.UID {
+	if !missing && p.peerUser != nil && *p.peerUser != p.user.UID && int(stat.Uid) != p.user.UID {
+		if folder, _, err := p.stat("."); err != nil || folder.Mode&unix.S_ISVTX != 0 {
+			return -1, otherUser(p.address, "the sticky bit of its directory lets no other user replace it")
+		}
 		mode |= stat.Mode & 0o777 // the app cannot chmod another user's file at the path, and its clients must still connect
 	}
 	f := socketFile{name: p.hiddenName(strconv.Itoa(number)), previous: stat.Ino, previousCtime: stat.Ctim}
