@@ -32,7 +32,7 @@ MAX_REASON_LENGTH = 600  # characters
 START_SECONDS = 900.0  # a cluster that cannot start ends sooner, with the reason
 OPERATOR_SECONDS = 180.0  # the kubelet waits longer each time before it restarts a container
 # Few tests, but long ones. If they started last, the other clusters would wait for them.
-LONGEST = ("test_operator_killed.py", "test_upgrade_under_load.py")
+LONGEST = ("test_whole_image.py", "test_operator_killed.py", "test_upgrade_under_load.py")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

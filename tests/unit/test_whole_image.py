@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
 from hotupgrade_api.resource import Source
 from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_api.twin import Role
@@ -138,6 +139,55 @@ def test_pods_that_are_done_go_back_to_their_first_image_after_an_abort():
     assert w.condition("Ready") == ("False", "Aborted")
     assert w.images() == {FIRST, "app:1"}
     assert w.revisions() == {"image"}
+
+
+def test_a_bad_image_after_an_undo_touches_no_pod():
+    w = twin_world()
+    brought(w, "app:2")
+    brought(w, "app:1")
+    changes = len(w.changed)
+    w.unfit.add(digest(5))
+    w.set_image("app:3")
+    w.settle()
+    assert len(w.changed) == changes
+    assert_at_rest(w, FIRST)
+
+
+def test_a_first_image_that_is_named_by_digest_comes_back_with_that_digest():
+    """CRI-O reports the digest of its platform instead, which the admission policy would deny."""
+    w, named = twin_world(), f"app@{digest(9)}"
+    for pod in w.seen.pods:
+        w.put(msgspec.structs.replace(pod, first_image=named))
+    w.set_image("app:2")
+    w.until(lambda: SECOND in w.images())
+    w.request("abort/1")
+    w.settle()
+    assert w.images() == {named, "app:1"}
+
+
+def test_a_check_before_the_return_that_was_killed_is_repeated():
+    w = twin_world(1, {"imagePullPolicy": "Always"})
+    w.set_image("app:2")
+    w.until(lambda: in_state(w, PodState.RETURNING))
+    w.unfit.add(digest(4))
+    w.step()
+    w.unfit.clear()
+    w.settle()
+    assert len(w.added) == 3
+    assert_at_rest(w, SECOND)
+
+
+def test_only_a_restart_needs_room_in_the_container_of_the_app():
+    w = twin_world(1)
+    process = ProcessGeneration(number=1, state=ProcessState.SERVING, rss_bytes=90)
+    full = {"generations": [process], "memory_bytes": 90, "memory_limit_bytes": 100}
+    pod = w.seen.pods[0]
+    w.change(pod, launcher=msgspec.structs.replace(pod.agent.launcher, **full))
+    brought(w, "app:2")
+    assert finding(w, "MemoryHeadroom").level == "Pass"
+    w.request("restart/1")
+    w.settle(rounds=3)
+    assert finding(w, "MemoryHeadroom").level == "Block"
 
 
 @pytest.mark.parametrize("state", [PodState.FETCHING, PodState.RETURNING])

@@ -160,7 +160,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         enlargement=pod.enlargement,
         resize_problem=pod.resize_problem,
         resize_error=pod.resize_error,
-        resize_refused="the pod has a twin" if twin else resize_refused,
+        resize_refused=resize_refused,
         resizing=resizing,
         twin=twin,
         no_twin=record.no_twin,

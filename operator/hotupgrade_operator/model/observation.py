@@ -77,6 +77,7 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     twin: TwinPod | None = None
     no_twin: str = ""  # why it has none, although its scope was Image
     image_change_refused: str = ""  # by the API server
+    restarts_in_place: bool = False  # set by rollout/restarted_pods.py: it needs no other image
     # Set by rollout/unresponsive_pods.py:
     needs_replacement: bool = False
     upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
@@ -84,7 +85,7 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:
         """None: there is no limit, or no estimate, as while two processes run."""
-        if self.twin is not None and not self.twin.shares_memory:
+        if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
             return None  # the second process has the twin's limit
         return headroom_of(self.agent.launcher) if self.agent and self.agent.launcher else None
 

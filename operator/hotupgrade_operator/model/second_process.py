@@ -27,7 +27,8 @@ def is_short(pod: PodObservation, handoff: Handoff) -> bool:
 
 def can_enlarge(pod: PodObservation, handoff: Handoff) -> bool:
     """Whether the operator may add memory to the container, as far as known."""
-    return handoff.resources is HandoffResources.RESIZE and not pod.resize_refused
+    in_container = pod.twin is None or (pod.restarts_in_place and not pod.twin.shares_memory)
+    return handoff.resources is HandoffResources.RESIZE and in_container and not pod.resize_refused
 
 
 def why_not_enlarged(pod: PodObservation, handoff: Handoff) -> str:

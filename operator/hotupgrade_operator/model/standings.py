@@ -34,7 +34,9 @@ def stable_target(status: HotUpgradeStatus, pod: PodObservation) -> Target:
     """The stable revision, or the image's own where the stable one was made for another image."""
     target = stable(status)
     image = pod.agent.base.image if pod.agent else ""
-    if image and image == target.image:
+    # With a twin, the app's container may no longer have its first image.
+    has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
+    if image and image == target.image and has_first:
         return target if restart_of(target.revision) else IMAGE
     if target.artifact and target.base_image and image and image != target.base_image:
         return IMAGE

@@ -123,7 +123,9 @@ def _marked(pod: PodObservation, restarts: list[str], wanted: str, obstacle: str
         if is_due and (why := obstacle or _of_pod(pod, wanted)):
             reason = f"it cannot restart hot: {why}"
             agent = msgspec.structs.replace(agent, hot_capable=False, reason=reason)
-    return msgspec.structs.replace(pod, agent=agent, boot_revision=boot)
+    has_program = pod.twin is not None and pod.twin.app.version.revision == program_of(wanted)
+    in_place = has_program and not has_restart(pod, wanted)
+    return msgspec.structs.replace(pod, agent=agent, boot_revision=boot, restarts_in_place=in_place)
 
 
 def _of_workload(seen: Observation) -> str:

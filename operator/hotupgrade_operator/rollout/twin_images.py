@@ -35,6 +35,7 @@ from hotupgrade_operator.rollout.idle_twin import split_cpu
 from hotupgrade_operator.rollout.image_copies import digests_are_of_one_platform
 
 FRESH_SECONDS = 120.0  # a node removes no image that it pulled more recently (imageMinimumGCAge)
+MOST_CHECKS = 3  # before the return: an image that has passed once fails only by accident
 FIRST_CHANGE_SECONDS = 30.0  # the other pods wait no longer for the first one: its node may be gone
 
 
@@ -132,12 +133,12 @@ def _image_of(
     pod: PodObservation, revision: str, status: HotUpgradeStatus, target: Target, by_tag: bool
 ) -> _Image | None:
     if program_of(revision) == IMAGE_REVISION:
-        return _Image(pod.first_image, pod.image_digest)
+        return _Image(pod.first_image, image_digest(pod.first_image) or pod.image_digest)
     known = target if revision == target.revision else entry(status, revision)
     source = image_source(known.artifact) if known else None
     if known is None or source is None or not known.image:
         return None
-    return _Image(known.image, "" if by_tag else image_digest(source.ref))
+    return _Image(known.image, image_digest(known.image if by_tag else source.ref))
 
 
 def _to_twin(
@@ -164,11 +165,13 @@ def _to_app(pod: PodObservation, progress: Progress, now: datetime) -> list[Twin
     if change is None:
         return []
     if change.container.pulls_always:  # so it needs the registry, although the node has the image
-        name = check_name(change.image, progress.id + Role.APP)
-        if (check := pod.image_container(name)) is None:
-            return add_check(pod, name, change.image)
-        if not check.passed:
-            return []
+        for number in range(MOST_CHECKS):
+            name = check_name(change.image, f"{progress.id} {Role.APP} {number}")
+            if (check := pod.image_container(name)) is None:
+                return add_check(pod, name, change.image)
+            if check.passed or not check.finished_at:
+                return [ChangeImage(pod, change)] if check.passed else []
+        return []  # the agent gives up
     return [ChangeImage(pod, change)]
 
 
