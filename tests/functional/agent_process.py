@@ -42,6 +42,7 @@ class Pod:
     proxy: LauncherProxy | None = None
     env: dict[str, str] = field(default_factory=dict)  # added to the agent's
     launcher_options: tuple[str, ...] = ()
+    launcher_env: dict[str, str] = field(default_factory=dict)
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
 
     def __enter__(self) -> Self:
@@ -52,6 +53,7 @@ class Pod:
         self.operator_pem.write_bytes(make_pem(self.operator_name))
         (self.directory / "token").write_text("a token")
         variables = {"HOTUPGRADE_STORE": str(self.store), "HOTUPGRADE_IMAGE": "app:1"}
+        variables |= self.launcher_env
         options = ["--on-exit", "restart", *self.launcher_options]
         self.launcher = LauncherProcess(self.directory, self.command, options, variables)
         self.launcher.__enter__()

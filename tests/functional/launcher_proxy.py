@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import os
 import socket
 import threading
 from collections.abc import Callable
@@ -18,6 +19,7 @@ class LauncherProxy:
     def listen(self, path: Path, launcher: Path, kill_agent: Callable[[], None]) -> None:
         """launcher: the launcher's own socket."""
         self._launcher, self.kill_agent = launcher, kill_agent
+        self._attached = threading.local()
         self._server = socket.socket(socket.AF_UNIX)
         self._server.bind(str(path))
         self._server.listen(64)
@@ -36,15 +38,19 @@ class LauncherProxy:
 
     def _forward(self, agent: socket.socket) -> None:
         with agent, agent.makefile("rb") as requests:
-            line = requests.readline()
-            answer = self.answer(line, json.loads(line)["command"]) if line else b""
-            with contextlib.suppress(OSError):  # the agent no longer waits
-                agent.sendall(answer)
+            first, self._attached.links, _, _ = socket.recv_fds(agent, 1, 1)
+            line = first + requests.readline()
+            with contextlib.suppress(OSError):  # the launcher restarts, or the agent has given up
+                agent.sendall(self.answer(line, json.loads(line)["command"]) if line else b"")
+            for link in self._attached.links:
+                os.close(link)
 
     def answer(self, line: bytes, command: str) -> bytes:
         """The launcher's answer; empty: none."""
         with socket.socket(socket.AF_UNIX) as launcher, launcher.makefile("rb") as answers:
             launcher.connect(str(self._launcher))
+            if links := self._attached.links:
+                line = line[socket.send_fds(launcher, [line], links) :]
             launcher.sendall(line)
             return answers.readline()
 
