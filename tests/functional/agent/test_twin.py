@@ -127,14 +127,18 @@ def test_killed_agent_continues_also_without_its_journal(tmp_path):
         assert versions(pod.url) == {"v2"}
 
 
-@pytest.mark.parametrize("role", ["twin", "app"])
-def test_old_version_serves_after_a_container_dies_while_the_twin_holds(pair, role):
+@pytest.mark.parametrize("roles", [["twin"], ["app"], ["app", "twin"]], ids="+".join)
+def test_old_version_serves_after_a_container_dies_while_the_twin_holds(pair, roles):
     pair.begin("v2", hold=True)
     pair.give_image("twin")
     pair.reaches(state="holding")
-    pair.kill(role)
-    pair.reaches(state="failed")  # before the container is back
-    pair.start(role)
+    for role in roles:
+        pair.kill(role)
+    if len(roles) == 1:
+        pair.reaches(state="failed")  # before the container is back
+    for role in roles:
+        pair.start(role)
+    pair.reaches(state="failed")
     status = comes_to_rest(pair)
     until("the server listens", lambda: listens("127.0.0.1", pair.app_port))
     assert (revisions(status), versions(pair.url)) == (("image", "image"), {"v1"})
@@ -166,7 +170,7 @@ def test_twin_that_dies_before_the_return_leaves_what_the_apps_image_has(pair):
     pair.begin("v2")
     pair.give_image("twin")
     pair.give_image("app", "down")  # so the return does not end
-    until("the return starts", pair.launcher.pids)
+    until("the return starts", lambda: "listening" in pair.launcher.states())
     pair.kill("twin")
     status = pair.reaches(state="committed")
     assert (revisions(status), status["version"]) == ((revision("v2"),) * 2, "v2")

@@ -106,7 +106,7 @@ class TwinPod(AppPod):
     def kill(self, role: str) -> None:
         """Ends all processes of the container at once."""
         container = self.container(role)
-        pids = container.pids()
+        pids = [g["pid"] for g in container.status().get("generations", []) if "pid" in g]
         container.process.send_signal(signal.SIGSTOP)
         for pid in pids:
             container.kill_descendant(pid)
