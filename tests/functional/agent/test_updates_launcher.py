@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.functional.agent.test_twin import twin_pod
 from tests.functional.agent_process import Pod
 from tests.functional.launcher_process import (
     Load,
@@ -45,6 +46,13 @@ def test_launcher_is_replaced_by_that_of_the_agents_image(newer: Path, tmp_path:
         installed = pod.store / "bin/hotupgrade-launcher"
         assert installed.read_bytes() == newer.read_bytes()
         until("the agent goes on", pod.reachable)
+
+
+def test_both_launchers_of_a_pod_with_a_twin_are_replaced(newer: Path, tmp_path: Path) -> None:
+    with twin_pod(tmp_path, env=image_with(newer, tmp_path)) as pod:
+        for each in (pod.launcher, pod.twin):
+            until("the newer launcher", lambda e=each: e.status()["launcherVersion"] == "newer")
+        assert pod.go_through("v2")["launcher"]["version"] == "v2"
 
 
 def test_launcher_of_the_same_version_stays(tmp_path: Path) -> None:

@@ -2,7 +2,7 @@
 
 import json
 import signal
-from contextlib import suppress
+from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from typing import Any, Self
 
@@ -42,8 +42,10 @@ class TwinPod(AppPod):
             socket = folder / "proxy.sock"
             self.twin_proxy.listen(socket, self.twin.socket, self.kill_python)
         self.env["HOTUPGRADE_TWIN_SOCKET"] = str(socket)
-        super().__enter__()
-        self.twin.__enter__()
+        with ExitStack() as undone:
+            undone.enter_context(self.twin)
+            super().__enter__()
+            undone.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
