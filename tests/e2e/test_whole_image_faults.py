@@ -3,8 +3,10 @@
 from tests.e2e.load import Load
 from tests.e2e.node import processes_of
 from tests.e2e.test_followed_image import is_held
+from tests.e2e.test_fresh_settings import put
 from tests.e2e.test_operator_killed import kill_leader
 from tests.e2e.test_reporting import panicking_image
+from tests.e2e.test_restart import plugin
 from tests.e2e.whole_image import (
     SECONDS,
     assert_same_and_always_ready,
@@ -18,12 +20,14 @@ from tests.e2e.whole_image import (
 )
 from tests.e2e.workload import response
 
-STEPS = ({"setWeight": 50}, {"pause": {}})
+STEPS = ({"setWeight": 50}, {"analysis": {"metrics": ["use"]}}, {"pause": {}})
+PROCESSES = {"process": {"warmUpSeconds": 0, "tolerancePercent": 10000}}
+ANALYSIS = {"analysis": {"metrics": [{"name": "use", "provider": PROCESSES, "intervalSeconds": 2}]}}
 
 
 def until_paused(namespace, pod):
-    """Until both versions answer."""
-    namespace.until_condition("web", "Ready", "Paused")
+    """Until the analysis has passed, and both versions answer."""
+    namespace.until_condition("web", "Paused", "PauseStep")
     both = {"v2", "v4"}
     namespace.until("both answer", lambda: {response(pod) for _ in range(40)} == both, SECONDS)
 
@@ -34,9 +38,9 @@ def has_image(namespace, container, image):
     return found.startswith(f"{image}@") or ":hotupgrade-" in found
 
 
-def test_weights_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
+def test_weights_analysis_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
     first, second = release(images, "0", "v2"), release(images, "1", "v4")
-    pod = deployed(namespace, first, steps=STEPS)
+    pod = deployed(namespace, first, spec=ANALYSIS, steps=STEPS)
     load = Load(namespace, "web")
     set_image(namespace, second)
     until_paused(namespace, pod)
@@ -49,6 +53,7 @@ def test_weights_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
     assert_same_and_always_ready(namespace, pod)
     assert report.failed == 0, report
 
+    load = Load(namespace, "web")  # the analysis needs users
     namespace.request("web", "retry")
     until_paused(namespace, pod)
     namespace.kubectl("delete", "pod", pod.name)
@@ -56,6 +61,7 @@ def test_weights_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
     until_paused(namespace, successor)
     namespace.request("web", "promote")
     until_upgraded(namespace)
+    load.stop()
     assert response(successor) == "v4"
     assert containers(namespace)["web"]["image"].startswith(f"{second}@")
 
@@ -87,6 +93,23 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     assert containers(namespace)["web"]["image"].startswith(f"{third}@")
     assert_same_and_always_ready(namespace, pod)
     assert report.failed == 0, report
+
+
+def test_new_configuration_comes_without_the_twin_and_stays_with_the_next_image(namespace, images):
+    put(namespace, "ConfigMap", "level", LEVEL="one")
+    reads = {"envFrom": [{"configMapRef": {"name": "level"}}]}
+    pod = deployed(namespace, release(images, "0", "v2"), app=reads)
+    set_image(namespace, release(images, "1", "v4"))
+    until_upgraded(namespace)
+    put(namespace, "ConfigMap", "level", LEVEL="two")
+    plugin(namespace, "restart", "web")
+    plugin(namespace, "status", "web", "--wait")
+    assert (response(pod), response(pod, "/env?LEVEL")) == ("v4", "two")
+    assert [each["status"]["restartCount"] for each in containers(namespace).values()] == [1, 1]
+    plugin(namespace, "undo", "web")
+    until_upgraded(namespace)
+    assert (response(pod), response(pod, "/env?LEVEL")) == ("v2", "two")
+    assert_same_and_always_ready(namespace, pod)
 
 
 def test_the_log_of_a_failed_version_is_that_of_the_twin(namespace, images):

@@ -22,24 +22,24 @@ def release(images, name, version, *files):
     return images.push_files(f"whole-{name}", own, RELEASE=name)
 
 
-def deployed(namespace, image, kind="Deployment", app=None, **options):
+def deployed(namespace, image, kind="Deployment", app=None, spec=None, **options):
     """One replica with all three probes behind a Service. app: other fields of its container.
-    Returns the pod."""
+    spec: of the HotUpgrade. Returns the pod."""
     handoff = {**MOVE, "readyTimeoutSeconds": 30, "rollbackWindowSeconds": 1}
     resources = {"requests": {"cpu": "100m", "memory": "32Mi"}, "limits": {"memory": "128Mi"}}
     usual = Options(1, handoff=handoff, pull_secrets=(PULL_SECRET,), resources=resources)
     server, chosen = replace(GO, image=image), replace(usual, **options)
     hot_upgrade = manifests.hot_upgrade("web", server, chosen, None, kind)
-    hot_upgrade["spec"] |= {"artifact": WHOLE, "failureLogLines": 5}
+    hot_upgrade["spec"] |= {"artifact": WHOLE, "failureLogLines": 5, **(spec or {})}
     workload = manifests.deployment("web", server, chosen, kind)
-    spec = workload["spec"]["template"]["spec"]
-    (container,) = spec["containers"]
+    pod = workload["spec"]["template"]["spec"]
+    (container,) = pod["containers"]
     probe = container["readinessProbe"] | {"timeoutSeconds": 10}
     container |= {"readinessProbe": probe, "livenessProbe": probe}
     container |= {"startupProbe": probe | {"failureThreshold": 30}, **(app or {})}
     mount = {"name": "settings", "mountPath": f"/{SETTINGS}", "subPath": "web.conf"}
     container["volumeMounts"].append(mount)
-    spec["volumes"].append({"name": "settings", "configMap": {"name": "settings"}})
+    pod["volumes"].append({"name": "settings", "configMap": {"name": "settings"}})
     settings = {"kind": "ConfigMap", "metadata": {"name": "settings"}, "data": {"web.conf": "on"}}
     objects = (pull_secret(), {"apiVersion": "v1", **settings}, manifests.service("web"))
     namespace.apply(*objects, hot_upgrade, workload)
