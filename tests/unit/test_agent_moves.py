@@ -145,6 +145,21 @@ def test_without_the_twin_only_the_whole_revision_is_committed(serving, is_confi
     assert (progress.state, progress.reason, progress.awaits) == (state, reason, None)
 
 
+@pytest.mark.parametrize(
+    ("of_app", "awaited", "action"),
+    [
+        (app(Part.IDLE), 899, Return.WAIT),
+        (app(Part.IDLE), 900, Return.GIVE_UP),
+        (None, 900, Return.GIVE_UP),
+        (app(Part.IDLE, NEW), 900, Return.START),
+    ],
+)
+def test_wait_for_the_apps_image_ends_after_15_minutes(of_app, awaited, action):
+    journal = with_progress(RETURNING, awaits=Role.APP)
+    assert moves.next_return(journal, Pair(of_app, twin(Part.ALONE)), awaited) is action
+    assert moves.given_up(journal, 1).progress.message.endswith("image within 15 minutes")
+
+
 def test_each_return_has_its_own_id_of_at_most_128_characters():
     journal = replace(RETURNING, command=replace(COMMAND, id="u" * 128))
     first, second = upgrade_id(journal), upgrade_id(moves.return_failed(journal, "why"))

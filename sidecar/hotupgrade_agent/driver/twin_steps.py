@@ -46,6 +46,7 @@ class TwinSteps:
         self._store = store
         self._process = process
         self._health = health
+        self._awaits_since: float | None = None  # in monotonic seconds
 
     async def await_twin(self, journal: Journal, status: LauncherStatus) -> None:
         """Returns when the twin has the image, or at once if the upgrade does not need it. Saves
@@ -63,6 +64,8 @@ class TwinSteps:
             await self._upgrade.save(after)
             if pair.is_ready(Role.TWIN, command.id, command.revision):
                 return
+            if moves.is_draining(pair):  # that has a limit of its own
+                deadline = time.monotonic() + seconds
             if time.monotonic() >= deadline:
                 why = f"the twin did not start with the new image within {seconds / 60:.0f} minutes"
                 raise Failed(FailureReason.FETCH_FAILED, why)
@@ -80,7 +83,7 @@ class TwinSteps:
         pair = await self._both.read()
         if journal is not self._upgrade.journal:
             return self._upgrade.journal or journal  # a command arrived
-        match moves.next_return(journal, pair):
+        match moves.next_return(journal, pair, self._awaited(journal)):
             case Return.WAIT:
                 if (after := moves.awaiting(journal, pair, Role.APP)) != journal:
                     return after
@@ -117,6 +120,12 @@ class TwinSteps:
             return found
         command = replace(found.command, version=record.version)
         return replace(with_progress(found, version=record.version), command=command)
+
+    def _awaited(self, journal: Journal) -> float:
+        """Seconds since `awaits` was set, or since this agent has started."""
+        now = time.monotonic()
+        self._awaits_since = (self._awaits_since or now) if journal.progress.awaits else None
+        return now - (self._awaits_since or now)
 
     async def _start(self, journal: Journal) -> Journal:
         if journal.progress.awaits is not None:

@@ -25,6 +25,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import Part, Role
 
 RETRY_PAUSES = (1.0, 2.0, 4.0)  # seconds before each further try of the return
+MOST_AWAIT_SECONDS = 900.0  # for the image of the app's container: later releases wait meanwhile
 
 
 class Return(Enum):
@@ -63,6 +64,11 @@ def awaiting(journal: Journal, pair: Pair, role: Role) -> Journal:
     return with_progress(journal, awaits=role if is_wanted else None)
 
 
+def is_draining(pair: Pair) -> bool:
+    """Whether the twin still has a process of the last upgrade."""
+    return pair.part(Role.TWIN) in (Part.GIVING, Part.TAKING)
+
+
 def promoted(journal: Journal, status: LauncherStatus) -> Journal:
     """status: after the promote in the twin. Raises Failed if the twin has lost the upgrade."""
     found = _upgrade_of(journal, status)
@@ -72,11 +78,14 @@ def promoted(journal: Journal, status: LauncherStatus) -> Journal:
     return replace(events.moved(journal, PodState.RETURNING), launcher=Role.APP)
 
 
-def next_return(journal: Journal, pair: Pair) -> Return:
-    """Nothing else is needed, so a restarted agent continues at the same point."""
+def next_return(journal: Journal, pair: Pair, awaited: float = 0.0) -> Return:
+    """awaited: for how many seconds this agent has asked for the image of the app's container."""
     found = _upgrade_of(journal, pair.app)
     if found is not None and found.state is UpgradeState.PROMOTED:
         return Return.COMMIT
+    is_ready = pair.is_ready(Role.APP, journal.command.id, journal.command.revision)
+    if awaited >= MOST_AWAIT_SECONDS and not is_ready and pair.serves_alone(Role.TWIN):
+        return Return.GIVE_UP
     if pair.app is None or pair.app.stopping:
         return Return.WAIT
     if found is not None and found.state is not UpgradeState.ROLLED_BACK:
@@ -91,7 +100,6 @@ def next_return(journal: Journal, pair: Pair) -> Return:
         return Return.COUNT_FAILURE
     if journal.failed_returns > len(RETRY_PAUSES):
         return Return.GIVE_UP
-    is_ready = pair.is_ready(Role.APP, journal.command.id, journal.command.revision)
     return Return.START if is_ready and pair.serves_alone(Role.TWIN) else Return.WAIT
 
 
@@ -122,11 +130,10 @@ def returned(journal: Journal, now: float) -> Journal:
 
 
 def given_up(journal: Journal, now: float) -> Journal:
-    why = (
-        f"the app stays in the twin, because {journal.failed_returns} tries to return to its own "
-        f"container failed: {journal.progress.message}"
-    )
-    return _ended(journal, FailureReason.NOT_HOT_CAPABLE, why, now)
+    why = f"{journal.failed_returns} tries to return failed: {journal.progress.message}"
+    if journal.progress.awaits is not None:
+        why = f"its container did not get the image within {MOST_AWAIT_SECONDS / 60:.0f} minutes"
+    return _ended(journal, FailureReason.NOT_HOT_CAPABLE, f"the app stays in the twin: {why}", now)
 
 
 def ended_without_twin(journal: Journal, serving: str, is_configured: bool, now: float) -> Journal:
