@@ -10,6 +10,7 @@ from tests.chart import Object, objects
 from tests.contract.test_operators_rollouts_are_confined import HOT, OPERATOR
 
 ONE, TWO = (f"@sha256:{digit * 64}" for digit in "12")
+LAUNCHER = "/hotupgrade/store/bin/hotupgrade-launcher"
 REPLICA_SET = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-abc", "uid": "r"}
 
 
@@ -25,9 +26,12 @@ def policies() -> dict[str, Policy]:
 def pod(twin: str, owners: tuple[Object, ...] = (REPLICA_SET,)) -> Object:
     def container(name: str, role: str, image: str) -> Object:
         env = {"HOTUPGRADE_ROLE": role, "HOTUPGRADE_IMAGE": "first:1"}
-        return {"name": name, "image": image, "env": [{"name": k, "value": env[k]} for k in env]}
+        variables = [{"name": key, "value": value} for key, value in env.items()]
+        return {"name": name, "image": image, "env": variables, "command": [LAUNCHER]}
 
-    containers = [container("web", "app", f"now:1{ONE}"), container("web-twin", "twin", twin)]
+    with_copied_variables = {**container("proxy", "app", "proxy:1"), "command": ["/proxy"]}
+    app = container("web", "app", f"now:1{ONE}")
+    containers = [with_copied_variables, app, container("web-twin", "twin", twin)]
     metadata = {"labels": {**HOT, "pod-template-hash": "abc"}, "ownerReferences": list(owners)}
     return {"metadata": metadata, "spec": {"containers": containers}}
 
@@ -63,6 +67,7 @@ def refusals(policy: Policy, image: str, workload: Object | None = None, **more)
         ("next:2", f"other/next{TWO}", False),
         ("host:5000/next", f"host:5001/next{TWO}", False),
         ("next:2", f"logs{TWO}", False),
+        ("next:2", f"proxy{TWO}", False),
         ("next:2", f"user{TWO}", False),
     ],
 )

@@ -71,12 +71,14 @@ what a hot restart brings: values of env, and the annotations that ask for a res
 {{- end }}
 
 {{/* The variable `pair`: the app's container and then its twin, before the request; empty if the pod has
-no twin. It is read from the pod's spec, because the operator may write the pod's annotations. */}}
+no twin. It is read from the pod's spec, because the operator may write the pod's annotations. Other
+webhooks copy the app's variables into their own containers, but not its launcher. */}}
 {{- define "hotupgrade.pair" -}}
 - name: pair
   expression: >-
     oldObject.spec.containers.filter(each, each.?env.orValue([]).exists(variable,
-      variable.name == 'HOTUPGRADE_ROLE' && variable.?value.orValue('') in ['app', 'twin']))
+      variable.name == 'HOTUPGRADE_ROLE' && variable.?value.orValue('') in ['app', 'twin']) &&
+      (each.?command.orValue([]) + each.?args.orValue([])).exists(word, word.contains('/hotupgrade/store')))
 {{- end }}
 
 {{/* (dict "root" $ "policy" SUFFIX): the binding of the policy with this suffix in its name. */}}
