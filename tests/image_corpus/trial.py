@@ -84,12 +84,14 @@ def _settled(namespace: Namespace, image: str) -> set[tuple[str, str]]:
 
 
 def _differences(namespace: Namespace) -> tuple[str, ...]:
-    def has_its_cpu() -> bool:
-        """The twin keeps a part until its process has drained."""
+    def is_at_rest() -> bool:
+        """The twin keeps a part of the CPU request until its process has drained. The kubelet
+        reports a restart some seconds after it."""
         (raw,) = namespace.cluster.list("pod", namespace.name, "app=web")
-        return bool(raw["spec"]["containers"][0]["resources"] == RESOURCES)
+        has_restarted = all(each["restartCount"] for each in raw["status"]["containerStatuses"])
+        return has_restarted and raw["spec"]["containers"][0]["resources"] == RESOURCES
 
-    namespace.until("the app's container has its whole request again", has_its_cpu)
+    namespace.until("the pod has its restarts and its former requests", is_at_rest)
     (pod,) = namespace.pods("web")
     seen = (likeness.appearance(namespace, name) for name in (pod.name, "fresh"))
     return tuple(likeness.differences(*seen))
