@@ -4,15 +4,16 @@ both share the network and the store. The test does what the agent and the kubel
 import json
 import os
 import shutil
-import signal
 import socket
 import subprocess
 from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
+from signal import SIGKILL, SIGSTOP
 from typing import Any
 
 from tests.functional.launcher_process import go_server, launcher_binary, until
+from tests.functional.odd import state_of
 
 OPTIONS = ("--on-exit", "restart-once", "--drain", "5s")
 # Each container has its own file system at the folder `private`, with a mounted file in it.
@@ -82,14 +83,16 @@ class Container:
 
     def kill(self) -> None:
         if self.process:
-            self.signal(signal.SIGKILL)
+            self.signal(SIGKILL)
             self.exit_code()
 
-    def kill_app(self) -> None:
+    def kill_app(self, number: int = SIGKILL) -> None:
         assert self.process
         (launcher,) = children(self.process.pid)
         for pid in children(launcher):
-            os.kill(pid, signal.SIGKILL)
+            os.kill(pid, number)
+            if number == SIGSTOP:
+                until("the process stops", lambda pid=pid: state_of(pid) == "T")
 
     def ask(self, command: str, link: socket.socket | None = None, **fields: Any) -> dict[str, Any]:
         """The whole answer."""

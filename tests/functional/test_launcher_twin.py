@@ -235,6 +235,37 @@ def test_stop_signal_ends_only_the_own_processes(containers: Pod, port: int, fir
     assert versions(url(port)) == {"v1" if first else "v2"}
 
 
+def test_stopped_container_leaves_the_shared_path_to_the_other(
+    containers: Pod, folder: Path
+) -> None:
+    app, twin = containers
+    path = folder / "shared.sock"
+    app.run(server(folder, "v1", f"unix:{path}"))
+    twin.run(server(folder, "v2", f"unix:{path}"), "r2")
+    app.serves()
+    twin.take(app, "u1")
+    twin.say("weight", upgrade="u1", weight=100)
+    app.signal(signal.SIGTERM)  # the server unlinks its path at the exit
+    assert app.exit_code() == 0
+    twin.serves()
+    assert versions_at(path) == {"v2"}
+
+
+def test_forwarded_connection_delays_the_part_idle_only_for_the_drain_time(
+    containers: Pod, port: int, folder: Path
+) -> None:
+    app, twin = containers
+    twin.run(server(folder, "v2", f"127.0.0.1:{port}"), "r2", ["--drain=500ms"])
+    twin.take(app, "u1")
+    twin.say("weight", upgrade="u1", weight=100)
+    twin.kill_app(signal.SIGSTOP)
+    with closing(http.client.HTTPConnection("127.0.0.1", port, timeout=20)) as client:
+        client.request("GET", "/")
+        twin.kill_app()
+        assert client.getresponse().read() == b"v1\n"
+        twin.becomes("idle")
+
+
 def test_deleted_pod_finishes_the_requests_of_both_versions(containers: Pod, port: int) -> None:
     app, twin = containers
     twin.take(app, "u1")

@@ -44,7 +44,8 @@
 //     slots at a time. Only the taker attaches steering programs. Neither shuts down a slot on which the other one serves.
 //  12. A launcher signals, restarts and measures only the processes of its own container.
 //  13. A launcher with sockets or a process holds a shared lock on the store. The app's launcher starts the app by itself only
-//     if nobody holds it, and the twin's never. The part idle means that the container may be restarted without harm.
+//     if nobody holds it, and the twin's never. The part idle means that the container may be restarted without harm, except
+//     to forwarded connections that have outlasted the drain time.
 //
 // # Locks
 //

@@ -55,7 +55,9 @@ func (l *Launcher) DrainLocked(g *process.Generation, h protocol.Handoff) bool {
 	g.Notify.Watchdog.Stop()
 	l.moveConnectionsLocked(h, g)
 	l.ChangedLocked()
-	l.clock.After(0, func() { l.drain(g) })
+	if !l.signalled || !l.pair.KeepsSocketsLocked() { // otherwise it has its stop signal, and the pod's grace period applies
+		l.clock.After(0, func() { l.drain(g) })
+	}
 	return true
 }
 

@@ -108,8 +108,8 @@ func (l *Launcher) closeSockets() {
 		return
 	}
 	var dark []*listeners.Owner
-	for _, u := range l.upgrades.active() {
-		if u.New.Weight == 0 {
+	for _, u := range l.upgrades {
+		if !u.State.Final() && u.New.Weight == 0 || u.State == protocol.UpgradeRolledBack && u.New != nil && !u.Used {
 			dark = append(dark, &u.New.Owner)
 		}
 	}

@@ -129,7 +129,7 @@ func rulesFor(order []*slot) (shares []steer.Share, probes []steer.Probe) {
 		}
 	}
 	if len(shares) == 0 { // the app is being restarted, so clients wait on the slot that it will get first
-		free := slices.IndexFunc(order, func(s *slot) bool { return s.owner == nil })
+		free := slices.IndexFunc(order, func(s *slot) bool { return s.owner == nil || !s.owner.Alive() })
 		shares = []steer.Share{{Indexes: []int{max(0, free)}}}
 	}
 	return shares, probes

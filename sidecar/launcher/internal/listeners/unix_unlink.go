@@ -18,11 +18,16 @@ func (b Borrower) ProtectedNames() (names []string) {
 	b.set.Lock.Lock()
 	defer b.set.Lock.Unlock()
 	for a, g := range b.set.groups {
-		if a.IsPath() && !g.isPrivate() && !b.set.Owners.StoppingLocked() {
+		if a.IsPath() && b.set.protectsLocked(g) {
 			names = append(names, path.Base(a.Path))
 		}
 	}
 	return names
+}
+
+// protectsLocked reports whether a path is needed after its unlink. At the launcher's shutdown only the peer may need it.
+func (set *Set) protectsLocked(g *group) bool {
+	return !g.isPrivate() && (!set.Owners.StoppingLocked() || set.shared.peer != nil && g.sharedPath)
 }
 
 // Unlink implements intercept.Sockets. Even the only owner may be about to exit and be restarted. So the path is removed
@@ -32,7 +37,7 @@ func (b Borrower) Unlink(file string) (protected bool) {
 	defer b.set.Lock.Unlock()
 	for _, kind := range []sockaddr.Kind{sockaddr.UnixStream, sockaddr.UnixDatagram} {
 		g := b.set.groups[sockaddr.Address{Kind: kind, Path: file}]
-		if g == nil || len(g.slots) == 0 || g.isPrivate() || b.set.Owners.StoppingLocked() {
+		if g == nil || len(g.slots) == 0 || !b.set.protectsLocked(g) {
 			continue
 		}
 		isOthers := func(s *slot) bool { return s.owner != nil && s.owner != b.owner }

@@ -53,6 +53,9 @@ func (p *Pair) endMoveLocked() {
 	}
 	p.move = nil
 	m.link.close()
+	if m.measured != nil {
+		close(m.measured)
+	}
 	for _, g := range p.Generations.All {
 		if g.Remote && g.Alive() {
 			g.End("the link to its container has ended")

@@ -90,6 +90,7 @@ type Pair struct {
 	move    *move         // nil while the launchers are not linked
 	side    protocol.Part // in the last move, until nothing of it is left
 	shown   protocol.Part // at the last change
+	idleAt  time.Time     // when it gave up the sockets
 	darkAt  time.Time     // since when no process has weight, after the giver has ended
 }
 
@@ -143,7 +144,7 @@ func (p *Pair) becomeIdleLocked() {
 		_ = unix.Close(p.storeLock)
 	}
 	p.storeLock, p.runs, p.taking = netfd.None, false, false
-	p.side = cmp.Or(p.side, protocol.PartTaking) // connections may still be forwarded
+	p.side, p.idleAt = cmp.Or(p.side, protocol.PartTaking), time.Now() // forwarded connections get the drain time
 	logging.Event("leaves the app to the other container")
 	p.Core.Changed()
 }
@@ -186,7 +187,7 @@ func (p *Pair) partLocked() protocol.Part {
 	case p.runs || serving != nil:
 		p.side = ""
 		return protocol.PartAlone
-	case p.side != "" && (forward.Active() > 0 || moving.Active()):
+	case p.side != "" && (forward.Active() > 0 || moving.Active()) && time.Since(p.idleAt) < p.Config.Handoff.Drain:
 		return p.side
 	}
 	p.side = ""

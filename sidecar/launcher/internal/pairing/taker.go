@@ -137,11 +137,19 @@ func (p *Pair) orderLocked() (o order) {
 	return o
 }
 
+// darkTimeoutFor gives the app's launcher more time, because it would only start the same program again.
+func (p *Pair) darkTimeoutFor(next *process.Generation) time.Duration {
+	if p.Config.Role == protocol.RoleApp {
+		return max(darkTimeout, next.ReadyTimeout)
+	}
+	return darkTimeout
+}
+
 // reactAsTakerLocked ends a move that has failed. It also runs after the link has ended.
 func (p *Pair) reactAsTakerLocked() {
 	table := p.Generations
 	next := p.Core.Upgrading()
-	if p.move != nil && table.Stopping && next != nil {
+	if p.KeepsSocketsLocked() && table.Stopping && next != nil {
 		p.Core.RollBack(next, protocol.RollbackResourceShortage, "the container of the new process was stopped")
 	}
 	if table.Serving == nil || !table.Serving.Remote || table.Stopping || p.taking {
@@ -156,7 +164,7 @@ func (p *Pair) reactAsTakerLocked() {
 		p.darkAt = time.Time{}
 	case p.darkAt.IsZero():
 		p.darkAt = time.Now()
-	case time.Since(p.darkAt) > darkTimeout:
+	case time.Since(p.darkAt) > p.darkTimeoutFor(next):
 		p.Core.RollBack(next, protocol.RollbackResourceShortage, "the container of the old process ended before the new process was proven")
 	}
 }
