@@ -80,7 +80,8 @@ def probed(port: int, mark: dict[str, int]) -> str:
 
 
 def slots(container: Container) -> list[int]:
-    return [len(g["sockets"][0]["slots"]) for g in living(container.say("status"))]
+    found = living(container.say("status"))
+    return [sum(len(each["slots"]) for each in g.get("sockets", [])) for g in found]
 
 
 def assert_none_failed(load: Load) -> None:
@@ -268,7 +269,7 @@ def test_forwarded_connection_delays_the_part_idle_only_for_the_drain_time(
 
 def test_deleted_pod_finishes_the_requests_of_both_versions(containers: Pod, port: int) -> None:
     app, twin = containers
-    twin.take(app, "u1")
+    twin.take(app, "u1", handoff={"drainSeconds": 0.1})  # the pod's grace period applies instead
     requests = []
     for weight in (0, 100):
         twin.say("weight", upgrade="u1", weight=weight)
