@@ -1,5 +1,7 @@
 """What can happen during an upgrade with scope Image."""
 
+from functools import partial
+
 from tests.e2e.load import Load
 from tests.e2e.node import processes_of
 from tests.e2e.test_followed_image import is_held
@@ -74,7 +76,7 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     load = Load(namespace, "web")
     set_image(namespace, second)
     for container in ("web-twin", "web"):
-        changed = lambda name=container: has_image(namespace, name, second)  # noqa: E731
+        changed = partial(has_image, namespace, container, second)
         namespace.until(f"{container} has the image", changed, SECONDS)
         agents = [
             each for each in processes_of(pod.uid, "serve") if "supervise" not in each.command

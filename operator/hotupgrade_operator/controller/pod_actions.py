@@ -127,10 +127,8 @@ class PodActions:
         self._pods.update(await containers.add(pod, *_image_containers(action, pod, app)))
 
     async def _change_twin(self, namespace: str, action: TwinAction) -> None:
-        pod, twins = (
-            self._pods.find_same((namespace, action.pod.name), action.pod.uid),
-            self._cluster.twins,
-        )
+        pod = self._pods.find_same((namespace, action.pod.name), action.pod.uid)
+        twins = self._cluster.twins
         if pod is None or action.pod.twin is None:
             return  # it was deleted
         if isinstance(action, ChangeImage):

@@ -37,6 +37,7 @@ from hotupgrade_operator.kube.pod_conditions import PodCondition
 from hotupgrade_operator.kube.pod_spec import PodSpec
 
 ENDED = ("Failed", "Succeeded")  # phases
+NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")  # why a container waits
 
 
 class _Annotations(msgspec.Struct, frozen=True, gc=False):
@@ -118,7 +119,7 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def without_image(self) -> tuple[str, ...]:
         """The containers that cannot start, because their node cannot pull the image."""
-        return self._waiting_for("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")
+        return self._waiting_for(*NOT_PULLED)
 
     def _waiting_for(self, *reasons: str) -> tuple[str, ...]:
         return tuple(each.name for each in self.status.container_statuses if each.reason in reasons)

@@ -15,7 +15,8 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.kube.container_status import ContainerStatus
-from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.image_container import NOT_CREATED
+from hotupgrade_operator.kube.pod import NOT_PULLED, Pod
 from hotupgrade_operator.kube.quantity import parse_quantity
 from hotupgrade_operator.kube.timestamps import format_time, seconds_since
 
@@ -25,10 +26,7 @@ BACK_OFF_FORGOTTEN_SECONDS = 660
 MOST_NAMES = 64
 CLOCK_SECONDS = 2  # times in a status are whole seconds, and of another machine
 READY_AGAIN_SECONDS = 5  # after its start, a container without probes is reported ready by then
-CANNOT_START = frozenset(
-    {"CreateContainerConfigError", "CreateContainerError", "RunContainerError", "StartError"}
-    | {"CrashLoopBackOff", "ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull"}
-)
+CANNOT_START = frozenset({*NOT_CREATED, *NOT_PULLED, "StartError", "CrashLoopBackOff"})
 
 T = TypeVar("T")
 
@@ -175,10 +173,8 @@ class TwinPod:
 def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
     """app, twin: the containers' names. None if the pod has no such containers."""
     notes = pod.metadata.annotations
-    first, second = (
-        _container(pod, app, notes.app_version),
-        _container(pod, twin, notes.twin_version),
-    )
+    first = _container(pod, app, notes.app_version)
+    second = _container(pod, twin, notes.twin_version)
     if first is None or second is None:
         return None
     ready = next((each for each in pod.status.conditions if each.type == "Ready"), None)

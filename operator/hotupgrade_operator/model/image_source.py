@@ -84,10 +84,6 @@ def with_image_digest(ref: str, digest: str) -> str:
     return f"{ref.partition('@')[0]}@{digest}"
 
 
-def with_tag(ref: str, tag: str, digest: str) -> str:
-    return f"{TAG.sub('', ref.partition('@')[0])}:{tag}@{digest}"
-
-
 def name_to_pull(pinned: str, ref: str) -> str:
     """pinned: the result of `name_with_digest` for ref. A pod may not be allowed to pull from
     another repository, so then it uses the tag."""

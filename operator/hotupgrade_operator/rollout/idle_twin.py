@@ -14,11 +14,8 @@ from hotupgrade_operator.model.actions import (
     StartUpgrade,
     TwinAction,
 )
-from hotupgrade_operator.model.image_checks import add_check, check_name, short_digest
-from hotupgrade_operator.model.image_source import (
-    is_of_repository,
-    with_tag,
-)
+from hotupgrade_operator.model.image_checks import add_check, check_name, unique_name
+from hotupgrade_operator.model.image_source import is_of_repository
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.standing import Standing, Standings
 
@@ -60,7 +57,7 @@ def _restored(pod: PodObservation, now: datetime) -> list[TwinAction]:
     if twin.twin.version.revision == app.version.revision or twin.became_unready:
         return actions
     digest = image_digest(app.image) or twin.first_digest
-    image = with_tag(app.image, f"hotupgrade-{short_digest(last + Role.TWIN)}", digest)
+    image = unique_name(app.image, digest, last + Role.TWIN)
     if not image_digest(app.image) and not is_of_repository(app.status.image_id, app.image):
         name = check_name(app.image, last)  # the node may know the digest only by another name
         if (check := pod.image_container(name)) is None:

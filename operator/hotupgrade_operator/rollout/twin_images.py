@@ -20,12 +20,11 @@ from hotupgrade_operator.model.actions import (
     CheckImage,
     TwinAction,
 )
-from hotupgrade_operator.model.image_checks import add_check, check_name, checks_of, short_digest
+from hotupgrade_operator.model.image_checks import add_check, check_name, checks_of, unique_name
 from hotupgrade_operator.model.image_source import (
     image_source,
     is_of_repository,
     with_image_digest,
-    with_tag,
 )
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target, entry
@@ -150,8 +149,7 @@ def _to_twin(
     digest = image.digest or image_digest(check.image)
     if twin is None or not (check.passed and digest):
         return []
-    # The kubelet's back-off is by the image's name, and it ignores the tag beside a digest.
-    unique = with_tag(image.ref, f"hotupgrade-{short_digest(progress.id)}", digest)
+    unique = unique_name(image.ref, digest, progress.id)
     final = with_image_digest(image.ref, digest)
     version = ContainerVersion(revision=program_of(progress.revision), upgrade=progress.id)
     # With its present name, the app's container would not restart.
