@@ -21,7 +21,7 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 @pytest.fixture(
-    params=[each for each in RELEASED if each.name != "8e48dcb"], ids=lambda path: path.name
+    params=[each for each in RELEASED if (each / "held").exists()], ids=lambda path: path.name
 )
 def release(request):
     return request.param
