@@ -23,7 +23,7 @@ const (
 )
 
 // A conversation reads both directions of a connection from some point on, and adds one request to reconnect to what the server
-// sends. It does so only in the response to a request that it has seen. It never changes what the client sends.
+// sends. It does so only after a request that it has seen. It never changes a request.
 type conversation struct {
 	outcome      outcome
 	unknownSince time.Time
@@ -32,14 +32,21 @@ type conversation struct {
 	head      []byte // the part of a response's head that is held back
 	headSince time.Time
 
-	clientFrames, serverFrames frameScanner
-	firstStream, lastStream    uint32 // the HTTP/2 streams that the client was seen to open
+	http2 session
 }
 
-func (c *conversation) fromClient(piece []byte, now time.Time) {
-	if c.outcome != undecided {
-		return
+// fromClient returns the bytes for the server. They may share memory with the piece.
+func (c *conversation) fromClient(piece []byte, now time.Time) []byte {
+	if c.http2.confirmed() {
+		piece, _ = c.http2.fromClient(piece, now)
+	} else if c.outcome == undecided {
+		c.recognize(piece, now)
 	}
+	return piece
+}
+
+// recognize looks for a request in what the client sends.
+func (c *conversation) recognize(piece []byte, now time.Time) {
 	method, lines := requestMethod(piece), countRequestLines(piece)
 	switch {
 	// A client that pipelines would repeat the requests after a "close", although the server has got them.
@@ -51,15 +58,7 @@ func (c *conversation) fromClient(piece []byte, now time.Time) {
 	case c.unknownSince.IsZero() && bytes.HasPrefix(piece, []byte{0x17, 3, 3}): // a TLS record
 		c.outcome = unmovable
 	default:
-		known := false
-		c.clientFrames.scan(bytes.TrimPrefix(piece, []byte(preface)), func(f frame, _ int) {
-			known = known || f.kind != frameData
-			if f.kind == frameHeaders && f.stream%2 == 1 && f.stream > c.lastStream {
-				if c.lastStream = f.stream; c.firstStream == 0 {
-					c.firstStream = f.stream
-				}
-			}
-		})
+		_, known := c.http2.fromClient(bytes.TrimPrefix(piece, []byte(preface)), now)
 		c.note(known, now)
 	}
 }
@@ -72,20 +71,8 @@ func (c *conversation) fromServer(piece []byte, now time.Time) []byte {
 	case c.requested:
 		return c.response(piece, now)
 	}
-	known, insertAt := false, -1
-	c.serverFrames.scan(piece, func(f frame, at int) {
-		known = known || f.kind != frameData
-		switch {
-		case f.kind == frameGoAway && insertAt < 0: // a later GOAWAY must not name a higher stream
-			c.outcome = unmovable
-		// A response to a stream that was seen shows that this is the start of a frame, outside of any header block.
-		case f.kind == frameHeaders && c.outcome == undecided && at >= 0 && f.stream%2 == 1 && f.stream >= c.firstStream && f.stream <= c.lastStream:
-			c.outcome, insertAt = asked, at
-		}
-	})
-	if insertAt >= 0 {
-		return slices.Concat(piece[:insertAt], []byte(goAway), piece[insertAt:])
-	}
+	var known bool
+	piece, known, c.outcome = c.http2.fromServer(piece, now)
 	c.note(known, now)
 	return piece
 }
@@ -132,18 +119,27 @@ func (c *conversation) note(known bool, now time.Time) {
 	}
 }
 
-// overdue reports whether bytes were held back for too long.
-func (c *conversation) overdue(now time.Time) bool {
-	return len(c.head) > 0 && now.Sub(c.headSince) > patience
+// timed reports whether due has to be called even if neither side sends anything.
+func (c *conversation) timed() bool {
+	return len(c.head)+len(c.http2.toClient) > 0 || c.outcome == undecided && c.http2.timed()
+}
+
+// due returns the bytes for the client whose time has come.
+func (c *conversation) due(now time.Time) (out []byte) {
+	if c.outcome != undecided || len(c.head) > 0 && now.Sub(c.headSince) > patience {
+		return c.release()
+	}
+	out, c.outcome = c.http2.due(now)
+	return out
 }
 
 // release returns the bytes that were held back, and gives up the response that they belong to.
 func (c *conversation) release() (head []byte) {
 	head, c.head, c.requested = c.head, nil, false
-	return head
+	return append(c.http2.release(), head...)
 }
 
 // awaitsResponse reports whether the server has a request in hand that will carry the request to reconnect.
-func (c *conversation) awaitsResponse() bool {
-	return c.outcome == undecided && (c.requested || c.firstStream != 0)
+func (c *conversation) awaitsResponse(now time.Time) bool {
+	return c.outcome == undecided && (c.requested || c.http2.inUse(now))
 }

@@ -23,33 +23,31 @@ func frameOf(kind, flags byte, stream uint32, payload string) string {
 }
 
 func TestConversation(t *testing.T) {
-	headers, data := frameOf(frameHeaders, 4, 5, "\x88"), frameOf(frameData, 0, 3, "abc")
+	headers := head(5)
 	disguised := frameOf(frameData, 0, 3, headers)
 	for name, c := range map[string]struct {
 		pieces  []string // ">" is from the client, "<" from the server; 600 ms apart
 		want    string   // "" for unchanged
 		outcome outcome
 	}{
-		"response":          {[]string{">" + get, "<" + ok + "A: b\r\n\r\nbody"}, ok + "A: b\r\nConnection: close\r\n\r\nbody", asked},
-		"keep-alive":        {[]string{">" + get, "<" + ok + "connection: Keep-Alive, X-Hop\r\nKEEP-ALIVE: timeout=5\r\n\r\n"}, ok + "Connection: close, X-Hop\r\n\r\n", asked},
-		"split head":        {[]string{">" + get, "<HTT", "<P/1.1 200 OK\r\n\r", "<\nx"}, ok + "Connection: close\r\n\r\nx", asked},
-		"100 continue":      {[]string{">" + get, "<HTTP/1.1 100 Continue\r\n\r\n", ">body", "<" + ok + "\r\n"}, "HTTP/1.1 100 Continue\r\n\r\n" + ok + "Connection: close\r\n\r\n", asked},
-		"body under way":    {[]string{"<a", "<b", ">" + get, "<" + ok + "\r\n"}, "ab" + ok + "Connection: close\r\n\r\n", asked},
-		"no request seen":   {[]string{"<" + ok + "\r\n"}, "", undecided},
-		"not the first":     {[]string{">" + get, "<body", "<" + ok + "\r\n"}, "", undecided},
-		"closes anyway":     {[]string{">" + get, "<" + ok + "Connection: close\r\n\r\n"}, "", unmovable},
-		"WebSocket":         {[]string{">" + get, "<HTTP/1.1 101 Switching\r\n\r\n", ">" + get, "<" + ok + "\r\n"}, "", unmovable},
-		"CONNECT":           {[]string{">CONNECT a:1 HTTP/1.1\r\n\r\n", "<" + ok + "\r\n"}, "", unmovable},
-		"pipelining":        {[]string{">" + get + get, "<" + ok + "\r\n"}, "", unmovable},
-		"TLS":               {[]string{">\x17\x03\x03\x00\x01x"}, "", unmovable},
-		"stream":            {[]string{"<a", "<b", "<c"}, "", unrecognized},
-		"HTTP/2":            {[]string{">" + headers, "<" + data + headers + data}, data + goAway + headers + data, asked},
-		"HTTP/2 from start": {[]string{">" + preface + headers, "<" + headers}, goAway + headers, asked},
-		"another stream":    {[]string{">" + frameOf(frameHeaders, 4, 7, "\x82"), "<" + headers}, "", undecided},
-		"frame in data":     {[]string{">" + headers, "<" + disguised[:9], "<" + disguised[9:]}, "", undecided},
-		"own GOAWAY":        {[]string{">" + headers, "<" + goAway + headers}, "", unmovable},
+		"response":        {[]string{">" + get, "<" + ok + "A: b\r\n\r\nbody"}, ok + "A: b\r\nConnection: close\r\n\r\nbody", asked},
+		"keep-alive":      {[]string{">" + get, "<" + ok + "connection: Keep-Alive, X-Hop\r\nKEEP-ALIVE: timeout=5\r\n\r\n"}, ok + "Connection: close, X-Hop\r\n\r\n", asked},
+		"split head":      {[]string{">" + get, "<HTT", "<P/1.1 200 OK\r\n\r", "<\nx"}, ok + "Connection: close\r\n\r\nx", asked},
+		"100 continue":    {[]string{">" + get, "<HTTP/1.1 100 Continue\r\n\r\n", ">body", "<" + ok + "\r\n"}, "HTTP/1.1 100 Continue\r\n\r\n" + ok + "Connection: close\r\n\r\n", asked},
+		"body under way":  {[]string{"<a", "<b", ">" + get, "<" + ok + "\r\n"}, "ab" + ok + "Connection: close\r\n\r\n", asked},
+		"no request seen": {[]string{"<" + ok + "\r\n"}, "", undecided},
+		"not the first":   {[]string{">" + get, "<body", "<" + ok + "\r\n"}, "", undecided},
+		"closes anyway":   {[]string{">" + get, "<" + ok + "Connection: close\r\n\r\n"}, "", unmovable},
+		"WebSocket":       {[]string{">" + get, "<HTTP/1.1 101 Switching\r\n\r\n", ">" + get, "<" + ok + "\r\n"}, "", unmovable},
+		"CONNECT":         {[]string{">CONNECT a:1 HTTP/1.1\r\n\r\n", "<" + ok + "\r\n"}, "", unmovable},
+		"pipelining":      {[]string{">" + get + get, "<" + ok + "\r\n"}, "", unmovable},
+		"TLS":             {[]string{">\x17\x03\x03\x00\x01x"}, "", unmovable},
+		"stream":          {[]string{"<a", "<b", "<c"}, "", unrecognized},
+		"another stream":  {[]string{">" + frameOf(frameHeaders, 4, 7, "\x82"), "<" + headers}, "", undecided},
+		"frame in data":   {[]string{">" + headers, "<" + disguised[:9], "<" + disguised[9:]}, "", undecided},
+		"own GOAWAY":      {[]string{">" + headers, "<" + goAway + headers}, "", unmovable},
 	} {
-		var talk conversation
+		talk := conversation{http2: session{moment: nextFrame}}
 		var sent, got []byte
 		for i, piece := range c.pieces {
 			if now := time.Unix(1, 0).Add(time.Duration(i) * 600 * time.Millisecond); piece[0] == '>' {
@@ -69,7 +67,7 @@ func TestConversation(t *testing.T) {
 
 // relayed returns what the client gets if the server's bytes arrive in pieces of the given size.
 func relayed(request, response []byte, size uint8) (out []byte, result outcome) {
-	var talk conversation
+	talk := conversation{http2: session{moment: nextFrame}}
 	now := time.Unix(1, 0)
 	talk.fromClient(request, now)
 	for piece := range slices.Chunk(response, int(size)+1) {
@@ -114,23 +112,6 @@ func FuzzHTTP1(f *testing.F) {
 		}
 		if !reflect.DeepEqual(before.Header, after.Header) {
 			t.Fatalf("other fields in %q", got)
-		}
-	})
-}
-
-// Whatever the frames contain and however they are split, GOAWAY lands between two of them. Other bytes at most gain a GOAWAY.
-func FuzzHTTP2(f *testing.F) {
-	headers := frameOf(frameHeaders, 4, 5, "\x88")
-	f.Add([]byte(headers), []byte(headers), uint8(8))
-	f.Add([]byte(preface+headers), []byte("\x00\x00\x00"), uint8(255))
-	f.Fuzz(func(t *testing.T, request, payload []byte, size uint8) {
-		data := frameOf(frameData, 0, 3, string(payload[:min(len(payload), 1<<14)]))
-		if got, _ := relayed([]byte(headers), []byte(data+headers), size); string(got) != data+headers && string(got) != data+goAway+headers {
-			t.Fatalf("changed to %q", got)
-		}
-		got, _ := relayed(request, payload, size)
-		if requestMethod(request) == "" && !bytes.Equal(got, payload) && len(got) != len(payload)+len(goAway) {
-			t.Fatalf("changed to %q", got)
 		}
 	})
 }

@@ -9,6 +9,11 @@ const (
 	frameHeaderBytes = 9
 	// goAway names the highest possible stream as the last one, so every stream that the client has opened may finish.
 	goAway = "\x00\x00\x08\x07\x00\x00\x00\x00\x00" + "\x7f\xff\xff\xff\x00\x00\x00\x00"
+
+	ping       = "\x00\x00\x08\x06\x00\x00\x00\x00\x00" + "hotupgrd"
+	pingAnswer = "\x00\x00\x08\x06\x01\x00\x00\x00\x00" + "hotupgrd"
+
+	flagEndStream, flagEndHeaders = 0x01, 0x04
 )
 
 // The types of frames.
@@ -61,25 +66,40 @@ func (f frame) valid() bool {
 // with a frame. After bytes that are no frame, it tries again with the next piece.
 type frameScanner struct {
 	header  [frameHeaderBytes]byte
-	filled  int // bytes of the header
-	payload int // bytes that are left of the current frame
+	filled  int  // bytes of the header
+	payload int  // bytes of the payload that have passed
+	inBlock bool // a header block is not complete
+	sure    bool // frames begin where it assumes, so those of extensions are accepted
 }
 
-// scan calls found for each frame whose header ends in the piece. at is negative if it began in an earlier one.
-func (s *frameScanner) scan(piece []byte, found func(f frame, at int)) {
-	for at := 0; ; {
-		skipped := min(s.payload, len(piece)-at)
-		s.payload, at = s.payload-skipped, at+skipped
-		copied := copy(s.header[s.filled:], piece[at:])
-		if s.filled, at = s.filled+copied, at+copied; s.filled < frameHeaderBytes {
-			return
-		}
-		h := s.header[:]
-		f := frame{int(binary.BigEndian.Uint32(h) >> 8), h[3], h[4], binary.BigEndian.Uint32(h[5:])}
-		if s.filled = 0; !f.valid() {
-			return
-		}
-		s.payload = f.length
-		found(f, at-frameHeaderBytes)
+type scanResult int
+
+const (
+	partOfFrame scanResult = iota
+	wholeFrame
+	noFrame
+)
+
+// next reads the piece up to the end of the current frame, and returns the number of bytes.
+func (s *frameScanner) next(piece []byte) (n int, f frame, result scanResult) {
+	n = copy(s.header[s.filled:], piece)
+	if s.filled += n; s.filled < frameHeaderBytes {
+		return n, f, partOfFrame
 	}
+	h := s.header[:]
+	f = frame{int(binary.BigEndian.Uint32(h) >> 8), h[3], h[4], binary.BigEndian.Uint32(h[5:])}
+	if !s.sure && !f.valid() {
+		s.filled = 0
+		return len(piece), f, noFrame
+	}
+	passed := min(f.length-s.payload, len(piece)-n)
+	if s.payload += passed; s.payload < f.length {
+		return len(piece), f, partOfFrame
+	}
+	s.filled, s.payload = 0, 0
+	s.inBlock = (f.kind == frameHeaders || f.kind == framePushPromise || f.kind == frameContinuation) && f.flags&flagEndHeaders == 0
+	return n + passed, f, wholeFrame
 }
+
+// between reports whether any frame may come next.
+func (s *frameScanner) between() bool { return s.filled == 0 && !s.inBlock }

@@ -3,8 +3,8 @@
 // A round has three steps for each connection:
 //
 //  1. Stop the process, take its socket, and put a stand-in at the same descriptor (exchange.go, standin.go).
-//  2. Relay both directions (relay.go). Add "Connection: close" to the next HTTP/1 response, or GOAWAY before the next HTTP/2
-//     response (conversation.go). No request is changed, repeated, or given to another process.
+//  2. Relay both directions (relay.go). Add "Connection: close" to the next HTTP/1 response (conversation.go), or GOAWAY after
+//     an HTTP/2 response (session.go). No request is changed, repeated, or given to another process.
 //  3. If the connection stays open or is not understood, give the socket back by the reverse of step 1.
 //
 // round.go schedules the steps. Between rounds the package has no goroutine and no descriptor.

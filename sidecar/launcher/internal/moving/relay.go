@@ -34,15 +34,14 @@ type direction struct {
 // pump copies what is ready. It reports whether more may be ready.
 func (r *relay) pump(buffer []byte, now time.Time) (more bool) {
 	more = r.copy(&r.toServer, r.client, r.ours, buffer, func(piece []byte) []byte {
-		r.fromClient(piece, now)
-		return piece
+		return r.fromClient(piece, now)
 	})
 	return r.pumpToClient(buffer, now) || more
 }
 
 func (r *relay) pumpToClient(buffer []byte, now time.Time) (more bool) {
-	if r.overdue(now) {
-		r.toClient.unsent = append(r.toClient.unsent, r.release()...)
+	if !r.toClient.ended {
+		r.toClient.unsent = append(r.toClient.unsent, r.due(now)...)
 	}
 	return r.copy(&r.toClient, r.ours, r.client, buffer, func(piece []byte) []byte {
 		if len(piece) == 0 {
@@ -106,8 +105,8 @@ func (r *relay) clientGone() bool {
 }
 
 // holdsBytes reports whether the launcher has bytes that one side has sent and the other has not got.
-func (r *relay) holdsBytes() bool {
-	return len(r.toServer.unsent)+len(r.toClient.unsent)+len(r.head) > 0
+func (r *relay) holdsBytes(now time.Time) bool {
+	return len(r.toServer.unsent)+len(r.toClient.unsent)+len(r.head) > 0 || r.http2.holdsBytes(now)
 }
 
 // empty reports whether no byte is between the client's socket and the app. That stays true only while the app is stopped.
@@ -122,7 +121,7 @@ func (r *relay) empty(standIn int) bool {
 			}
 		}
 	}
-	return !r.holdsBytes() && !r.reset
+	return !r.holdsBytes(time.Now()) && !r.reset
 }
 
 // prepareClose makes close pass a reset on, and keeps it from blocking with the app's SO_LINGER.

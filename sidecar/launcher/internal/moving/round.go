@@ -18,6 +18,7 @@ const (
 	closeTime   = time.Second      // for a client to close after it was asked to
 	reuseTime   = time.Second      // for a client to send a request on a connection that was just taken
 	tick        = 10 * time.Millisecond
+	shortTick   = 2 * time.Millisecond // while a relay waits for its moment
 	bufferBytes = 16 << 10
 )
 
@@ -64,6 +65,10 @@ func (r *round) close(generation int) {
 func (r *round) begin(target Target, now time.Time) {
 	r.target, r.endAt, r.mustAsk = target, now.Add(roundTime), true
 	for c := range r.relays {
+		if c.outcome == unrecognized && c.http2.confirmed() { // canceled, and not yet given back
+			c.outcome, c.settledAt = undecided, time.Time{}
+			c.http2.resume()
+		}
 		if c.outcome == undecided {
 			c.returnAt, c.tries = r.endAt, 0
 		}
@@ -83,7 +88,7 @@ func (r *round) idle() bool { return !r.mustAsk && len(r.waiting)+len(r.relays) 
 
 func (r *round) pending(now time.Time) bool {
 	for c := range r.relays {
-		if c.awaitsResponse() || c.outcome == asked && now.Sub(c.settledAt) < closeTime ||
+		if c.awaitsResponse(now) || c.outcome == asked && now.Sub(c.settledAt) < closeTime ||
 			c.outcome == undecided && now.Sub(c.takenAt) < reuseTime {
 			return true
 		}
@@ -105,7 +110,7 @@ func (r *round) step() {
 	r.await()
 	now := time.Now()
 	for c, ready := range r.relays {
-		if ready || c.overdue(now) {
+		if ready || c.timed() {
 			r.relays[c] = c.pump(r.buffer, now)
 			r.review(c, now)
 		}
@@ -114,12 +119,14 @@ func (r *round) step() {
 
 // await marks the relays that have events. It waits for at most a tick, and blocks no thread.
 func (r *round) await() {
-	busy := false
-	for _, ready := range r.relays {
-		busy = busy || ready
+	busy, wait := false, tick
+	for c, ready := range r.relays {
+		if busy = busy || ready; c.timed() && !c.toClient.ended {
+			wait = shortTick
+		}
 	}
 	var events [128]unix.EpollEvent
-	_ = r.file.SetReadDeadline(time.Now().Add(tick))
+	_ = r.file.SetReadDeadline(time.Now().Add(wait))
 	_ = r.raw.Read(func(uintptr) bool {
 		n, _ := unix.EpollWait(r.epoll, events[:], 0)
 		for _, event := range events[:max(n, 0)] {

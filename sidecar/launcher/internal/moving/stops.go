@@ -181,7 +181,7 @@ func (r *round) returnSome(now time.Time) bool {
 			c.prepareClose()
 			r.remove(c)
 			continue
-		case c.holdsBytes(): // a stop would be in vain
+		case c.holdsBytes(now): // a stop would be in vain
 		case len(at) == 1 && pid != 0 && pid != at[0]:
 			continue
 		case len(at) == 1:

@@ -56,6 +56,10 @@ func serve(address string) error {
 		body, _ := io.ReadAll(r.Body)
 		time.Sleep(20 * time.Millisecond)
 		w.Header().Set("Version", cmp.Or(os.Getenv("VERSION"), "v1"))
+		if kind := r.Header.Get("Content-Type"); strings.HasPrefix(kind, "application/grpc") {
+			w.Header().Set("Content-Type", kind)
+			w.Header().Set(http.TrailerPrefix+"Grpc-Status", "0")
+		}
 		_, _ = w.Write(body)
 	})
 	http.HandleFunc("/tunnel", func(w http.ResponseWriter, _ *http.Request) { // an echo after an upgrade, as for a WebSocket

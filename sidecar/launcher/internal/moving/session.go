@@ -1,0 +1,204 @@
+package moving
+
+import (
+	"bytes"
+	"slices"
+	"time"
+)
+
+const (
+	// quietTime lets a client finish with what it has got. It is halved, down to an eighth, for each pause that was too short.
+	quietTime = 16 * time.Millisecond
+	// pingsInPause is 2 because a client may read the first PING together with its response.
+	pingsInPause = 2
+	unreadTime   = 200 * time.Millisecond // without an answer to a PING, the client does not read
+	searchTime   = 500 * time.Millisecond // for a pause
+	minPauses    = 4                      // that are tried, however long that takes
+	// answerTime is how long a PING keeps a connection from being given back. Node.js ends a connection at an answer that it has
+	// not asked for. httpx, which answers late, reuses no connection after 5 s.
+	answerTime = 6 * time.Second
+	maxStreams = 1024 // that are remembered
+)
+
+// A moment is when a session sends GOAWAY.
+type moment int
+
+const (
+	inPause       moment = iota // no stream is open, and the client reads
+	withLastFrame               // of the last open stream: the client does not read in pauses, or they are too short
+	nextFrame                   // some stream is always open
+)
+
+// A session adds GOAWAY to an HTTP/2 connection, at the moment that harms its client least.
+//
+// RFC 9113 allows any moment, but httpx, grpclib and Java 17 fail each request that is open when they read the frame. So it is
+// sent in a pause. httpx does not read in a pause, and would find it during its next request. PINGs tell such a client from the
+// others. Naming the real last stream would suit httpx too, but it refuses a request that crosses the frame, and not every client
+// repeats that.
+type session struct {
+	client, server frameScanner
+	first, last    uint32          // of the streams that the client was seen to open
+	open           map[uint32]bool // true: its response has begun
+	moment         moment
+
+	firstAt, busyAt time.Time // when the first stream was opened, and the first one after the last pause
+	changedAt       time.Time // when a stream was last opened or ended, or a PING answered
+	pauses          int       // that have ended
+	pings           int       // in this pause
+	pingedAt        time.Time // zero if no answer is due
+
+	toServer []byte // held back: it may be the start of an answer to a PING
+	toClient []byte // held back: the end of the last response, until the client has dealt with the others
+}
+
+// confirmed reports whether the server has answered a stream that was seen. That shows where frames begin.
+func (s *session) confirmed() bool { return s.client.sure }
+
+// resume goes on after bytes of the server have passed unread.
+func (s *session) resume() { s.server, s.open = frameScanner{}, nil }
+
+// fromClient returns the piece without the answer to a PING of the session, and whether it was recognized.
+func (s *session) fromClient(piece []byte, now time.Time) (out []byte, known bool) {
+	piece, s.toServer = slices.Concat(s.toServer, piece), nil
+	for out = piece[:0]; len(piece) > 0; {
+		if !s.pingedAt.IsZero() && s.client.between() {
+			if rest, found := bytes.CutPrefix(piece, []byte(pingAnswer)); found {
+				piece, s.pingedAt, s.changedAt = rest, time.Time{}, now
+				continue
+			}
+			if bytes.HasPrefix([]byte(pingAnswer), piece) {
+				s.toServer = piece
+				break
+			}
+		}
+		n, f, result := s.client.next(piece)
+		out, piece = append(out, piece[:n]...), piece[n:]
+		switch {
+		case result == noFrame && s.first != 0: // an answer to a PING might be missed
+			s.moment = nextFrame
+		case result != wholeFrame:
+		case f.kind == frameHeaders && f.stream%2 == 1 && f.stream > s.last:
+			s.begin(f.stream, now)
+		case f.kind == frameReset:
+			s.end(f.stream, now)
+		}
+		known = known || result == wholeFrame && (f.kind != frameData || s.saw(f.stream))
+	}
+	return out, known || s.confirmed()
+}
+
+func (s *session) saw(stream uint32) bool {
+	return stream%2 == 1 && stream >= s.first && stream <= s.last
+}
+
+func (s *session) begin(stream uint32, now time.Time) {
+	switch {
+	case s.first == 0:
+		s.first, s.firstAt, s.busyAt = stream, now, now
+	case len(s.open) == 0 && len(s.toClient) == 0:
+		s.pauses, s.busyAt = s.pauses+1, now
+		unread := !s.pingedAt.IsZero() && now.Sub(s.pingedAt) > unreadTime
+		if unread || s.pauses >= minPauses && now.Sub(s.firstAt) > searchTime {
+			s.moment = max(s.moment, withLastFrame)
+		}
+	case now.Sub(s.busyAt) > searchTime:
+		s.moment = nextFrame
+	}
+	s.last, s.changedAt, s.pings = stream, now, 0
+	s.remember(stream, false)
+}
+
+func (s *session) remember(stream uint32, answered bool) {
+	if s.open == nil {
+		s.open = map[uint32]bool{}
+	}
+	if len(s.open) < maxStreams {
+		s.open[stream] = answered
+	}
+}
+
+func (s *session) end(stream uint32, now time.Time) {
+	delete(s.open, stream)
+	s.changedAt, s.pings = now, 0
+}
+
+// fromServer returns the bytes for the client, and whether the piece was recognized.
+func (s *session) fromServer(piece []byte, now time.Time) (out []byte, known bool, decided outcome) {
+	for len(piece) > 0 {
+		n, f, result := s.server.next(piece)
+		if result == wholeFrame {
+			if f.kind == frameGoAway { // a later GOAWAY must not name a higher stream
+				return slices.Concat(out, s.release(), piece), true, unmovable
+			}
+			known = known || f.kind != frameData
+			s.noteResponse(f, now)
+		}
+		if s.confirmed() && s.moment == withLastFrame && len(s.open) == 0 && len(s.toClient) < maxHeadBytes {
+			s.toClient = append(s.toClient, piece[:n]...)
+		} else {
+			out = append(append(out, s.release()...), piece[:n]...)
+		}
+		if piece = piece[n:]; s.moment == nextFrame && s.mayInsert() {
+			return slices.Concat(out, []byte(goAway), piece), true, asked
+		}
+	}
+	return out, known || s.confirmed(), undecided
+}
+
+func (s *session) noteResponse(f frame, now time.Time) {
+	if f.kind == frameHeaders && s.saw(f.stream) {
+		s.client.sure, s.server.sure = true, true
+	}
+	_, isOpen := s.open[f.stream]
+	switch isResponse := f.kind == frameHeaders || f.kind == frameData; {
+	case f.kind == frameReset || isResponse && f.flags&flagEndStream != 0:
+		s.end(f.stream, now)
+	case isResponse && (isOpen || !s.saw(f.stream)): // it may be older than the relay
+		s.remember(f.stream, true)
+	}
+}
+
+func (s *session) mayInsert() bool { return s.server.sure && s.server.between() }
+
+// timed reports whether due will return something without a further byte from either side.
+func (s *session) timed() bool {
+	return len(s.toClient) > 0 || s.moment == inPause && len(s.open) == 0 && s.pingedAt.IsZero() && s.mayInsert()
+}
+
+// due returns the bytes for the client whose time has come.
+func (s *session) due(now time.Time) ([]byte, outcome) {
+	switch quiet := now.Sub(s.changedAt); {
+	case !s.timed():
+	case len(s.open) > 0:
+		return s.release(), undecided
+	case len(s.toClient) > 0 && quiet < 2*quietTime:
+	case !s.mayInsert():
+		return s.release(), undecided
+	case len(s.toClient) > 0 || s.pings == pingsInPause:
+		return append(s.release(), goAway...), asked
+	case quiet >= quietTime>>min(s.pauses, 3):
+		s.pings, s.pingedAt = s.pings+1, now
+		return []byte(ping), undecided
+	}
+	return nil, undecided
+}
+
+func (s *session) release() (held []byte) {
+	held, s.toClient = s.toClient, nil
+	return held
+}
+
+// inUse reports whether a response is due, or the next request may be near. A running stream may never end, and does not count.
+func (s *session) inUse(now time.Time) bool {
+	for _, answered := range s.open {
+		if !answered {
+			return true
+		}
+	}
+	return s.first != 0 && now.Sub(s.changedAt) < reuseTime
+}
+
+// holdsBytes counts the answer to a PING too, which the server must not get.
+func (s *session) holdsBytes(now time.Time) bool {
+	return len(s.toServer)+len(s.toClient) > 0 || !s.pingedAt.IsZero() && now.Sub(s.pingedAt) < answerTime
+}
