@@ -16,6 +16,7 @@ import (
 const (
 	probeTimeout = 2 * time.Second
 	userAgent    = "User-Agent: hotupgrade\r\n"
+	maxHeadBytes = 1 << 20
 	probePause   = 20 * time.Millisecond
 )
 
@@ -150,13 +151,19 @@ func (u ProbeURL) get(connection Connection, timeout time.Duration, headers stri
 	if _, err := fmt.Fprintf(connection, "GET %s HTTP/1.1\r\nHost: %s\r\n%sConnection: close\r\n\r\n", u.path, u.host, headers); err != nil {
 		return fmt.Errorf("cannot probe: %w", err)
 	}
-	line, err := bufio.NewReaderSize(connection, 512).ReadSlice('\n')
-	fields := strings.Fields(string(line))
-	if err != nil || len(fields) < 2 {
-		return fmt.Errorf("cannot probe %s%s: no HTTP answer", u.host, u.path)
+	for answer := bufio.NewScanner(io.LimitReader(connection, maxHeadBytes)); answer.Scan(); {
+		fields := strings.Fields(answer.Text())
+		if len(fields) < 2 {
+			break
+		}
+		switch code, _ := strconv.Atoi(fields[1]); {
+		case code >= 200 && code <= 399:
+			return nil
+		case code/100 != 1 || code == 101:
+			return fmt.Errorf("%s%s answered %.512q", u.host, u.path, strings.TrimSpace(answer.Text()))
+		}
+		for answer.Scan() && answer.Text() != "" { // the fields of an interim response, such as 103 Early Hints
+		}
 	}
-	if code, err := strconv.Atoi(fields[1]); err != nil || code < 200 || code > 399 {
-		return fmt.Errorf("%s%s answered %q", u.host, u.path, strings.TrimSpace(string(line)))
-	}
-	return nil
+	return fmt.Errorf("cannot probe %s%s: no HTTP answer", u.host, u.path)
 }

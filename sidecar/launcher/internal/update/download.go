@@ -13,8 +13,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"hotupgrade.io/launcher/internal/store"
 )
 
 // A source is a file behind a URL, with the bounds of its download.
@@ -127,24 +125,10 @@ func (s source) digestFrom(ctx context.Context, sums *url.URL) (string, error) {
 		return "", err
 	}
 	name := path.Base(s.url.Path)
-	if digest := findDigest(string(text), name); digest != "" {
+	if digest := findDigest(decodeText(text), s.url.Path); digest != "" {
 		return digest, nil
 	}
-	return "", fail(reasonDownload, "%s has no digest for %q; the output of sha256sum is right", withoutSecrets(sums), name)
-}
-
-// findDigest returns the digest of the named file in the output of sha256sum(1), or "". The text may also be only a digest.
-func findDigest(text, name string) string {
-	if only := strings.TrimSpace(text); store.CheckDigest(only) == nil {
-		return strings.ToLower(only)
-	}
-	for line := range strings.Lines(text) {
-		digest, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		if store.CheckDigest(digest) == nil && path.Clean(strings.TrimLeft(file, " *")) == name {
-			return strings.ToLower(digest)
-		}
-	}
-	return ""
+	return "", fail(reasonDownload, "%s has no digest for %q, or several; the output of sha256sum is right", withoutSecrets(sums), name)
 }
 
 var plainName = regexp.MustCompile(`^\w[\w.+-]{0,99}$`)

@@ -116,14 +116,30 @@ func TestRedirectsDoNotLeaveTLS(t *testing.T) {
 
 func TestFindDigest(t *testing.T) {
 	for text, want := range map[string]string{
-		strings.ToUpper(digestA) + "\n":                 digestA,
-		digestA + "  other\n" + digestB + "  shop\n":    digestB,
-		digestA + " *shop\r\n":                          digestA,
-		digestA + "  ./shop":                            digestA,
-		digestA + "  arm64/shop\n" + "nonsense  shop\n": "",
+		strings.ToUpper(digestA) + "\n":                                        digestA,
+		digestA + "  other\n" + digestB + "  shop\n":                           digestB,
+		digestA + " *shop\r\n":                                                 digestA,
+		digestA + "  ./shop":                                                   digestA,
+		digestA + "  dist/shop\n" + "nonsense  shop\n":                         digestA,
+		digestA + "  arm64/shop\n" + digestB + "  dist/amd64/shop\n":           digestB,
+		digestA + "  debug/shop\n" + digestB + "  shop\n":                      digestB,
+		digestA + "  a/shop\n" + digestB + "  b/shop\n":                        "",
+		digestA + "  workshop\n" + digestB + "  shop.sig\n":                    "",
+		digestA + digestA + "  shop\n":                                         "",
+		digestA + "  -\n":                                                      digestA,
+		"\ufeff" + digestA + "\tshop":                                          digestA,
+		"\xff\xfe" + strings.Join(strings.Split(digestA, ""), "\x00") + "\x00": digestA,
+		"\xfe\xff\x00" + strings.Join(strings.Split(digestA, ""), "\x00"):      digestA,
+		"SHA256 (shop) = " + digestA:                                           digestA,
+		"SHA2-256(shop)= " + digestA:                                           digestA,
+		"SHA3-256(shop)= " + digestA:                                           "",
+		"SHA256 hash of shop:\r\n" + digestA + "\r\nCertUtil: done":            digestA,
+		"SHA256 hash of other:\r\n" + digestA + "\r\nCertUtil: done":           "",
+		"Algorithm Hash Path\r\nSHA256  " + digestA + `  C:\a b\shop  `:        digestA,
+		"Hash : " + digestA + "\r\nPath : C:\\shop\r\n":                        digestA,
 		"<html>": "",
 	} {
-		if got := findDigest(text, "shop"); got != want {
+		if got := findDigest(decodeText([]byte(text)), "/v2/amd64/shop"); got != want {
 			t.Errorf("%q: got %q, want %q", text, got, want)
 		}
 	}

@@ -41,6 +41,7 @@ func install(p plan) error {
 	}
 	warnOfOpenFolders(p.account, filepath.Dir(self), filepath.Dir(p.config.Argv[0]))
 	fmt.Printf("installed %s with the account %s and the store %s; `service start %[1]s` starts it\n", p.name, p.account.name, p.config.Store)
+	fmt.Println("allow the ports in the firewall: the launcher listens on them, so a rule for the server's program does not apply")
 	return nil
 }
 
