@@ -41,6 +41,7 @@ async def test_query_has_the_given_time() -> None:
             "query": 'sum(up{pod=~"a|b"})',
             "time": "1767225600.000",
             "timeout": "10s",
+            "partial_response": "false",
         }
 
 
@@ -170,3 +171,14 @@ async def test_host_that_the_setting_names_is_allowed() -> None:
     async with both("localhost") as (server, client):
         server.body = vector("1")
         assert await Prometheus(client, f"http://localhost:{server.port}").query("up", AT) == (1.0,)
+
+
+async def test_partial_answer_is_an_error_and_a_note_is_none() -> None:
+    async with both() as (server, client):
+        prometheus, whole = Prometheus(client, server.address), vector("0")[:-1]
+        server.body = whole + b', "infos": ["a"], "warnings": ["PromQL info: no counter"]}'
+        assert await prometheus.query("up", AT) == (0,)
+        for field in (b'"warnings": ["a store is down"]', b'"isPartial": true'):
+            server.body = whole + b", " + field + b"}"
+            with pytest.raises(QueryError, match="data may be missing"):
+                await prometheus.query("up", AT)

@@ -16,6 +16,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_operator.outbound.sender import ANONYMOUS, SECONDS, Access, Sender, SendError
 
 FORM = "application/x-www-form-urlencoded"
+NOTE = "PromQL info:"  # harmless; servers without the field `infos` send it as a warning
 MAX_SERIES = 50
 MAX_POINTS = 100  # of a range; more than any query asks for
 # By the API's errorType. The error text of the answer is not used: an untrusted server wrote it.
@@ -45,6 +46,8 @@ class _Answer(msgspec.Struct, rename="camel"):
     status: str = ""
     data: _Data | None = None
     error_type: str = ""
+    warnings: list[str] | None = None
+    is_partial: bool = False  # of VictoriaMetrics
 
 
 class _Series(msgspec.Struct):
@@ -80,7 +83,9 @@ class Prometheus:
         self, path: str, form: dict[str, str], read: Callable[[_Data], tuple[float, ...]]
     ) -> tuple[float, ...]:
         url = f"{self.address.rstrip('/')}/api/v1/{path}"
-        body = urlencode(form | {"timeout": f"{SECONDS:.0f}s"}).encode()
+        # By default, Thanos leaves out the data of a store that is down.
+        options = {"timeout": f"{SECONDS:.0f}s", "partial_response": "false"}
+        body = urlencode(form | options).encode()
         try:
             reply = await self.sender.post(url, body, FORM, self.access)
         except SendError as error:
@@ -108,6 +113,8 @@ def _data(status: int, raw: bytes) -> _Data:
     if status != 200 or answer.status != "success" or answer.data is None:
         why = REFUSALS.get(status) or ERRORS.get(answer.error_type, "it is not a query result")
         raise QueryError(f"status {status}: {why}")
+    if answer.is_partial or any(not each.startswith(NOTE) for each in answer.warnings or ()):
+        raise QueryError("the server warns that data may be missing: run the query to see why")
     return answer.data
 
 
