@@ -201,3 +201,16 @@ def test_the_containers_have_the_apps_user_and_no_more_rights() -> None:
     own = {"runAsUser": 7, "runAsNonRoot": True, "capabilities": {"drop": ["ALL"]}}
     restricted = lister(COMPARISON, {"image": "web:1", "securityContext": own})["securityContext"]
     assert own.items() <= restricted.items()
+
+
+def test_an_upgrade_that_5c3b093_began_goes_on_with_what_its_launchers_can_do() -> None:
+    w = following()
+    w.reconcile()
+    w.run_containers()
+    w.reconcile()
+    w.stored["image"]["compared"] = []
+    w.seen = replace(w.seen, status=msgspec.convert(w.stored, type(w.seen.status)))
+    before = len(w.added)
+    w.settle()
+    assert (w.condition("Ready"), w.rolls) == (("True", "Upgraded"), [])
+    assert {(a.comparison, a.followed) for a in w.added[before:]} == {(None, False)}

@@ -94,3 +94,9 @@ def _repository(ref: str) -> str:
     """With Docker's defaults, which the kubelet applies."""
     name = TAG.sub("", ref.partition("@")[0])
     return DOCKER_HUB.sub("", name)
+
+
+def is_uncompared(image: ResolvedImage) -> bool:
+    """Whether commit 5c3b093 resolved this followed image. Its launchers can neither compare nor
+    copy as the app's user, so the upgrade goes on as it began."""
+    return bool(image.path) and not (image.compared or image.refused)

@@ -15,7 +15,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import Action, AddImageContainer, StartUpgrade
-from hotupgrade_operator.model.image_source import copied_source, name_to_pull
+from hotupgrade_operator.model.image_source import copied_source, is_uncompared, name_to_pull
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target, entry
 from hotupgrade_operator.model.standing import Standing, Standings
@@ -70,7 +70,7 @@ def with_copiers(seen: Observation, target: Target, commands: list[Action]) -> l
             and action.target == target
             and not needs_no_copy(action.pod, target.revision, target.image)
         ):
-            if action.pod.first_image_key not in seen.image.compared:
+            if not (action.pod.first_image_key in seen.image.compared or is_uncompared(seen.image)):
                 continue
             if not (action.pod.copiers(source) or action.pod.image_container_error):
                 actions.append(copiers.copier(action.pod, source, target.image))
@@ -106,9 +106,11 @@ class _Copiers:
         tag = followed or (seen.image.ref if seen.image.image == source.ref else source.ref)
         ref = tag if self._digests_are_of_one_platform else name_to_pull(source.ref, tag)
         # The comparison of a followed image includes the program that runs a folder.
-        program = "" if followed else runner(seen.spec, seen.workload)
+        is_earlier = source.ref == seen.image.image and is_uncompared(seen.image)
+        compared = bool(followed) and not is_earlier
+        program = "" if compared else runner(seen.spec, seen.workload)
         container = f"{PREFIX}{name}-{len(pod.copiers(source)) + 1}"
-        return AddImageContainer(pod, container, ref, source.path, name, program, bool(followed))
+        return AddImageContainer(pod, container, ref, source.path, name, program, compared)
 
     @cached_property
     def _digests_are_of_one_platform(self) -> bool:

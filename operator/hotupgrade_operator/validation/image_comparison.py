@@ -19,6 +19,7 @@ from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.model.image_source import (
     is_resolved,
+    is_uncompared,
     name_to_pull,
     name_with_digest,
     with_digest,
@@ -108,7 +109,7 @@ def _resolve(seen: Observation, ref: str, wanted: AppContainer) -> Compared:
 
 def _compare_others(seen: Observation, known: ResolvedImage, wanted: AppContainer) -> Compared:
     """The path is chosen. These pods came later, or found another one. They wait for the result."""
-    if known.refused:
+    if known.refused or is_uncompared(known):
         return Compared(known)
     revision = revision_of(with_digest(seen.spec.artifact, known))
     pods = [
@@ -144,15 +145,13 @@ def _results(
     seen: Observation, pods: list[PodObservation], ref: str, wanted: AppContainer, occasion: str
 ) -> list[_Result]:
     """One for each first image. occasion: another one gets new containers."""
-    groups: dict[str, list[PodObservation]] = {}
-    for pod in pods:
-        groups.setdefault(pod.first_image_key, []).append(pod)
-    results = []
-    for first_image, group in sorted(groups.items()):
+    results, able = [], _able(seen.pods) if pods else []
+    for first_image in sorted({pod.first_image_key for pod in pods}):
         listing = _digest(first_image)
         name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, wanted, first_image)}"
         comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, wanted)
-        chosen = next((pod for pod in group if pod.image_container(name)), None)
+        # The container may be in a pod that does not need the result itself.
+        chosen = next((pod for pod in able if pod.image_container(name)), None)
         results.append(_result(comparison, chosen) if chosen else _Result(comparison))
     return results
 
