@@ -242,3 +242,11 @@ def test_pod_that_is_lost_during_its_upgrade_does_not_hold_up_the_others(crashes
         if others == {revision_of(FIX)}:
             return
     raise AssertionError(others)
+
+
+def test_new_pod_whose_agent_has_not_answered_yet_is_no_failure() -> None:
+    w = world(None, pods=1, strategy=ROLLING)
+    w.settle()
+    w.put(msgspec.structs.replace(pod("web-0"), agent=None, ready=False))
+    w.reconcile()
+    assert (w.condition("Stalled")[0], w.condition("Reconciling")[0]) == ("False", "True")

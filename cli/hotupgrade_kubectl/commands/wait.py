@@ -7,14 +7,16 @@ from dataclasses import dataclass
 
 from rich.console import Console
 
+from hotupgrade_api.resource import StrategyType
 from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
+from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, UPGRADING
 from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.validation.workload import APPS
 
@@ -98,7 +100,7 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
         # A rolling update that has replaced every pod at once may have brought a broken image.
         none_serves = found.status.pods > 0 and found.status.ready_pods == 0
         done = done and not (workload.held or workload.rolling or none_serves)
-        failed = failed and not (is_early and _has_another_image(workload, found))
+        failed = failed and _is_final(workload, found, is_early)
     return _State(progress(found), is_known=True, done=done, failed=failed)
 
 
@@ -115,6 +117,16 @@ async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
         raise Forbidden(
             f"{error}; {found.name} follows its image, so --wait needs the right to get it"
         ) from error
+
+
+def _is_final(workload: Workload, found: HotUpgrade, is_early: bool) -> bool:
+    """Whether Stalled is the outcome for the workload's image. If running pods cannot pull that,
+    the hold ends, and new pods may get it from a mirror."""
+    is_open = workload.hold is not None and workload.hold_state in ("", UPGRADING)
+    if (is_early or is_open) and _has_another_image(workload, found):
+        return False
+    unavailable = any(each.reason == Reason.IMAGE_UNAVAILABLE for each in found.status.conditions)
+    return not unavailable or found.spec.strategy.type is StrategyType.HOT_ONLY
 
 
 def _has_another_image(workload: Workload, found: HotUpgrade) -> bool:

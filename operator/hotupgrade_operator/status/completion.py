@@ -46,6 +46,8 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
     stable = plan.target.revision == plan.status.stable_revision
     if not (hot_only or stable or (plan.fallback and plan.fallback.impossible)):
         return None
+    if _may_still_arrive(seen, plan):
+        return None
     finished = (Standing.DONE, Standing.SUPERSEDED, Standing.ABSENT)
     left = tuple(each for each in plan.standings if each[1] not in finished)
     blockers = find_blockers(seen.spec, left)
@@ -66,6 +68,14 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
         return false(blocker.cause.value, f"{blocker.message}; {advice}")
     text = f"{pod.name} does not run the version: {blocker.message}; delete the pod to replace it"
     return false(blocker.cause.value, text)
+
+
+def _may_still_arrive(seen: Observation, plan: Plan) -> bool:
+    """Whether pods are being replaced, or one is new and its agent has not answered yet."""
+    if replaces_pods(seen) or (plan.fallback and not plan.fallback.impossible):
+        return True
+    unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
+    return any(not pod.needs_replacement for pod in unreachable)
 
 
 def _all_have_another_image(plan: Plan) -> bool:

@@ -58,6 +58,15 @@ async def test_wait_does_not_take_the_status_from_before_a_new_image(
     assert (answer.code, "not done within" in answer.error) == (1, True)
 
 
+@pytest.mark.parametrize(("reason", "waits"), [("ImageUnavailable", True), ("ProbeFailed", False)])
+async def test_wait_goes_on_while_a_rolling_update_may_bring_the_image(plugin, reason, waits):
+    stalled = {"type": "Stalled", "status": "True", "reason": reason, "message": ""}
+    await follow(plugin, "Stalled", "web:2", conditions=[stalled])
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2", held=True))
+    answer = await plugin.run(*(WAIT if waits else WAIT_LONG))
+    assert (answer.code, "not done within" in answer.error) == (1, waits)
+
+
 async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin) -> None:
     await follow(plugin, "Ready", "web:2")
     rolling = {**deployment("web:2"), "status": {"replicas": 4, "updatedReplicas": 1}}
