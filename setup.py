@@ -1,9 +1,11 @@
 """The rest of the build is in pyproject.toml."""
 
+import platform
 import shutil
+import sys
 from pathlib import Path
 
-from setuptools import setup
+from setuptools import Distribution, setup
 from setuptools.command.build_py import build_py
 
 LAUNCHER = Path("sidecar/launcher")  # `hotupgrade demo` builds it
@@ -23,4 +25,14 @@ class BuildWithLauncher(build_py):
                 shutil.copyfile(file, to)
 
 
-setup(cmdclass={"build_py": BuildWithLauncher})
+class ForThisSystem(Distribution):
+    """On Linux, cel-expr-python needs glibc. No environment marker can say that."""
+
+    def run_commands(self) -> None:
+        if sys.platform == "linux" and platform.libc_ver()[0] != "glibc":
+            kept = [each for each in self.install_requires if "cel-expr-python" not in each]
+            self.install_requires = self.metadata.install_requires = kept
+        super().run_commands()
+
+
+setup(cmdclass={"build_py": BuildWithLauncher}, distclass=ForThisSystem)

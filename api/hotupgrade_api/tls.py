@@ -33,10 +33,23 @@ def certificates(pem: str) -> str:
 def show(context: ssl.SSLContext, pem: bytes) -> None:
     """Sets the context's key and certificates. load_cert_chain only reads files, and keys must not
     be on a disk: so it reads a file in memory."""
-    fd = os.memfd_create("certificate")
+    fd = _memory_file("certificate")
     try:
         with os.fdopen(fd, "wb", closefd=False) as file:
             file.write(pem)
         context.load_cert_chain(f"/proc/self/fd/{fd}")
     finally:
         os.close(fd)
+
+
+def _memory_file(name: str) -> int:
+    """A Python that was built for an old libc, as that of conda-forge, lacks os.memfd_create."""
+    if hasattr(os, "memfd_create"):
+        return os.memfd_create(name)
+    import ctypes  # noqa: PLC0415  (it would cost memory in each pod)
+
+    close_on_exec = 1
+    fd: int = ctypes.CDLL(None, use_errno=True).memfd_create(name.encode(), close_on_exec)
+    if fd < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return fd

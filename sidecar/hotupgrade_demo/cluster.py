@@ -26,6 +26,7 @@ from hotupgrade_operator.settings import PREFIX
 PODS = 3
 FIRST_IMAGE = "web:v1"
 DEADLINE_SECONDS = 90.0  # a busy machine needs half of it
+RESTARTED = "supervised command ended"  # in the log of `hotupgrade-launcher supervise`
 Tell = Callable[[str], Awaitable[None]]
 
 
@@ -138,8 +139,7 @@ class DemoCluster:
         self.pods.append(pod)
         await pod.start()
         self.api.tokens[pod.token] = pod.uid
-        await self.until(f"{pod.name} serves", lambda: accepts(pod.address, pod.app_port))
-        await self.until(f"{pod.name}'s agent", lambda: accepts(pod.address, pod.agent_port))
+        await self.until(f"the start of {pod.name}", lambda: _has_started(pod))
         await self.api.put(kind_of("pods"), NAMESPACE, pod.resource())
 
     def _ca(self) -> str:
@@ -197,12 +197,29 @@ class DemoCluster:
                     found = check()
                     if await found if asyncio.iscoroutine(found) else found:
                         return
+                    if self._operator and (self._operator.returncode or 0) > 0:
+                        raise _ended("the operator", self.folder / "operator.log")
                     await asyncio.sleep(0.1)
         except TimeoutError as error:
             ready = self.condition("Ready")
             raise DemoFailed(
                 f"cannot continue: {what} did not happen within {DEADLINE_SECONDS:g} s ({ready})"
             ) from error
+
+
+async def _has_started(pod: DemoPod) -> bool:
+    """Raises DemoFailed."""
+    for name, process in zip(("app", "agent"), pod.processes, strict=True):
+        log = pod.folder / f"{name}.log"
+        if process.returncode is not None or RESTARTED in log.read_text(errors="replace"):
+            raise _ended(f"the {name} of {pod.name}", log)
+    return await accepts(pod.address, pod.app_port) and await accepts(pod.address, pod.agent_port)
+
+
+def _ended(what: str, log: Path) -> DemoFailed:
+    lines = log.read_text(errors="replace").splitlines()
+    last = next((line for line in reversed(lines) if line and RESTARTED not in line), "no output")
+    return DemoFailed(f"cannot continue: {what} has ended: {last}")
 
 
 async def accepts(host: str, port: int) -> bool:

@@ -6,6 +6,9 @@ kubectl makes the connection, so terminal, login and rights are those of `kubect
 import argparse
 import asyncio
 import os
+import signal
+import subprocess
+import sys
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import Sequence
 
@@ -38,10 +41,18 @@ async def run(cluster: Cluster, arguments: argparse.Namespace) -> None:
     try:
         in_twin = pod.record.twin and await _twin_serves(pod, cluster.namespace, arguments)
         container = pod.record.twin if in_twin else pod.record.container
-        words = kubectl_words(pod, container, cluster.namespace, arguments)
-        os.execvp(words[0], words)  # noqa: S606  (no shell reads the user's words)
+        end_with(kubectl_words(pod, container, cluster.namespace, arguments), sys.platform)
     except OSError as error:
         raise CommandFailed(f"cannot run kubectl: {error.strerror}") from error
+
+
+def end_with(words: list[str], platform: str) -> None:
+    """Runs the command without a shell, and exits with its status. Raises OSError."""
+    if platform != "win32":
+        os.execvp(words[0], words)  # noqa: S606
+    # On Windows, exec starts another process and exits with 0 at once.
+    signal.signal(signal.SIGINT, lambda *_: None)  # the command gets Ctrl-C too, and decides
+    sys.exit(subprocess.call(words))
 
 
 def _choose(pods: Sequence[Pod], arguments: argparse.Namespace) -> Pod:

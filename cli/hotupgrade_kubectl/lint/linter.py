@@ -26,8 +26,10 @@ from hotupgrade_kubectl.lint import (
     urls,
 )
 from hotupgrade_kubectl.lint.document import Document
-from hotupgrade_kubectl.lint.finding import Finding, Path
+from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
+from hotupgrade_operator.analysis import cel
+from hotupgrade_operator.kube.hot_upgrade import check_spec_size
 from hotupgrade_operator.kube.label_syntax import is_domain
 from hotupgrade_operator.validation.spec import decode_problem, spec_problem
 
@@ -76,19 +78,33 @@ def _one(document: Document, rest: Index, has_metadata: bool) -> list[Finding]:
         return findings
     if findings := _name(document):
         return findings
-    if findings := [document.finding(*broken) for broken in rules.broken(value, schema)]:
-        return findings
+    if cel.UNAVAILABLE:
+        why = f"cannot check rules between fields, and conditions of metrics: {cel.UNAVAILABLE}"
+        remedy = "`kubectl apply --dry-run=server` checks the rules"
+        warning = document.finding(("spec",), why, remedy, Severity.WARNING)
+        return [warning, *_as_operator(document, value, rest)]
+    findings = [document.finding(*broken) for broken in rules.broken(value, schema)]
+    return findings or _as_operator(document, value, rest)
+
+
+def _as_operator(document: Document, value: dict[str, Any], rest: Index) -> list[Finding]:
     try:
         if document.kind == TEMPLATE_KIND:
             why = templates.problem(msgspec.convert(value["spec"], AnalysisTemplateSpec))
             return [*_reported(document, why), *urls.checked(document)]
         spec = msgspec.convert(value["spec"], HotUpgradeSpec)
-    except msgspec.ValidationError as error:
+        check_spec_size(_as_sent(value["spec"]))
+    except msgspec.DecodeError as error:
         return [document.finding(("spec",), decode_problem(error))]
     why = spec_problem(spec) or templates.problem_of_use(document, spec, rest)
     found = [*_reported(document, why), *templates.absent(document, spec, rest)]
     found += pods.checked(document, spec, rest)
     return [*found, *routes.checked(document, spec, rest), *urls.checked(document)]
+
+
+def _as_sent(value: object) -> bytes:
+    """The API server's JSON has escapes for the characters of HTML."""
+    return re.sub(rb"[<>&]", lambda found: b"\\u%04x" % ord(found[0]), msgspec.json.encode(value))
 
 
 def _name(document: Document) -> list[Finding]:

@@ -16,7 +16,12 @@ from enum import Enum
 from functools import lru_cache
 from typing import Any
 
-from cel_expr_python import cel
+try:
+    from cel_expr_python import cel
+except ImportError:  # it has no build for some systems on which the plugin runs
+    UNAVAILABLE = "the Python package cel-expr-python is not installed"
+else:
+    UNAVAILABLE = ""
 
 MAX_CHARACTERS = 500
 MAX_MACROS, MAX_JSON_MACROS = 2, 1  # nested ones multiply
@@ -49,6 +54,8 @@ class Program:
 
     def evaluate(self, values: Mapping[str, object]) -> bool:
         """values: numbers as float. Raises EvaluationError, also if a variable has no value."""
+        if UNAVAILABLE:
+            raise EvaluationError(f"cannot evaluate `{self.text}`: {UNAVAILABLE}")
         try:
             answer = self._compiled.eval(data=dict(values))
         except RuntimeError as error:
@@ -83,6 +90,8 @@ def _compile(text: str, variables: tuple[tuple[str, Kind], ...]) -> Program:
                 f"cannot read `{text}`: with all or exists, must have {name} {MAX_JSON_USES} times "
                 "at most"
             )
+    if UNAVAILABLE:
+        return Program(text, None)
     language = _language(variables)
     try:
         compiled = language.checker.compile(text)

@@ -16,6 +16,12 @@ from hotupgrade_operator.kube.object_key import ObjectKey
 MAX_SPEC_BYTES = 256 << 10
 
 
+def check_spec_size(raw: bytes) -> None:
+    """raw: JSON as the API server sends it. Raises msgspec.DecodeError."""
+    if len(raw) > MAX_SPEC_BYTES:
+        raise msgspec.DecodeError(f"it has {len(raw)} bytes: must be {MAX_SPEC_BYTES} at most")
+
+
 class _Annotations(msgspec.Struct, frozen=True):
     request: str = msgspec.field(default="", name=ANNOTATION_REQUEST)
 
@@ -42,9 +48,7 @@ class HotUpgradeObject(msgspec.Struct, frozen=True):
 
     def read_spec(self) -> HotUpgradeSpec:
         """Raises msgspec.DecodeError."""
-        size = len(bytes(self.spec))
-        if size > MAX_SPEC_BYTES:
-            raise msgspec.DecodeError(f"it has {size} bytes: must be {MAX_SPEC_BYTES} at most")
+        check_spec_size(bytes(self.spec))
         return decode(self.spec, HotUpgradeSpec)
 
     def read_authors(self) -> Authors:

@@ -146,3 +146,11 @@ def test_report_has_a_line_for_editors_and_the_remedy() -> None:
         "    must be hotupgrade.io/name: web",
     ]
     assert summary(1, found) == "HotUpgrades checked: 1; errors: 1; warnings: 0"
+
+
+@pytest.mark.parametrize("query", ["a" * 270_000, ">" * 50_000], ids=["plain", "escaped"])
+def test_spec_that_is_too_large_for_the_operator_is_found(query: str) -> None:
+    metric = {"name": "errors", "query": query, "success": "result < 1"}
+    analysis = {"provider": {"prometheus": {"address": "http://p:9090"}}, "metrics": [metric]}
+    (found,) = findings(deployment(), hot_upgrade(analysis=analysis))
+    assert "must be 262144 at most" in found.message
