@@ -25,7 +25,8 @@ async def put(server, plural, body, label):
 
 
 @pytest.mark.parametrize(("kind", "prefix"), [("StatefulSet", "web-"), ("DaemonSet", "")])
-async def test_the_hold_lasts_until_the_controller_has_seen_the_upgraded_pods(kind, prefix):
+@pytest.mark.parametrize("metadata", [{}, {"creationTimestamp": None}], ids=["1.34", "1.33"])
+async def test_the_hold_lasts_until_the_controller_has_seen_the_pods(kind, prefix, metadata):
     async with embedded_api() as (server, api):
         await put(server, "controllerrevisions", revision(1, "a", "web:1"), "a")
         await put(server, "controllerrevisions", revision(2, "b", "web:2"), "b")
@@ -33,7 +34,9 @@ async def test_the_hold_lasts_until_the_controller_has_seen_the_upgraded_pods(ki
         writer = RevisionLabelWriter(api)
 
         async def may_end(observed, updated):
-            return [await writer.keep_pods(held(kind, observed, updated), "web") for _ in range(2)]
+            made = held(kind, observed, updated)
+            made = changed(made, "spec", template=changed(made["spec"]["template"], **metadata))
+            return [await writer.keep_pods(made, "web") for _ in range(2)]
 
         # It has made the revision and is deleting the pod. The status is that of the old template.
         assert await may_end(observed=2, updated=1) == [False, False]
@@ -43,3 +46,14 @@ async def test_the_hold_lasts_until_the_controller_has_seen_the_upgraded_pods(ki
         assert await may_end(observed=1, updated=1) == [False, False]
         # The webhook keeps a status without old pods one generation behind.
         assert await may_end(observed=2, updated=1) == [True, True]
+
+
+@pytest.mark.parametrize("updated", [0, 1])
+async def test_the_hold_does_not_wait_for_a_pod_on_a_tainted_node_to_be_counted(updated):
+    async with embedded_api() as (server, api):
+        await put(server, "controllerrevisions", revision(2, "b", "web:2"), "b")
+        for name in ("usual", "tainted"):
+            await put(server, "pods", {"metadata": {"name": name}}, "b")
+        counts = {"numberMisscheduled": 1, "currentNumberScheduled": 1}
+        made = changed(held("DaemonSet", 2, updated), "status", **counts)
+        assert await RevisionLabelWriter(api).keep_pods(made, "web") == bool(updated)

@@ -6,6 +6,7 @@ import pytest
 
 from hotupgrade_operator.admission import held_controllers as rules
 from hotupgrade_operator.admission.held_status import TIMED_OUT, held_status
+from hotupgrade_operator.kube.node_selector import Node
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, labels_to_replace
 from hotupgrade_operator.kube.rollout_hold import ANNOTATION_STATE, hold_of
 from tests.unit.test_hold import HELD, changed, images, replica_set, template
@@ -34,10 +35,9 @@ def test_a_deployment_scales_and_replaces_no_pod(had, asked, others, replicas, i
 
 
 def pod(name="web-0", node="a", **status):
-    term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [node]}]}
-    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": [term]}}
     made = template("web:2", **{REVISION_HASH: "new", "pod-template-generation": "2"})
-    made = changed(changed(made, name=name), "spec", affinity={"nodeAffinity": required})
+    on_node = affinity(term("In", node, "metadata.name", "matchFields"))
+    made = changed(changed(made, name=name), "spec", **on_node)
     return {**made, "status": status}
 
 
@@ -56,14 +56,36 @@ def test_a_daemon_set_gets_one_pod_for_each_node():
 
 def test_a_set_deletes_pods_for_other_reasons_than_the_rollout():
     stateful = {**HELD, "kind": "StatefulSet"}
-    assert [rules.may_delete(pod(f"web-{n}"), stateful, []) for n in (2, 3)] == [False, True]
-    assert rules.may_delete(pod(), changed(stateful, "spec", ordinals={"start": 1}), [])
-    assert rules.may_delete(pod(phase="Failed"), stateful, [])
-    daemon = {**HELD, "kind": "DaemonSet"}
-    assert not rules.may_delete(pod(), daemon, [pod()])
-    moved = changed(daemon, "status", numberMisscheduled=1)
-    assert rules.may_delete(pod(), moved, [pod()])
-    assert not rules.may_delete(pod(), moved, [pod(), changed(pod(), deletionTimestamp="now")])
+    assert [rules.may_delete(pod(f"web-{n}"), stateful, None) for n in (2, 3)] == [False, True]
+    assert rules.may_delete(pod(), changed(stateful, "spec", ordinals={"start": 1}), None)
+    assert rules.may_delete(pod(phase="Failed"), stateful, None)
+    assert rules.may_delete(pod(), {**HELD, "kind": "DaemonSet"}, None)
+
+
+def affinity(*terms):
+    required = {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+    return {"affinity": {"nodeAffinity": required}}
+
+
+def term(operator, value, key="cores", part="matchExpressions"):
+    return {part: [{"key": key, "operator": operator, "values": [value]}]}
+
+
+@pytest.mark.parametrize(
+    ("spec", "deleted"),
+    [
+        ({}, False),
+        ({"nodeSelector": {"cores": "8"}}, False),
+        ({"nodeSelector": {"cores": "4"}}, True),
+        (affinity(term("In", "4"), term("Gt", "4")), False),
+        (affinity(term("Lt", "8"), term("Gt", "4", "missing"), {}), True),
+        (affinity(term("In", "8") | term("NotIn", "a", "metadata.name", "matchFields")), True),
+    ],
+)
+def test_a_daemon_set_deletes_only_the_pod_whose_own_node_does_not_fit(spec, deleted):
+    daemon = changed({**HELD, "kind": "DaemonSet"}, "status", numberMisscheduled=1)
+    daemon = changed(daemon, "spec", template=changed(template("web:2"), "spec", **spec))
+    assert rules.may_delete(pod(), daemon, Node("a", {"cores": "8"})) == deleted
 
 
 def with_status(state, reason, observed=2, updated=0):

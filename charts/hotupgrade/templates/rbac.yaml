@@ -64,6 +64,10 @@ rules:
   - watch  # a change starts a reconcile; so workloads are read again only then
   - patch  # starts a rolling update by one annotation; an admission policy refuses other changes
 {{- if .Values.images.follow }}
+- apiGroups: [""]
+  resources: [nodes]
+  verbs:
+  - get  # whether a held DaemonSet still selects the node of a pod that it wants to delete
 - apiGroups: [apps]
   resources: [controllerrevisions]
   verbs:

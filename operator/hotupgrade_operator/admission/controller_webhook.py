@@ -19,6 +19,7 @@ from hotupgrade_operator.admission.held_status import held_status
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.kube.node_selector import node_name
 from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, hold_of
 
 log = logging.getLogger("hotupgrade.operator")
@@ -40,6 +41,7 @@ class ControllerWebhook:
     def __init__(self, cluster: Cluster, delete_seconds: float = DELETE_SECONDS) -> None:
         self._delete_seconds = delete_seconds
         self._rollouts = cluster.held_rollouts
+        self._read_node = cluster.read_node
 
     async def review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming, _Object)
@@ -74,13 +76,15 @@ class ControllerWebhook:
         meta = workload["metadata"]
         if meta["uid"] != owner["uid"] or "deletionTimestamp" in meta:
             return made
+        if request.operation == "DELETE":
+            is_daemon = workload["kind"] == "DaemonSet"
+            node = await self._read_node(node_name(made["spec"])) if is_daemon else None
+            return made if held_controllers.may_delete(made, workload, node) else None
         owned = [] if workload["kind"] == "StatefulSet" else await rollout.owned(workload)
         if workload["kind"] == "Deployment":
             name = made["metadata"].get("name")
             others = [each for each in owned if each["metadata"]["name"] != name]
             return held_controllers.replica_set(before, made, workload, hold, others)
-        if request.operation == "DELETE":
-            return made if held_controllers.may_delete(made, workload, owned) else None
         if held_controllers.is_surge(made, owned):
             return None
         return held_controllers.new_pod(made, workload, hold)

@@ -6,6 +6,7 @@ It may not replace a running pod, and its new pods get the last good image.
 from collections.abc import Sequence
 from typing import Any
 
+from hotupgrade_operator.kube.node_selector import Node, node_name, selects
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, held_revision
 from hotupgrade_operator.kube.rollout_hold import Hold, brought_templates
 
@@ -51,11 +52,13 @@ def new_pod(pod: Object, workload: Object, hold: Hold) -> Object:
 
 def is_surge(pod: Object, pods: Sequence[Object]) -> bool:
     """Whether a DaemonSet starts this pod beside the one that it is to replace."""
-    return any(_node(each) == _node(pod) and not has_ended(each) for each in pods)
+    node = node_name(pod["spec"])
+    return any(node_name(each["spec"]) == node and not has_ended(each) for each in pods)
 
 
-def may_delete(pod: Object, workload: Object, pods: Sequence[Object]) -> bool:
-    """Whether the controller has another reason than the rollout. pods: those of a DaemonSet."""
+def may_delete(pod: Object, workload: Object, node: Node | None) -> bool:
+    """Whether the controller has another reason than the rollout. node: that of a DaemonSet's pod;
+    None if it is gone."""
     if has_ended(pod):
         return True
     spec = workload["spec"]
@@ -63,9 +66,8 @@ def may_delete(pod: Object, workload: Object, pods: Sequence[Object]) -> bool:
         first = (spec.get("ordinals") or {}).get("start", 0)
         ordinal = int(pod["metadata"]["name"].rpartition("-")[2])
         return ordinal not in range(first, first + spec.get("replicas", 1))
-    # The controller deletes the pods on nodes that no longer fit before any other.
-    misplaced: int = (workload.get("status") or {}).get("numberMisscheduled", 0)
-    return misplaced > sum(has_ended(each) for each in pods)
+    # Taints are no reason. NoSchedule leaves the pod, and for NoExecute Kubernetes evicts it.
+    return node is None or not selects(spec["template"]["spec"], node)
 
 
 def has_ended(pod: Object) -> bool:
@@ -76,13 +78,6 @@ def has_ended(pod: Object) -> bool:
     )
     deleted = "deletionTimestamp" in pod["metadata"]
     return deleted or evicted or status.get("phase") in ("Failed", "Succeeded")
-
-
-def _node(pod: Object) -> object:
-    """A DaemonSet names the node in each term of the pod's affinity."""
-    affinity = (pod["spec"].get("affinity") or {}).get("nodeAffinity") or {}
-    required = affinity.get("requiredDuringSchedulingIgnoredDuringExecution") or {}
-    return [term.get("matchFields") for term in required.get("nodeSelectorTerms") or []][:1]
 
 
 def _desired(replica_set: Object) -> object:

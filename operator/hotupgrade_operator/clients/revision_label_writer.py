@@ -10,10 +10,10 @@ from hotupgrade_operator.kube.resource import PODS, Resource
 from hotupgrade_operator.kube.revision_labels import (
     REVISION_HASH,
     generations_behind,
+    has_seen,
     labels_to_replace,
     pods_with,
     update_revision,
-    updated_pods,
 )
 
 CONTROLLER_REVISIONS = Resource("apps", "v1", "controllerrevisions")
@@ -45,4 +45,4 @@ class RevisionLabelWriter:
         for pod in upgraded:
             body = {"metadata": {"labels": {REVISION_HASH: revision}}}
             await self._pods.patch(workload["metadata"]["namespace"], pod, body)
-        return not upgraded and updated_pods(workload) >= len(pods_with({revision}, pods))
+        return not upgraded and has_seen(workload, len(pods_with({revision}, pods)))

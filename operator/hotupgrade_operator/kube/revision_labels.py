@@ -18,7 +18,7 @@ Object = dict[str, Any]
 def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
     """What the label of a pod with the present template must be; empty until the controller has
     seen the template. revisions: the ControllerRevisions that the workload owns."""
-    template = _template({"data": workload})
+    template = _plain(workload["spec"]["template"])
     same = [each for each in revisions if _template(each) == template]
     newest = max(same, key=lambda each: each.get("revision", 0), default=None)
     return _label(workload, newest) if newest else ""
@@ -35,7 +35,7 @@ def labels_to_replace(workload: Object, revisions: Iterable[Object], container: 
     return {held_revision(template, container) for template in templates} | {
         _label(workload, each)
         for each in revisions
-        if any(differ_only_in_image(_template(each), t, container) for t in templates)
+        if any(differ_only_in_image(_template(each), _plain(t), container) for t in templates)
     }
 
 
@@ -68,6 +68,13 @@ def has_old_pods(workload: Object) -> bool:
     return updated_pods(workload) < int((workload.get("status") or {}).get(pods, 0))
 
 
+def has_seen(workload: Object, updated: int) -> bool:
+    """Whether its controller knows of so many updated pods. A DaemonSet does not count those on
+    nodes where it would start none, as after a taint."""
+    leaves_some_out = bool((workload.get("status") or {}).get("numberMisscheduled"))
+    return updated_pods(workload) >= updated or (leaves_some_out and not has_old_pods(workload))
+
+
 def _label(workload: Object, revision: Object) -> str:
     meta = revision["metadata"]
     if workload["kind"] == "StatefulSet":
@@ -76,8 +83,12 @@ def _label(workload: Object, revision: Object) -> str:
 
 
 def _template(revision: Object) -> Object:
-    """As the workload has it: the revision stores it as a patch, with an empty timestamp."""
-    template = revision["data"]["spec"]["template"]
+    return _plain(revision["data"]["spec"]["template"])
+
+
+def _plain(template: Object) -> Object:
+    """Without the directive of a revision's patch, and without `creationTimestamp: null`, which
+    Kubernetes writes up to 1.33."""
     metadata = template.get("metadata") or {}
     kept = {key: value for key, value in metadata.items() if value is not None}
     return {"metadata": kept, "spec": template["spec"]}
