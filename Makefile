@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # .ci/install-packages puts Go there if the machine has none that is new enough.
 export PATH := $(CURDIR)/.go/tools:$(PATH)
 
-.PHONY: demo demo-windows bench-windows packages-windows packages-test packages-e2e packages-kernels cluster-build test test-python test-go test-kernels test-jaeger race fuzz soak e2e conformance images-conformance cluster lint reference fmt bench bench-analysis bench-fleet bench-images bench-peers crd manifests dashboard screenshot dist images dockerfiles constraints
+.PHONY: demo demo-windows bench-windows packages-windows packages-test packages-e2e packages-kernels cluster-build test test-python test-go test-kernels test-jaeger test-releases race fuzz soak e2e conformance images-conformance cluster lint reference fmt bench bench-analysis bench-fleet bench-images bench-peers crd manifests dashboard screenshot dist images dockerfiles constraints
 
 INSTALL := pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
@@ -53,6 +53,11 @@ test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on D
 test-jaeger: cluster-build  ## checks traces with a real Jaeger, which it builds once, and JSON logs; needs root on Linux
 	$(BIN)/python -m tests.go_tools all-in-one
 	$(BIN)/python -m tests.cluster run -- $(BIN)/pytest tests/e2e/jaeger.py -p no:rerunfailures
+
+test-releases: cluster-build  ## upgrades each released commit to this checkout, under load; needs root and git's history. ONLY=5c3b093
+	set -e; for commit in $(or $(ONLY),$(notdir $(wildcard tests/contract/released/*))); do \
+	  $(BIN)/python -m tests.cluster.images.released $$commit; \
+	  RELEASE=$$commit $(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary -p no:rerunfailures; done
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
 	RACE=1 $(BIN)/pytest tests/functional
@@ -157,11 +162,12 @@ dist:  ## builds the launcher and hotupgrade-update for hosts without Kubernetes
 	cd dist && LC_ALL=C sh -c 'sha256sum hotupgrade-*' >SHA256SUMS
 
 PLATFORMS := linux/amd64,linux/arm64
+# Without `print`, buildx before 0.33 answers with a whole table.
 images:  ## builds the three images for PLATFORMS and pushes them: make images REGISTRY=host/path
 	set -e; for image in launcher agent operator; do \
 	  name=$(or $(REGISTRY),$(error REGISTRY is empty: make images REGISTRY=host/path))/hotupgrade; \
 	  base=$$(sed -n 's/^ARG BASE=//p' deploy/Dockerfile.$$image); \
-	  digest=$$(docker buildx imagetools inspect --format '{{.Manifest.Digest}}' $$base); \
+	  digest=$$(docker buildx imagetools inspect --format '{{print .Manifest.Digest}}' $$base); \
 	  docker buildx build --platform $(PLATFORMS) --file deploy/Dockerfile.$$image \
 	    --build-arg BASE=$$base@$$digest --build-arg VERSION=$(VERSION) --build-arg LAUNCHER=$$name/launcher:$(VERSION) \
 	    --tag $$name/$$image:$(VERSION) --push .; done

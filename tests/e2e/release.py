@@ -38,7 +38,7 @@ def install(cluster: Cluster) -> Namespace:
     # Less than the defaults. On a busy machine, the gateway can be more than 4 seconds behind.
     values += ["gatewayAPI.propagationSeconds=6", "istio.propagationSeconds=6"]
     values += [f"image.operator.tag={_operator_tag()}", f"image.agent.tag={names.TAG}"]
-    done = _helm("install", NAME, str(CHART), *(f"--set={value}" for value in values))
+    done = helm("install", NAME, str(CHART), *(f"--set={value}" for value in values))
     assert done.returncode == 0, done.stderr
     namespace = Namespace(cluster, OPERATOR_NAMESPACE)
     namespace.kubectl("rollout", "status", DEPLOYMENT, "--timeout=300s")
@@ -71,10 +71,10 @@ def stopped_operator(operator: Namespace, namespace: Namespace) -> Iterator[None
     finally:
         operator.kubectl("scale", DEPLOYMENT, "--replicas=2")
         operator.kubectl("rollout", "status", DEPLOYMENT, "--timeout=120s")
-    namespace.until("the API server reaches the webhook", lambda: _injects(namespace))
+    namespace.until("the API server reaches the webhook", lambda: injects(namespace))
 
 
-def _injects(namespace: Namespace) -> bool:
+def injects(namespace: Namespace) -> bool:
     """kube-proxy learns of a ready operator later than the API server."""
     template = manifests.deployment("trial", GO, Options())["spec"]["template"]
     metadata = {**template["metadata"], "name": "trial"}
@@ -85,16 +85,16 @@ def _injects(namespace: Namespace) -> bool:
 def upgrade(*values: str) -> None:
     """Changes values of the release, and waits for the new operators."""
     changed = (f"--set={value}" for value in values)
-    done = _helm("upgrade", NAME, str(CHART), "--reuse-values", "--wait", *changed)
+    done = helm("upgrade", NAME, str(CHART), "--reuse-values", "--wait", *changed)
     assert done.returncode == 0, done.stderr
 
 
 def uninstall() -> str:
     """Uninstalls the operator. Returns why Helm refused, or empty."""
-    done = _helm("uninstall", NAME, "--wait")
+    done = helm("uninstall", NAME, "--wait")
     return (done.stdout + done.stderr) if done.returncode else ""
 
 
-def _helm(*arguments: str) -> subprocess.CompletedProcess[str]:
+def helm(*arguments: str) -> subprocess.CompletedProcess[str]:
     command = ["helm", *arguments, "--namespace", OPERATOR_NAMESPACE]
     return subprocess.run(command, capture_output=True, text=True, check=False)

@@ -8,7 +8,7 @@ from tests.cluster.images import debian, names, python
 from tests.cluster.images.artifacts import all_artifacts
 from tests.cluster.images.image import ENVIRONMENT, Image
 from tests.cluster.images.layer import Entry, Layer, cached_layer, program, write_layer
-from tests.functional.launcher_process import go_build, go_server, launcher_binary
+from tests.functional.launcher_process import ROOT, go_build, go_server, launcher_binary
 
 BUSYBOX = Path("/bin/busybox")
 ARTIFACTS_PORT = 8080
@@ -19,14 +19,9 @@ def images() -> list[Image]:
     launcher = launcher_binary()
     newer = go_build("sidecar/launcher", "hotupgrade-launcher", version=NEWER)
     return [
-        Image(
-            names.OPERATOR,
-            (*_python_base("operator"), python.project("operator")),
-            ("/usr/local/bin/hotupgrade-operator",),
-            environment={**ENVIRONMENT, "HOME": "/"},
-        ),
-        _agent(names.AGENT, launcher),
-        _agent(names.AGENT_NEWER, newer),
+        operator(names.OPERATOR),
+        agent(names.AGENT, launcher),
+        agent(names.AGENT_NEWER, newer),
         Image(
             names.LAUNCHER,
             (_layer("launcher", [program(python.LAUNCHER, launcher)]),),
@@ -50,8 +45,14 @@ def _python_base(part: str) -> tuple[Layer, ...]:
     return debian.base(), python.dependencies(part)
 
 
-def _agent(reference: str, launcher: Path) -> Image:
-    layers = (*_python_base("agent"), python.project("agent", launcher))
+def operator(reference: str, root: Path = ROOT) -> Image:
+    layers = (*_python_base("operator"), python.project("operator", root=root))
+    command = ("/usr/local/bin/hotupgrade-operator",)
+    return Image(reference, layers, command, environment={**ENVIRONMENT, "HOME": "/"})
+
+
+def agent(reference: str, launcher: Path, root: Path = ROOT) -> Image:
+    layers = (*_python_base("agent"), python.project("agent", launcher, root))
     return Image(reference, layers, ("/usr/local/bin/hotupgrade-agent",))
 
 

@@ -50,19 +50,19 @@ def dependencies(part: str) -> Layer:
     return cached_layer(f"{part}-libraries", key, build)
 
 
-def project(part: str, launcher: Path | None = None) -> Layer:
+def project(part: str, launcher: Path | None = None, root: Path = ROOT) -> Layer:
     """The packages and console script of `operator` or `agent`, and the agent's launcher."""
-    scripts = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["scripts"]
+    scripts = tomllib.loads((root / "pyproject.toml").read_text())["project"]["scripts"]
     module = scripts[f"hotupgrade-{part}"].partition(":")[0]
     script = Entry(f"usr/local/bin/hotupgrade-{part}", SCRIPT.format(module=module).encode(), 0o755)
-    sources = [file for folder in PACKAGES_OF[part] for file in (ROOT / folder).rglob("*.py")]
+    sources = [file for folder in PACKAGES_OF[part] for file in (root / folder).rglob("*.py")]
 
     def build(target: Path) -> None:
         entries = [script, program(LAUNCHER, launcher)] if launcher else [script]
         with tempfile.TemporaryDirectory() as copied:
             for folder in PACKAGES_OF[part]:
                 ignore = shutil.ignore_patterns("__pycache__")
-                shutil.copytree(ROOT / folder, Path(copied) / folder.name, ignore=ignore)
+                shutil.copytree(root / folder, Path(copied) / folder.name, ignore=ignore)
             _compile(Path(copied))
             entries += tree(Path(copied), PACKAGES)
         write_layer(target, entries)

@@ -1,0 +1,36 @@
+"""The chart and the images of a released commit, from the history of this repository.
+
+The images have today's Python and libraries. `python -m tests.cluster.images.released COMMIT`
+builds them, which may need the network that a cluster lacks.
+"""
+
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.cluster.cache import cached
+from tests.cluster.images import catalogue, names
+from tests.cluster.images.image import Image
+from tests.functional.launcher_process import LAUNCHER, ROOT, go_build
+
+
+def sources(commit: str) -> Path:
+    def unpack(folder: Path) -> None:
+        packed = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
+        subprocess.run(["tar", "--extract", "--directory", folder], input=packed, check=True)
+
+    return cached("release", commit, unpack)
+
+
+def images(commit: str) -> list[Image]:
+    """Their tag is the commit."""
+    root = sources(commit)
+    launcher = go_build(str(root / LAUNCHER), "hotupgrade-launcher")
+    return [
+        catalogue.operator(names.reference("operator", commit), root),
+        catalogue.agent(names.reference("agent", commit), launcher, root),
+    ]
+
+
+if __name__ == "__main__":
+    images(sys.argv[1])
