@@ -102,11 +102,22 @@ class KeptConnections(StrEnum):
     MOVE = "Move"
 
 
+class Overlap(StrEnum):
+    AUTO = "Auto"
+    ALLOW = "Allow"
+    NEVER = "Never"
+
+
 class Handoff(Wire, frozen=True, kw_only=True):
     mode: HandoffMode = HandoffMode.AUTO
     """Auto: Transparent if possible in the pod; otherwise the launcher's status says why not.
     Activation: for programs that receive their sockets from a service manager. Signal: for programs
     that start their successor themselves."""
+    overlap: Overlap = Overlap.AUTO
+    """Whether the old and the new process may run at the same time. If not, the pods are replaced.
+    Auto: not with the strategy Recreate, a device, a lasting volume that the workload's rolling
+    update gives to one pod at a time, or a lock that the old process holds in a volume. Allow: they
+    may, in spite of these. Never: they may not."""
     stop_signal: StopSignalName = "SIGTERM"
     """The signal after which the program finishes its open requests and ends. The old process gets
     it when it is drained. SIGTERM for most programs, SIGQUIT for nginx."""
@@ -143,3 +154,9 @@ class Handoff(Wire, frozen=True, kw_only=True):
     """If the program calls its own port or other servers in its container, its own version answers.
     Each connection that the program opens takes some 20 µs longer. Set false for proxies that open
     thousands of connections a second and make no such calls. Applies to new pods."""
+
+    @property
+    def checks_overlap(self) -> bool:
+        """Whether workload and pod decide if two processes may run. A program that starts its own
+        successor is made for that."""
+        return self.overlap is Overlap.AUTO and self.signal is None

@@ -73,9 +73,11 @@ class LauncherHandoff(Wire, frozen=True, kw_only=True):
 
 
 class StatusCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="status"):
-    """measure: also count the connections and file descriptors of the app, which takes longer."""
+    """measure: also count the connections and file descriptors of the app, which takes longer.
+    find_lock: also report `lockedFile`."""
 
     measure: bool = False
+    find_lock: bool = False
     v: int = VERSION
 
 

@@ -149,6 +149,7 @@ class UpgradeStatus(Wire, frozen=True, kw_only=True):
     generation: int = 0  # number of its process generation
     reason: TakenBack | None = None
     message: str = ""
+    conflict: str = ""  # evidence that the new process failed only because the old one runs
     listen_ms: float = 0.0
     flip_ms: float = 0.0  # from the command until new connections go to the new process
     rollback_ms: float = 0.0  # from its cause until new connections go to the old process
@@ -186,6 +187,7 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     generations: list[ProcessGeneration] = []
     upgrade: UpgradeStatus | None = None  # the last one
     beside: list[UpgradeStatus] = []  # others that were not finished when it started
+    locked_file: str = ""  # in a volume, kept locked by the serving process; only for `findLock`
     memory_bytes: Bytes = 0
     memory_limit_bytes: Bytes = 0
     pairing: Pairing | None = None  # None: the pod has no twin

@@ -10,8 +10,8 @@ import pytest
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_operator.model.condition import ConditionType, Reason
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.status.preflight_check import PreflightCheck
 from tests.contract.surface.reasons import reasons
 
 ROOT = Path(__file__).resolve().parents[2]

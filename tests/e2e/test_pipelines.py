@@ -28,7 +28,10 @@ def objects(image, kind="Deployment", **spec):
     server = replace(GO, image=image)
     workload = manifests.deployment("web", server, OPTIONS, kind)
     workload["spec"] |= spec
-    return manifests.hot_upgrade("web", server, OPTIONS, FOLLOWS, kind), workload
+    resource = manifests.hot_upgrade("web", server, OPTIONS, FOLLOWS, kind)
+    if spec.get("strategy") == {"type": "Recreate"}:  # otherwise nothing is held
+        resource["spec"]["handoff"]["overlap"] = "Allow"
+    return resource, workload
 
 
 def run(namespace, *command):

@@ -7,7 +7,7 @@ import pytest
 
 from hotupgrade_agent.launcher import commands as launcher_commands
 from hotupgrade_agent.upgrade import events
-from hotupgrade_agent.upgrade.failure import Failed, check_base
+from hotupgrade_agent.upgrade.failure import Failed, check_base, conflict
 from hotupgrade_agent.upgrade.journal import Journal, begun, recovered, rollback_window_left
 from hotupgrade_agent.upgrade.next_action import WITH_NEW_PROCESS, Action, next_action
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, UpgradeCommand
@@ -16,6 +16,8 @@ from hotupgrade_api.launcher_messages import (
     Base,
     LauncherStatus,
     Mode,
+    ProcessGeneration,
+    ProcessState,
     TakenBack,
     UpgradeState,
     UpgradeStatus,
@@ -219,3 +221,14 @@ def test_damaged_journal_is_recovered_from_the_launchers_status(
         assert (journal.command.id, journal.progress.reason) == ("u1", reason)
         raw = msgspec.json.encode(journal)
         assert msgspec.json.decode(raw, type=Journal) == journal, "it can be read again"
+
+
+@pytest.mark.parametrize(
+    ("old", "shared", "excused"), [(200, True, True), (10, True, False), (200, False, False)]
+)
+def test_lack_of_memory_is_excused_only_if_the_old_process_used_much_of_it(old, shared, excused):
+    status = launcher(UpgradeState.ROLLED_BACK, TakenBack.OUT_OF_MEMORY)
+    serving = ProcessGeneration(number=0, state=ProcessState.SERVING, rss_bytes=old << 20)
+    status = msgspec.structs.replace(status, generations=[serving], memory_limit_bytes=512 << 20)
+    journal = events.failed(at(PodState.PROBING), FailureReason.OUT_OF_MEMORY, "full")
+    assert bool(conflict(journal.progress, status, shared)) == excused

@@ -122,7 +122,7 @@ def test_pods_without_what_a_hand_over_goes_by_are_replaced_and_the_rest_is_told
 def test_every_field_of_the_hand_over_is_told_at_the_start_or_with_each_upgrade() -> None:
     with_each = {
         *("mode", "ready_timeout_seconds", "drain_seconds", "lame_duck_seconds"),
-        *("rollback_window_seconds", "resources", "kept_connections"),
+        *("rollback_window_seconds", "resources", "kept_connections", "overlap"),
     }
     every = Handoff(
         stop_signal="SIGUSR1",

@@ -10,7 +10,7 @@ from hotupgrade_api.resource import ArtifactRequires, Pause, Step, Strategy, Str
 from hotupgrade_operator.controller.idle import FULL_SECONDS, full_reconcile_seconds
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.actions import StartRollingUpdate, StartUpgrade
-from hotupgrade_operator.rollout import remaining_blocker
+from hotupgrade_operator.rollout import remaining_obstacle
 from tests.unit.rolling import NEW, not_capable, not_injected, rolled
 from tests.unit.world import BAD, GOOD, World, pod, spec, world
 
@@ -241,7 +241,7 @@ def test_resource_shortage_is_retried_before_the_rolling_update() -> None:
         w.finish()
         assert w.seen.status.rejected_revision == ""
         w.wait(10)
-    assert tries == remaining_blocker.MOST_TRIES
+    assert tries == remaining_obstacle.MOST_TRIES
     assert w.condition("Fallback") == ("True", "ResourceShortage")
     rolled(w)
     assert w.revisions() == {NEW}

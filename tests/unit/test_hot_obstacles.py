@@ -112,7 +112,7 @@ def test_hold_waits_two_minutes_for_a_pod_that_starts_with_the_old_image():
 def test_post_start_hook():
     w = following()
     w.change_workload(template=WITH_HOOK)
-    assert_rolled(w, "lifecycle.postStart.exec of container web")
+    assert_rolled(w, "containers[name=web].lifecycle.postStart.exec")
     assert w.added == []
 
 

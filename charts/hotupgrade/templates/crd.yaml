@@ -332,6 +332,13 @@ spec:
                     - Transparent
                     type: string
                     description: 'Auto: Transparent if possible in the pod; otherwise the launcher''s status says why not. Activation: for programs that receive their sockets from a service manager. Signal: for programs that start their successor themselves.'
+                  overlap:
+                    enum:
+                    - Allow
+                    - Auto
+                    - Never
+                    type: string
+                    description: 'Whether the old and the new process may run at the same time. If not, the pods are replaced. Auto: not with the strategy Recreate, a device, a lasting volume that the workload''s rolling update gives to one pod at a time, or a lock that the old process holds in a volume. Allow: they may, in spite of these. Never: they may not.'
                   stopSignal:
                     enum:
                     - SIGABRT

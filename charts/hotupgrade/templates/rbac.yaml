@@ -46,6 +46,10 @@ rules:
   - patch  # gives a second process memory, or a twin a part of the CPU request; an admission policy refuses other changes
 {{- end }}
 - apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  verbs:
+  - get  # access modes: whether two processes may write to a volume
+- apiGroups: [""]
   resources: [limitranges]
   verbs:
   - list  # the limits for the containers boot and agent in a new pod

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, TypeVar
 
 import msgspec
@@ -28,8 +29,15 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.kube.resource import EVENTS, HOT_UPGRADES, PODS, Resource, workloads
-from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.kube.resource import (
+    CLAIMS,
+    EVENTS,
+    HOT_UPGRADES,
+    PODS,
+    Resource,
+    workloads,
+)
+from hotupgrade_operator.kube.workload import Claim, Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 
 T = TypeVar("T")
@@ -162,6 +170,19 @@ class Cluster:
         except msgspec.DecodeError as error:
             raise Refused(f"cannot read {ref.kind} {ref.name}: {error}") from error
 
+    async def with_claims(self, workload: Workload, container: str) -> Workload:
+        """Adds the access modes of its claims, if the user may read all of them."""
+        claims = dict(workload.claims or {})
+        names = workload.template.writable_claims(container) if workload.template else set()
+        for name in names.difference(claims):
+            what = f"read PersistentVolumeClaim {name} in namespace {self._namespace}"
+            try:
+                raw = await get(self._api, what, CLAIMS.path(self._namespace, name))
+            except (NotFound, Refused):
+                return workload
+            claims[name] = _decoded(what, raw, Claim).spec.access_modes
+        return replace(workload, claims=claims)
+
     async def patch_template(self, ref: WorkloadRef, template: Mapping[str, Any]) -> None:
         """Changes the pod template of a workload of apps/v1. Containers are merged by name."""
         what = f"patch {ref.kind} {ref.name} in namespace {self._namespace}"
@@ -186,6 +207,10 @@ class Cluster:
             if not pods.metadata.continue_:
                 return found
             query["continue"] = pods.metadata.continue_
+
+    async def log(self, pod: str, query: Mapping[str, str]) -> bytes:
+        what = f"read the log of {pod} in namespace {self._namespace}"
+        return await get(self._api, what, PODS.path(self._namespace, pod, "log"), query)
 
     async def events(self, name: str) -> list[Event]:
         """The oldest first."""

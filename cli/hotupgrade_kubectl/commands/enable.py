@@ -14,7 +14,7 @@ from rich.console import Console
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
-from hotupgrade_api.resource_status import Phase, PreflightLevel
+from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.client import registry
 from hotupgrade_kubectl.client.api_request import NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
@@ -26,9 +26,10 @@ from hotupgrade_kubectl.lint.pod_fields import Container, Template
 from hotupgrade_kubectl.lint.template import without_nulls
 from hotupgrade_kubectl.output.console import show_line, show_yaml
 from hotupgrade_operator.admission.eligibility import NotInjected
+from hotupgrade_operator.delivery.table import delivery
+from hotupgrade_operator.delivery.way import Facts
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.status.template_checks import template_findings
 
 ARCHITECTURE = "kubernetes.io/arch"
 NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?")  # of an object, and a label's value
@@ -52,7 +53,8 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         whole, workload = decode(raw, Object), read_workload(raw, ref.kind)
         template = msgspec.convert(without_nulls(whole["spec"]["template"]), Template)
         changes = await _find_changes(cluster, asked, template)
-        lines = _explain(template, workload, msgspec.convert(changes.spec, HotUpgradeSpec))
+        spec = msgspec.convert(changes.spec, HotUpgradeSpec)
+        lines = _explain(template, await cluster.with_claims(workload, spec.container), spec)
         if not asked.dry_run:
             await _write(cluster, asked, changes)
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
@@ -98,6 +100,8 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
         wanted["command"] = asked.command or known or await _image_command(template, app)
     if asked.scope:
         wanted["artifact"] = enabling.with_scope(spec.get("artifact"), asked.scope)
+    if asked.overlap:
+        wanted["handoff"] = {**spec.get("handoff", {}), "overlap": asked.overlap.value}
     added = {key: value for key, value in wanted.items() if spec.get(key) != value}
     former = ""
     if existing and "artifact" in added:
@@ -120,10 +124,8 @@ async def _image_command(template: Template, app: Container) -> list[str]:
 
 def _explain(template: Template, workload: Workload, spec: HotUpgradeSpec) -> list[str]:
     """Raises NotInjected if the webhook would leave the pods alone."""
-    lines = enabling.what_goes_hot(template, spec, pods.injection_record(template, spec))
-    found = template_findings(workload.template, spec.container) if workload.template else []
-    problems = (each for each in found if each.level != PreflightLevel.PASSED)
-    return [*lines, *(f"{each.level}: {each.text}" for each in problems)]
+    planned = delivery(Facts(spec, workload))
+    return enabling.what_goes_hot(template, spec, pods.injection_record(template, spec), planned)
 
 
 async def _write(cluster: Cluster, asked: Enable, changes: _Changes) -> None:

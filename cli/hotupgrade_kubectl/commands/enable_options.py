@@ -5,6 +5,7 @@ import shlex
 from dataclasses import dataclass
 
 from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.validation.workload import APPS
 
@@ -21,6 +22,7 @@ class Enable:
     container: str
     command: list[str]
     scope: OciScope | None
+    overlap: Overlap | None
     dry_run: bool
     as_yaml: bool
     seconds: float  # for the operator to accept the HotUpgrade
@@ -33,6 +35,7 @@ def read(arguments: argparse.Namespace) -> Enable:
         container=arguments.container,
         command=arguments.command,
         scope=OciScope(arguments.scope) if arguments.scope else None,
+        overlap=Overlap(arguments.overlap) if arguments.overlap else None,
         dry_run=arguments.dry_run,
         as_yaml=arguments.output == "yaml",
         seconds=arguments.timeout,
@@ -54,6 +57,12 @@ def add_to(command: argparse.ArgumentParser) -> None:
         type=str.capitalize,
         choices=[scope.value for scope in OciScope],
         help="Path (default) copies the app's folder; Image runs the whole new image",
+    )
+    command.add_argument(
+        "--overlap",
+        type=str.capitalize,
+        choices=[each.value for each in Overlap],
+        help="whether two processes may run at a time; default: Auto, and Never for a StatefulSet",
     )
     command.add_argument("--name", default="", help="of the HotUpgrade; default: the workload's")
     command.add_argument("--dry-run", action="store_true", help="change nothing")

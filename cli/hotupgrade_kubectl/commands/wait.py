@@ -11,6 +11,7 @@ from hotupgrade_api.resource import StrategyType
 from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.commands.last_line import with_last_line
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
@@ -47,7 +48,7 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
             async for state in states:
                 why = state.text
                 if state.failed:
-                    raise NotDone(f"{name}: {state.text}")
+                    raise NotDone(f"{name}: {await with_last_line(cluster, name, state.text)}")
                 if state.is_known and state.text != last:
                     show_line(console, f"{name}: {state.text}")
                     last = state.text

@@ -7,10 +7,12 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.artifact import Artifact, OciScope, is_whole_image
+from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME, HotUpgradeSpec
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.pod_fields import Container, Template
+from hotupgrade_operator.delivery.way import Cause, Delivery
 from hotupgrade_operator.kube import service_mesh
 from hotupgrade_operator.model.image_source import TAG, follows_workload
 
@@ -26,6 +28,11 @@ RECORDED = (
 COSTS_OF_TWIN = (
     "Costs: two starts, two drains and two restarts in the pod's count for each upgrade, and a "
     "quota counts the container's limits twice."
+)
+TWO_PROCESSES = (
+    "During an upgrade, two processes have each pod's name and address, and both do background "
+    "work. If the app uses these as its ID (leader election, a registry, MQTT), or must not run "
+    "twice, add --overlap Never."
 )
 
 
@@ -70,10 +77,12 @@ def new_hot_upgrade(name: str, namespace: str, spec: Object) -> Object:
 
 
 def new_spec(kind: str, workload: str) -> Object:
+    # Kubernetes runs one pod with each name of a StatefulSet at a time.
+    overlap = {"overlap": Overlap.NEVER.value} if kind == "StatefulSet" else {}
     return {
         "workloadRef": {"apiVersion": "apps/v1", "kind": kind, "name": workload},
         "artifact": {"source": {"oci": {}}},
-        "handoff": {"keptConnections": "Move"},
+        "handoff": {"keptConnections": "Move", **overlap},
         "strategy": {"earlyStart": {}},
     }
 
@@ -112,7 +121,9 @@ def labelled(workload: Object, name: str) -> Object:
     }
 
 
-def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRecord) -> list[str]:
+def what_goes_hot(
+    template: Template, spec: HotUpgradeSpec, record: InjectionRecord, planned: Delivery
+) -> list[str]:
     """Lines for people. record: of a pod of this template."""
     app = next(each for each in template.spec.containers if each.name == record.container)
     others = [each.name for each in template.spec.containers if each is not app]
@@ -124,10 +135,10 @@ def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRec
         lines.append(
             "If an image changes ENTRYPOINT or CMD, change spec.command of the HotUpgrade."
         )
+    if planned.obstacles or record.no_twin:
+        return [*lines, *_why_not_hot(planned, record)]
     if not follows_workload(spec.artifact):
         lines.append("Goes hot: the version that spec.artifact of the HotUpgrade names.")
-    elif is_whole_image(spec.artifact) and record.no_twin:
-        lines.append(f"Warn: every image gets a rolling update: {record.no_twin}")
     elif is_whole_image(spec.artifact):
         lines += [
             f"Goes hot: any new image of {app.name}, also a new base image or runtime.",
@@ -143,6 +154,17 @@ def what_goes_hot(template: Template, spec: HotUpgradeSpec, record: InjectionRec
         ]
     if record.health and not (spec.health.http_get or spec.health.tcp_socket):
         lines.append(f"Warn: {record.health}")
+    if spec.handoff.checks_overlap:
+        lines.append(TWO_PROCESSES)
+    return [*lines, *(f"Warn: {each.message}" for each in planned.warnings)]
+
+
+def _why_not_hot(planned: Delivery, record: InjectionRecord) -> list[str]:
+    result = "every image gets a rolling update" if planned.way else "no release reaches the pods"
+    reasons = [each.message for each in planned.obstacles] or [record.no_twin]
+    lines = [f"Warn: {result}: {why}" for why in reasons]
+    if any(each.cause is Cause.NO_OVERLAP for each in planned.obstacles):
+        lines.append("To allow two processes, run this command again with --overlap Allow.")
     return lines
 
 

@@ -8,7 +8,7 @@ accepts a pod without it.
 import msgspec
 
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
-from hotupgrade_operator.kube.pod_template import Lifecycle, Present, Volume
+from hotupgrade_operator.kube.pod_template import Lifecycle, Present
 
 
 class _Named(msgspec.Struct, frozen=True):
@@ -43,6 +43,12 @@ class _Mount(msgspec.Struct, frozen=True, rename="camel"):
     name: str
     mount_path: str
     read_only: bool = False
+
+
+class _Volume(msgspec.Struct, frozen=True, rename="camel"):
+    name: str
+    host_path: Present | None = None
+    persistent_volume_claim: Present | None = None
 
 
 class _Variables(msgspec.Struct, frozen=True, rename="camel"):
@@ -105,7 +111,7 @@ class Container(msgspec.Struct, frozen=True, rename="camel"):
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
     containers: list[Container]
     init_containers: list[Container] = []
-    volumes: list[Volume] = []
+    volumes: list[_Volume] = []
     resources: _Resources = _Resources()
     image_pull_secrets: list[_Reference] = []
     node_selector: dict[str, str] = {}

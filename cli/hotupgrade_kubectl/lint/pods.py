@@ -1,7 +1,9 @@
-"""Pure: checks a HotUpgrade with its workload: whether the webhook would inject the pods.
+"""Pure: checks a HotUpgrade with its workload: whether its pods are injected and go hot.
 
-It calls the function that the webhook uses.
+It calls the functions that the operator uses.
 """
+
+from dataclasses import replace
 
 import msgspec
 
@@ -20,6 +22,10 @@ from hotupgrade_kubectl.lint.template import Object, pod_of, without_nulls
 from hotupgrade_operator.admission.eligibility import NotInjected, port_conflict
 from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.admission.injection import Injection
+from hotupgrade_operator.delivery.table import delivery
+from hotupgrade_operator.delivery.way import Facts
+from hotupgrade_operator.kube.workload import Claim, Workload
+from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.validation.workload import (
     ARTIFACT_VARIABLE,
     WORKLOADS,
@@ -60,10 +66,30 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
     found += _replaces(hot_upgrade, template, record.container, spec)
-    if record.no_twin:
-        message = f"the pods get no twin, so each image needs a rolling update: {record.no_twin}"
-        found.append(workload.finding(CONTAINERS, message, severity=Severity.WARNING))
+    planned = delivery(Facts(spec, workload_of(workload, spec, rest)))
+    warnings = [f"no release goes hot: {each.message}" for each in planned.obstacles if each.check]
+    if record.no_twin and not warnings:
+        warnings.append(f"no release goes hot, because the pods get no twin: {record.no_twin}")
+    warnings += [each.message for each in planned.warnings]
+    found += [workload.finding(CONTAINERS, each, severity=Severity.WARNING) for each in warnings]
     return [*found, *_probes(workload, record, spec)]
+
+
+def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Workload:
+    """With the access modes of its claims, if the files have all of them. Without a template if the
+    API server would refuse it."""
+    whole = {"metadata": {}, "spec": without_nulls(document.value.get("spec"))}
+    try:
+        workload = read_workload(msgspec.json.encode(whole), document.kind)
+        claims = {}
+        for name in workload.template.writable_claims(spec.container) if workload.template else ():
+            claim = rest.find("", "PersistentVolumeClaim", document.namespace, name)
+            if claim is None:
+                return workload
+            claims[name] = msgspec.convert(without_nulls(claim.value), Claim).spec.access_modes
+    except (msgspec.DecodeError, TypeError):
+        return Workload()
+    return replace(workload, claims=claims)
 
 
 def injection_record(template: Template, spec: HotUpgradeSpec) -> InjectionRecord:

@@ -14,12 +14,12 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_kubectl.lint.template import without_nulls
+from hotupgrade_kubectl.lint.pods import workload_of
 from hotupgrade_kubectl.preflight.findings import not_checked, of_manifest
 from hotupgrade_kubectl.preflight.routes import Routes
-from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.pod_template import PodTemplate
-from hotupgrade_operator.status.preflight_check import PreflightCheck
+from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 
 
 class NotChecked(CommandFailed):
@@ -52,32 +52,34 @@ async def by_manifest(
         return None
     namespace = hot_upgrade.namespace or namespace
     cluster = Cluster(api, namespace)
-    template = _of_files(hot_upgrade, spec, rest) or await _of_cluster(cluster, spec)
+    workload = _of_files(hot_upgrade, spec, rest) or await _of_cluster(cluster, spec)
+    workload = await cluster.with_claims(workload, spec.container)
     labelled = await cluster.pods(hot_upgrade.name)
     pods = [pod for pod in labelled if pod.is_of(spec.workload_ref)]
     try:
         applied = await cluster.hot_upgrade(hot_upgrade.name)
     except NotFound:
         applied = None
-    findings = of_manifest(spec, template, pods, applied)
+    findings = of_manifest(spec, workload, pods, applied)
+    template = workload.template
     if template is not None and all(finding.check != PreflightCheck.ROUTES for finding in findings):
         labels = template.template.metadata.labels or None  # empty for a custom workload
         findings += await Routes(cluster, hot_upgrade, rest, labels).findings(spec)
     return Preflight(f"{namespace}/{hot_upgrade.name}", findings)
 
 
-def _of_files(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> PodTemplate | None:
+def _of_files(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> Workload | None:
     """The files take precedence over the cluster: they will be applied."""
     ref = spec.workload_ref
     group = ref.api_version.rpartition("/")[0]
     found = rest.find(group, ref.kind, hot_upgrade.namespace, ref.name)
-    return pod_template.read(msgspec.json.encode(without_nulls(found.value))) if found else None
+    return workload_of(found, spec, rest) if found else None
 
 
-async def _of_cluster(cluster: Cluster, spec: HotUpgradeSpec) -> PodTemplate | None:
+async def _of_cluster(cluster: Cluster, spec: HotUpgradeSpec) -> Workload:
     if spec.workload_ref.api_version != "apps/v1":
-        return PodTemplate()  # a custom workload: only its pods are checked
+        return Workload(template=PodTemplate())  # a custom workload: only its pods are checked
     try:
-        return pod_template.read(await cluster.workload(spec.workload_ref))
+        return await cluster.read_workload(spec.workload_ref)
     except NotFound:
-        return None
+        return Workload(found=False)

@@ -8,8 +8,10 @@ from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.admission import drift
-from hotupgrade_operator.kube.pod_template import PodTemplate
-from hotupgrade_operator.status.preflight_check import PreflightCheck
+from hotupgrade_operator.delivery.table import delivery
+from hotupgrade_operator.delivery.way import Facts
+from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.status.template_checks import template_findings
 
 # Checks that need the agents, or all NetworkPolicies of the namespaces: only the operator runs
@@ -37,13 +39,12 @@ def not_checked(hot_upgrade: HotUpgrade) -> str:
 
 def of_manifest(
     spec: HotUpgradeSpec,
-    template: PodTemplate | None,
+    workload: Workload,
     pods: Sequence[Pod],
     applied: HotUpgrade | None,
 ) -> list[PreflightFinding]:
-    """template: the workload's; None if there is no workload. applied: the HotUpgrade with this
-    name in the cluster, with the operator's findings."""
-    if template is None:
+    """applied: the HotUpgrade with this name in the cluster, with the operator's findings."""
+    if workload.template is None:
         ref = spec.workload_ref
         why = f"{ref.kind} {ref.name} is neither in the cluster nor in these files"
         return [PreflightFinding(check=WORKLOAD, level=PreflightLevel.BLOCK.value, message=why)]
@@ -52,7 +53,8 @@ def of_manifest(
         if applied and not not_checked(applied)
         else _without_operator(pods, spec)
     )
-    return [*found, *template_findings(template, spec.container)]
+    facts = Facts(spec, workload)
+    return [*found, *template_findings(facts, delivery(facts))]
 
 
 def _of_operator(applied: HotUpgrade, spec: HotUpgradeSpec) -> Iterator[PreflightFinding]:

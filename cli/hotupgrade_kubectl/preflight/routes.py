@@ -17,9 +17,9 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
 from hotupgrade_operator.kube.resource import SERVICES, Resource
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.traffic_view import CANARY, STABLE
 from hotupgrade_operator.status.preflight import route_finding
-from hotupgrade_operator.status.preflight_check import PreflightCheck
 from hotupgrade_operator.traffic import gateway_types, istio_types
 from hotupgrade_operator.traffic.gateway_route import GatewayRoute
 from hotupgrade_operator.traffic.gateway_types import HttpRoute, Service

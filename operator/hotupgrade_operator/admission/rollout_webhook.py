@@ -7,9 +7,7 @@ from aiohttp import web
 
 from hotupgrade_api.resource import (
     LABEL_NAME,
-    ArtifactRequires,
     HotUpgradeSpec,
-    StrategyType,
 )
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_operator.admission.admission_review import (
@@ -23,8 +21,12 @@ from hotupgrade_operator.admission.admission_review import (
 from hotupgrade_operator.admission.hold import hold
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.delivery.table import delivery
+from hotupgrade_operator.delivery.way import Facts, Way
 from hotupgrade_operator.kube.app_container import app_container
+from hotupgrade_operator.kube.field_names import changed_fields
 from hotupgrade_operator.kube.rollout_hold import is_labelled
+from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload
 
 log = logging.getLogger("hotupgrade.operator")
@@ -81,6 +83,8 @@ class RolloutWebhook:
         spec = resource.read_spec() if resource else None
         if spec is None or not _follows(spec, workload):
             return workload
+        if not is_labelled(before) and await self._rolls(request, before, spec):
+            return hold(before, workload, hot_upgrade="", container="")
         names = [container["name"] for container in template["spec"]["containers"]]
         container = app_container(names, spec.container)
         user = request.user_info.username[:MAX_USER_CHARACTERS]
@@ -91,12 +95,21 @@ class RolloutWebhook:
             else workload
         )
 
+    async def _rolls(self, request: Request, before: Object, spec: HotUpgradeSpec) -> bool:
+        """Whether the rollout is left to Kubernetes at once."""
+        after = request.object
+        if before["spec"]["template"] == after["spec"]["template"]:
+            return False  # there is no rollout
+        workload = read_workload(msgspec.json.encode(after), after["kind"])
+        workload = await self._cluster.claims.added_to(workload, request.namespace, spec)
+        found = delivery(Facts(spec, workload, changed_fields(before, after)))
+        # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
+        # the operator finds again.
+        is_gated = bool(spec.strategy.steps) and all(each.check for each in found.obstacles)
+        return found.way is Way.ROLLING and not is_gated
+
 
 def _follows(spec: HotUpgradeSpec, workload: Object) -> bool:
-    """Whether the HotUpgrade follows this workload's image, and may upgrade its pods hot."""
-    artifact, ref = spec.artifact, spec.workload_ref
-    if artifact is None or not follows_workload(artifact):
-        return False
-    hot = spec.strategy.type is not StrategyType.ROLLING_UPDATE
-    hot = hot and artifact.requires is not ArtifactRequires.RESTART
-    return hot and (ref.kind, ref.name) == (workload["kind"], workload["metadata"]["name"])
+    ref = spec.workload_ref
+    is_named = (ref.kind, ref.name) == (workload["kind"], workload["metadata"]["name"])
+    return is_named and follows_workload(spec.artifact)

@@ -1,5 +1,7 @@
 """The messages to agents that a plan's actions stand for, and their lines in the audit log."""
 
+from msgspec.structs import replace
+
 from hotupgrade_api.agent_messages import (
     OwnerUpdate,
     PromoteRequest,
@@ -38,7 +40,7 @@ def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
         id=action.id,
         artifact=target.artifact,
         version=target.version,
-        handoff=seen.spec.handoff,
+        handoff=replace(seen.spec.handoff, rollback_window_seconds=seen.window_seconds),
         health=seen.spec.health,
         hold=action.hold,
         configuration=action.configuration,

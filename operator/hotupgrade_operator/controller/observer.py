@@ -6,6 +6,7 @@ import msgspec
 
 from hotupgrade_api.agent_messages import trust_digest
 from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.admission.inject import without_injection
 from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import Agents
@@ -14,8 +15,10 @@ from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.agent_poller import AgentPoller
 from hotupgrade_operator.controller.autoscaler_observer import AutoscalerObserver
 from hotupgrade_operator.controller.pod_observer import PodObserver
+from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation, Refusal
@@ -24,6 +27,7 @@ from hotupgrade_operator.validation.accepted_spec import accepted_spec, with_acc
 from hotupgrade_operator.validation.analysis_templates import template_names, with_templates
 from hotupgrade_operator.validation.image_source import with_resolved_image
 from hotupgrade_operator.validation.spec import decode_problem
+from hotupgrade_operator.validation.workload import APPS
 
 
 class Observer:
@@ -44,6 +48,7 @@ class Observer:
         self._routes = routes
         self._autoscalers = AutoscalerObserver(cluster.autoscalers)
         self._pod_observers: dict[ObjectKey, PodObserver] = {}
+        self._templates: dict[ObjectKey, tuple[str, PodTemplate | None]] = {}  # with a pod's UID
 
     async def read_hot_upgrade(self, namespace: str, name: str) -> HotUpgradeObject | None:
         """None if it does not exist. Raises ApiError."""
@@ -63,6 +68,7 @@ class Observer:
                 Refusal(Reason.INVALID_SPEC, decode_problem(error)),
             )
         workload = await self._workload(namespace, name, spec.workload_ref)
+        workload = await self._cluster.claims.added_to(workload, namespace, spec)
         seen = Observation(
             namespace=namespace,
             name=name,
@@ -101,6 +107,7 @@ class Observer:
     def forget(self, key: ObjectKey) -> None:
         """Call it when the HotUpgrade is deleted."""
         self._pod_observers.pop(key, None)
+        self._templates.pop(key, None)
         self._cluster.workloads.remove_reader(key)
         self.agents.forget_failure(key)
 
@@ -117,7 +124,23 @@ class Observer:
         adopted = await self._cluster.adopted_replica_sets(namespace, ref, replica_sets)
         known = self._pods.uids_of(namespace, name)
         workload = await self._cluster.workloads.read((namespace, name), ref, known)
+        if ref.api_version != APPS:
+            template = await self._template_of_pod((namespace, name), ref)
+            workload = replace(workload, template=template)
         return replace(workload, adopted=adopted)
+
+    async def _template_of_pod(self, key: ObjectKey, ref: WorkloadRef) -> PodTemplate | None:
+        """The operator may not read a custom workload, so its newest pod shows what it asks for."""
+        pods = self._pods.pods_of_workload(*key, ref, frozenset())
+        newest = max(pods, key=lambda pod: pod.metadata.creation_timestamp, default=None)
+        uid, template = self._templates.get(key, ("", None))
+        if newest is None or newest.metadata.uid == uid:
+            return template
+        if whole := await self._cluster.read_whole_pod(newest):
+            workload = {"spec": {"template": without_injection(whole)}}
+            template = pod_template.read(msgspec.json.encode(workload))
+            self._templates[key] = (newest.metadata.uid, template)
+        return template
 
     def _trust_digest(self) -> str:
         return trust_digest(self._certificates.identity.bundle.decode())

@@ -102,7 +102,7 @@ class Reconciler:
         least = min(len(seen.pods) * POD_SECONDS, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
             # The first wave may be as short as this pause, so the next one does not wait for both.
-            wave = first_wave_left(seen.spec, status, datetime.now(UTC)) or CHANGING_SECONDS
+            wave = first_wave_left(seen, status, datetime.now(UTC)) or CHANGING_SECONDS
             return max(min(CHANGING_SECONDS, wave), least)
         return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
 

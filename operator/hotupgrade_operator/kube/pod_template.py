@@ -1,9 +1,12 @@
-"""The fields of a workload's pod template that matter when two processes run in one container."""
+"""The fields of a workload and its pod template that decide how a release is delivered."""
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.kube.app_container import app_container
+
+POD_SPEC = "spec.template.spec"
+CLAIM_TEMPLATE = "volumeClaimTemplate"  # as a VolumeSource.kind
 
 
 class Present(msgspec.Struct, frozen=True):
@@ -35,12 +38,24 @@ class Lifecycle(msgspec.Struct, frozen=True, rename="camel"):
 class Port(msgspec.Struct, frozen=True, rename="camel"):
     container_port: int = 0
     protocol: str = "TCP"
+    host_port: int = 0
 
 
 class Mount(msgspec.Struct, frozen=True, rename="camel"):
     name: str = ""
     mount_path: str = ""
     read_only: bool = False
+    sub_path_expr: str = ""
+
+
+class _Resources(msgspec.Struct, frozen=True):
+    limits: dict[str, str | float] = {}
+    requests: dict[str, str | float] = {}
+    claims: tuple[Present, ...] = ()
+
+
+class _RestartRule(msgspec.Struct, frozen=True):
+    action: str = ""
 
 
 class Container(msgspec.Struct, frozen=True, rename="camel"):
@@ -51,12 +66,25 @@ class Container(msgspec.Struct, frozen=True, rename="camel"):
     startup_probe: Probe = Probe()
     lifecycle: Lifecycle = Lifecycle()
     volume_mounts: tuple[Mount, ...] = ()
+    volume_devices: tuple[Present, ...] = ()
+    resources: _Resources = _Resources()
+    restart_policy: str = ""
+    restart_policy_rules: tuple[_RestartRule, ...] = ()
+
+    @property
+    def path(self) -> str:
+        """In the workload, if it is a regular container."""
+        return f"{POD_SPEC}.containers[name={self.name}]"
 
 
-class Volume(msgspec.Struct, frozen=True, rename="camel"):
-    name: str
-    host_path: Present | None = None
-    persistent_volume_claim: Present | None = None
+class VolumeSource(msgspec.Struct, frozen=True, rename="camel"):
+    """The fields of any kind of volume. kind: its key in the volume, such as emptyDir."""
+
+    kind: str = "emptyDir"
+    read_only: bool = False
+    claim_name: str = ""
+    type: str = ""  # of a hostPath
+    pull_policy: str = ""  # of an image
 
 
 class _Claim(msgspec.Struct, frozen=True):
@@ -67,9 +95,39 @@ class _ClaimTemplate(msgspec.Struct, frozen=True):
     metadata: _Claim = _Claim()
 
 
-class PodSpec(msgspec.Struct, frozen=True):
+class _Gate(msgspec.Struct, frozen=True, rename="camel"):
+    condition_type: str = ""
+
+
+class _Terms(msgspec.Struct, frozen=True, rename="camel"):
+    required_during_scheduling_ignored_during_execution: tuple[Present, ...] = ()
+
+
+class _Affinity(msgspec.Struct, frozen=True, rename="camel"):
+    pod_anti_affinity: _Terms = _Terms()
+
+
+class PodSpec(msgspec.Struct, frozen=True, rename="camel"):
     containers: tuple[Container, ...] = ()
-    volumes: tuple[Volume, ...] = ()
+    init_containers: tuple[Container, ...] = ()
+    volumes: tuple[dict[str, str | VolumeSource], ...] = ()  # the name, and one source
+    readiness_gates: tuple[_Gate, ...] = ()
+    affinity: _Affinity = _Affinity()
+
+    @property
+    def may_share_node(self) -> bool:
+        """Whether nothing is known that keeps two such pods on different nodes."""
+        apart = self.affinity.pod_anti_affinity.required_during_scheduling_ignored_during_execution
+        return not apart and not any(p.host_port for c in self.containers for p in c.ports)
+
+
+class _RollingUpdate(msgspec.Struct, frozen=True, rename="camel"):
+    max_surge: int | str | None = None
+
+
+class _Strategy(msgspec.Struct, frozen=True, rename="camel"):
+    type: str = "RollingUpdate"
+    rolling_update: _RollingUpdate = _RollingUpdate()
 
 
 class _TemplateMetadata(msgspec.Struct, frozen=True):
@@ -86,6 +144,9 @@ class PodTemplate(msgspec.Struct, frozen=True, rename="camel"):
 
     template: _Template = _Template()
     volume_claim_templates: tuple[_ClaimTemplate, ...] = ()
+    strategy: _Strategy = _Strategy()  # of a Deployment
+    update_strategy: _Strategy = _Strategy()  # of the sets
+    min_ready_seconds: int = 0
 
     def app(self, container: str) -> Container | None:
         """The container that is upgraded. container: spec.container."""
@@ -93,15 +154,34 @@ class PodTemplate(msgspec.Struct, frozen=True, rename="camel"):
         name = app_container([each.name for each in containers], container)
         return next((each for each in containers if each.name == name), None)
 
-    def lasting_volumes(self) -> frozenset[str]:
-        """The names of the volumes that outlive the pod, so that damage to their files would
-        last."""
-        lasting = {
-            volume.name
+    def mounts(self, container: Container) -> list[tuple[Mount, VolumeSource]]:
+        """A claim template takes the place of a volume with its name."""
+        sources = {
+            volume.get("name"): msgspec.structs.replace(source, kind=kind)
             for volume in self.template.spec.volumes
-            if volume.host_path is not None or volume.persistent_volume_claim is not None
+            for kind, source in volume.items()
+            if isinstance(source, VolumeSource)
         }
-        return frozenset(lasting | {claim.metadata.name for claim in self.volume_claim_templates})
+        for claim in self.volume_claim_templates:
+            sources[claim.metadata.name] = VolumeSource(CLAIM_TEMPLATE)
+        return [(each, sources.get(each.name, VolumeSource())) for each in container.volume_mounts]
+
+    def writable_mounts(self, container: Container) -> list[tuple[Mount, VolumeSource]]:
+        """Those without `readOnly`."""
+        return [(m, s) for m, s in self.mounts(container) if not (m.read_only or s.read_only)]
+
+    def writable_claims(self, container: str) -> set[str]:
+        """The names of the app's PersistentVolumeClaims. container: spec.container."""
+        mounts = self.writable_mounts(app) if (app := self.app(container)) else []
+        return {source.claim_name for _, source in mounts if source.claim_name}
+
+    def surges(self, kind: str) -> bool:
+        """Whether a rolling update starts a new pod while the one that it replaces runs."""
+        is_deployment = kind == "Deployment"
+        strategy = self.strategy if is_deployment else self.update_strategy
+        surge = strategy.rolling_update.max_surge
+        allowed = is_deployment if surge is None else surge not in (0, "0%")
+        return allowed and strategy.type == "RollingUpdate"
 
 
 class _Workload(msgspec.Struct, frozen=True):

@@ -3,11 +3,23 @@
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
+import msgspec
+
 from hotupgrade_api.upgrade_record import Author
 from hotupgrade_operator.kube.env_expansion import Environment
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.rollout_hold import Hold
 from hotupgrade_operator.kube.template_settings import TemplateSettings
+
+
+class _ClaimSpec(msgspec.Struct, frozen=True, rename="camel"):
+    access_modes: tuple[str, ...] = ()
+
+
+class Claim(msgspec.Struct, frozen=True):
+    """A PersistentVolumeClaim."""
+
+    spec: _ClaimSpec = _ClaimSpec()
 
 
 @dataclass(frozen=True)
@@ -54,3 +66,6 @@ class Workload:
     # ReplicaSets that a Deployment owns though it did not create them.
     adopted: frozenset[str] = frozenset()
     template: PodTemplate | None = None  # None if it could not be read
+    fields: frozenset[str] = frozenset()  # see field_names.py
+    # The access modes of the claims that the app writes to. None: they were not looked up.
+    claims: Mapping[str, tuple[str, ...]] | None = None

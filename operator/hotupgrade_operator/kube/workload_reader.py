@@ -9,6 +9,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
 from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
+from hotupgrade_operator.kube.field_names import present_fields
 from hotupgrade_operator.kube.managed_fields import ManagedFields, image_author, template_writers
 from hotupgrade_operator.kube.object_references import object_names
 from hotupgrade_operator.kube.pod_template import Present
@@ -148,6 +149,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         template_writers=template_writers(managed),
         image_authors={each.name: image_author(managed, each.name) for each in containers},
         template=pod_template.read(raw),
+        fields=present_fields(whole),
     )
 
 

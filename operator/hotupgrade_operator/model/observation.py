@@ -206,3 +206,19 @@ class Observation:
     def template_image(self) -> str:
         name = self.template_container
         return next((each.image for each in self.workload.containers if each.name == name), "")
+
+    @property
+    def min_ready_seconds(self) -> int:
+        """For so long a version must be ready before the workload gives up an old pod for it."""
+        return self.workload.template.min_ready_seconds if self.workload.template else 0
+
+    @property
+    def window_seconds(self) -> int:
+        """The rollback window."""
+        return max(self.spec.handoff.rollback_window_seconds, self.min_ready_seconds)
+
+    @property
+    def first_wave_seconds(self) -> int:
+        """How long the first wave of an early start serves alone."""
+        early = self.spec.strategy.early_start
+        return max(early.first_wave_seconds, self.min_ready_seconds) if early else 0

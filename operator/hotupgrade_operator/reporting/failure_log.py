@@ -9,7 +9,7 @@ import re
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 
 from msgspec.structs import replace
 
@@ -25,6 +25,8 @@ MAX_LINE_CHARACTERS = 500
 MAX_CHARACTERS = 16_000
 LATE_SECONDS = 0.5  # a line gets its time when the container runtime reads it
 OF_LAUNCHER = '{"component":"launcher"'
+ROLLED_BACK = '"taken back"'  # the launcher's event
+BEFORE = timedelta(seconds=60)  # shows what the old process usually writes
 WORD_WITH_DIGIT = re.compile(r"(?<![\w.:/+-])(?=[A-Za-z_.:/+-]*\d)[\w.:/+-]+")
 # With other reasons, no new process has run.
 OF_PROCESS = (
@@ -91,6 +93,16 @@ def with_lines(
     if left_out := len(texts) - len(unusual):
         note += f"; {left_out} lines like those before the upgrade are left out"
     return replace(log, note=note, lines=lines)
+
+
+def last_line(lines: Sequence[Line], since: str) -> str:
+    """Of a process whose upgrade began at this time, and that the launcher has rolled back."""
+    ends = [each.time for each in lines if OF_LAUNCHER in each.text and ROLLED_BACK in each.text]
+    if not ends:
+        return ""
+    # The runtime reads stdout and stderr separately, so the app's line may come after that one.
+    until = _time(ends[-1].timestamp() + LATE_SECONDS)
+    return "".join(with_lines(FailureLog(since=since, until=until), lines, lines, 1).lines)
 
 
 def _failed_pod(seen: Observation, rejection: Rejection, now: datetime) -> FailureLog:

@@ -2,7 +2,7 @@
 
 import asyncio
 from contextlib import suppress
-from datetime import datetime, timedelta
+from datetime import datetime
 
 from kubernetes.aio import client
 from msgspec.structs import replace
@@ -13,9 +13,14 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient, Query
 from hotupgrade_operator.kube.resource import PODS
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.reporting.failure_log import LATE_SECONDS, Line, read_lines, with_lines
+from hotupgrade_operator.reporting.failure_log import (
+    BEFORE,
+    LATE_SECONDS,
+    Line,
+    read_lines,
+    with_lines,
+)
 
-BEFORE = timedelta(seconds=60)  # shows what the old process usually writes
 MAX_BYTES = 1 << 20  # of each request
 TAIL_LINES = 2000
 MAX_AT_ONCE = 4

@@ -22,7 +22,7 @@ def desired_traffic(
         return None
     if any(standing is Standing.SUPERSEDED for _, standing in standings):
         return None  # pods of a new image have neither revision: no route would select them
-    pods = upgradable(seen.spec, standings)
+    pods = upgradable(seen, standings)
     if decision.goal is Goal.ROLL_BACK:
         there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
         if all(pod.revision_label == target.revision for pod in there):
@@ -30,7 +30,7 @@ def desired_traffic(
         return DesiredTraffic(
             target.revision, desired.target.revision, 0, 0, pods, may_increase=False
         )
-    stage = current_stage(seen.spec, status, target, standings)
+    stage = current_stage(seen, status, target, standings)
     if stage.route is None:
         return None
     may_increase = decision.goal is Goal.UPGRADE
@@ -45,7 +45,7 @@ def has_third_revision(
     replaced by the next. No route selects them, so they go back to the stable revision first."""
     if not changes_routes(seen.spec):
         return False
-    if current_stage(seen.spec, status, target, standings).route is None:
+    if current_stage(seen, status, target, standings).route is None:
         return False
     routed = (status.stable_revision, target.revision)
     return any(

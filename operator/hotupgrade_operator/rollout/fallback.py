@@ -9,15 +9,15 @@ one rolling update, and a restarted operator sees that it was started.
 from dataclasses import dataclass
 from datetime import datetime
 
-from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
+from hotupgrade_operator.delivery.table import may_roll
+from hotupgrade_operator.delivery.way import Obstacle
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.rollout import repeated_rollout
-from hotupgrade_operator.rollout.blockers import Blocker, Cause
-from hotupgrade_operator.rollout.remaining_blocker import remaining_blocker
+from hotupgrade_operator.rollout.remaining_obstacle import remaining_obstacle
 
 FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)
 
@@ -47,7 +47,7 @@ def find_fallback(
 ) -> Fallback | None:
     """None: hot upgrades go on, or every pod is finished."""
     left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
-    if not left or seen.spec.strategy.type is StrategyType.HOT_ONLY:
+    if not left or not may_roll(seen.spec):
         return None
     if rollback and seen.workload.held:
         return None  # a rolling update would bring the rejected image
@@ -59,10 +59,10 @@ def find_fallback(
         pod = min(left, key=lambda each: each[0].ready)[0]
         message = f"{len(left)} pods are not replaced or not ready yet; one is {pod.name}"
         return Fallback(Reason.ROLLOUT_UNDER_WAY, message, token, rolled)
-    blocker = remaining_blocker(seen, status, target, left, rollback, now)
-    if blocker is None:
+    obstacle = remaining_obstacle(seen, status, target, left, rollback, now)
+    if obstacle is None:
         return None
-    return _for_blocker(blocker, seen, rollout, rolled, left[0][0].name, now)
+    return _for_obstacle(obstacle, seen, rollout, rolled, left[0][0].name, now)
 
 
 def token_of(uid: str, status: HotUpgradeStatus, target: Target) -> str:
@@ -71,14 +71,12 @@ def token_of(uid: str, status: HotUpgradeStatus, target: Target) -> str:
     return f"{target.revision}.{uid.partition('-')[0]}.{status.attempt}"
 
 
-def _for_blocker(
-    blocker: Blocker, seen: Observation, rollout: Rollout, rolled: bool, pod: str, now: datetime
+def _for_obstacle(
+    obstacle: Obstacle, seen: Observation, rollout: Rollout, rolled: bool, pod: str, now: datetime
 ) -> Fallback:
-    reason, message = blocker.cause.value, blocker.message
-    if blocker.cause is Cause.REQUIRES_RESTART and seen.image.refused:
-        message = seen.image.refused
+    reason, message = obstacle.cause.value, obstacle.message
     impossible, by_user = "", False
-    if blocker.lasting:
+    if obstacle.lasting:
         impossible = f"a new pod would have the same problem: {message}"
     elif rolled:
         impossible = f"the rolling update did not help {pod}: {message}"

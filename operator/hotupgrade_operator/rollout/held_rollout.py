@@ -3,9 +3,9 @@
 from datetime import datetime
 
 from hotupgrade_api.plain_text import one_line
-from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.kube.rollout_hold import FAILED, UPGRADING, WAITING
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import ReleaseWorkload, ReportHold
@@ -36,7 +36,7 @@ def actions(
     elif release := _release(seen, decision, state.status.stable_revision, state.standings):
         return [] if release.upgraded and _old_pod_starts(seen, now) else [release]
     else:
-        overdue = is_overdue(seen.spec, state.status, seen.generation, state.standings, now)
+        overdue = is_overdue(seen, state.status, seen.generation, state.standings, now)
         is_stuck = seen.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
         wanted = WAITING if is_stuck else UPGRADING
     if workload.hold is None or workload.hold_state == wanted:
@@ -77,7 +77,7 @@ def _cannot_be_pulled(seen: Observation, now: datetime) -> bool:
     if seen.refusal is None or seen.refusal.reason is not Reason.IMAGE_UNAVAILABLE:
         return False
     hold = seen.workload.hold
-    if seen.spec.strategy.type is StrategyType.HOT_ONLY or (hold and hold.image == hold.good_image):
+    if not may_roll(seen.spec) or (hold and hold.image == hold.good_image):
         return False
     return any(
         (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
@@ -126,6 +126,6 @@ def _none_can_be_upgraded(seen: Observation, standings: Standings) -> bool:
     started = [(pod, where) for pod, where in standings if where is not Standing.ABSENT]
     if not started:
         return True
-    if seen.spec.strategy.type is StrategyType.HOT_ONLY or any(pod.responds for pod, _ in started):
+    if not may_roll(seen.spec) or any(pod.responds for pod, _ in started):
         return False
     return any(where is Standing.NOT_INJECTED or pod.needs_replacement for pod, where in started)

@@ -109,7 +109,7 @@ def _is_overdue(
     if state.is_rolling_update and fallback and fallback.token != status.rolled_token:
         return False
     rollback = decision.goal is Goal.ROLL_BACK
-    return is_overdue(seen.spec, status, desired.generation, state.standings, now, rollback)
+    return is_overdue(seen, status, desired.generation, state.standings, now, rollback)
 
 
 def _due_queries(

@@ -5,6 +5,7 @@ from datetime import datetime
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.metric_kinds import scraped
+from hotupgrade_operator.delivery.table import may_overlap, pod_obstacles
 from hotupgrade_operator.kube.timestamps import EPOCH
 from hotupgrade_operator.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -12,7 +13,6 @@ from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings, holds
 from hotupgrade_operator.model.standings import stable_target
 from hotupgrade_operator.rollout import waves
-from hotupgrade_operator.rollout.blockers import find_blockers
 from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, weight_of
 from hotupgrade_operator.rollout.resizes import start_with_room
 from hotupgrade_operator.rollout.stage import Stage, current_stage, wave_size
@@ -33,14 +33,14 @@ def upgrade(
 ) -> list[PodAction]:
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit."""
-    stage = current_stage(seen.spec, status, target, standings)
-    promotes = window_is_over(seen.spec, status, now) or not stage.held
-    blockers = find_blockers(seen.spec, standings)
-    pods = counted(standings) - len(blockers)
+    stage = current_stage(seen, status, target, standings)
+    promotes = window_is_over(seen, status, now) or not stage.held
+    obstacles = pod_obstacles(seen, standings)
+    pods = counted(standings) - len(obstacles)
     at_once = status.going_back or seen.spec.strategy.early_start is not None
     free = _free_places(status, stage, standings, pods if at_once else wave_size(seen.spec, pods))
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
-    wave = dark if promotes else waves.next_flips(seen.spec, status, standings, dark, now)
+    wave = dark if promotes else waves.next_flips(seen, status, standings, dark, now)
     flips = {pod.name for pod in wave}
     actions: list[PodAction] = []
     for pod, standing in standings:
@@ -53,8 +53,9 @@ def upgrade(
         elif not may_start(seen, status, pod, standing, target, now):
             continue
         elif standing is Standing.FAILED:  # a retry, which needs no free place
-            actions += start_with_room(seen, status, pod, target, stage.held)
-        elif free > 0 and pod.name not in blockers:
+            if may_overlap(seen):
+                actions += start_with_room(seen, status, pod, target, stage.held)
+        elif free > 0 and pod.name not in obstacles:
             free -= 1
             actions += start_with_room(seen, status, pod, target, stage.held)
     return actions
@@ -64,13 +65,15 @@ def roll_back(
     seen: Observation, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """All pods at once. A blocked pod that is not ready is rolled back hot all the same: it has
-    nothing to lose, and a StatefulSet would wait for it before it replaces others."""
-    blockers = find_blockers(seen.spec, standings)
+    nothing to lose, and a StatefulSet would wait for it before it replaces others. That does
+    not apply where a second process could damage data."""
+    obstacles = pod_obstacles(seen, standings)
+    alone = not may_overlap(seen)
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(status, pod)
         may = may_start(seen, status, pod, standing, target, now)
-        if may and (pod.name not in blockers or not pod.ready):
+        if may and (pod.name not in obstacles or not (pod.ready or alone)):
             actions += start_with_room(seen, status, pod, target, hold=False)
     return actions
 

@@ -1,19 +1,18 @@
 """Counts pods by their standing."""
 
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.delivery.table import pod_obstacles
+from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.standing import Standing, Standings
-from hotupgrade_operator.rollout.blockers import find_blockers
 
 SERVING = (Standing.DONE, Standing.HELD)
 IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
 NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 
 
-def upgradable(spec: HotUpgradeSpec, standings: Standings) -> int:
+def upgradable(seen: Observation, standings: Standings) -> int:
     """How many pods can be upgraded hot, or were."""
-    return counted(standings) - len(find_blockers(spec, standings))
+    return counted(standings) - len(pod_obstacles(seen, standings))
 
 
 def counted(standings: Standings) -> int:

@@ -4,18 +4,19 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Desired
 from hotupgrade_operator.model.standing import (
     Standing,
     Standings,
+    failed_hand_over,
+    fetch_failed,
     found_other_libraries,
 )
 from hotupgrade_operator.rollout import analysis_step
-from hotupgrade_operator.rollout.blockers import copy_failed, hand_over_failed
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.fallback import token_of
 from hotupgrade_operator.rollout.image_copies import copy_problem
@@ -39,15 +40,16 @@ def find_rejection(
 ) -> Rejection | None:
     """The first failed pod, then the analysis, then the deadline."""
     revision = desired.target.revision
-    hot_only = seen.spec.strategy.type is StrategyType.HOT_ONLY
+    hot_only = not may_roll(seen.spec)
     rolls_instead = bool(seen.followed_image) and not hot_only  # a new pod needs no copy
     for pod, standing in standings:
         progress = pod.agent.progress if pod.agent else None
         # Only a workload with the program's image gives its new pods the libraries of that.
         lasting = found_other_libraries(pod) is not None and not seen.followed_image
-        if hand_over_failed(pod, standing) and not (hot_only or lasting):
+        by_pod = failed_hand_over(pod) or found_other_libraries(pod)
+        if standing is Standing.FAILED and by_pod and not (hot_only or lasting):
             continue  # the new version may be good: a rolling update brings it to the pod
-        if rolls_instead and copy_failed(pod, standing):
+        if standing is Standing.FAILED and rolls_instead and fetch_failed(pod):
             continue
         if standing is Standing.RUNNING and not rolls_instead and (why := copy_problem(pod, now)):
             return Rejection(revision, pod.name, FailureReason.FETCH_FAILED.value, why)
@@ -60,7 +62,7 @@ def find_rejection(
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
     stuck = _ends_at_deadline(seen, status, desired, standings)
-    if stuck and is_overdue(seen.spec, status, desired.generation, standings, now):
+    if stuck and is_overdue(seen, status, desired.generation, standings, now):
         message = f"the {stuck} made no progress for {seen.spec.progress_deadline_seconds} s"
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None

@@ -57,7 +57,7 @@ def promote(
     if index >= count:
         if status.window_started_at:
             return steps.end_window(status)
-        if waves.first_wave_left(spec, status, now):
+        if waves.first_wave_left(seen, status, now):
             return waves.end_first_wave(status)
         if pausing:
             return status

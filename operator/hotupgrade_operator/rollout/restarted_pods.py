@@ -11,6 +11,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration, Values
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.admission.watched_objects import watched_kinds
+from hotupgrade_operator.delivery.table import delivery, facts_of
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.kube.workload import Container
 from hotupgrade_operator.model.actions import Action, AddImageContainer, StartUpgrade
@@ -18,7 +19,6 @@ from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import STABLE, Target, entry, is_rejected, wanted_revision
 from hotupgrade_operator.model.standing import has_restart
-from hotupgrade_operator.validation import hot_obstacles
 from hotupgrade_operator.validation.image_source import NO_PERMISSION
 
 READER = f"{PREFIX}settings-"  # begins the name of the container that reads the values
@@ -41,7 +41,8 @@ def mark(seen: Observation) -> Observation:
     restarts = [each for each in (wanted, status.stable_revision) if restart_of(each)]
     if not restarts:
         return seen
-    obstacle, used = _of_workload(seen), {name.partition(" ")[0] for name in app_of(seen).objects}
+    obstacle = delivery(facts_of(seen, restarts=True)).why_not_hot
+    used = {name.partition(" ")[0] for name in app_of(seen).objects}
     kinds = used.intersection(watched_kinds(seen.spec.restart_on))
     pods = (
         _marked(pod, restarts, wanted, obstacle or ("" if kinds <= {*pod.watches} else UNWATCHED))
@@ -126,17 +127,6 @@ def _marked(pod: PodObservation, restarts: list[str], wanted: str, obstacle: str
     has_program = pod.twin is not None and pod.twin.app.version.revision == program_of(wanted)
     in_place = has_program and not has_restart(pod, wanted)
     return msgspec.structs.replace(pod, agent=agent, boot_revision=boot, restarts_in_place=in_place)
-
-
-def _of_workload(seen: Observation) -> str:
-    """What a new pod would do with the new configuration, besides starting the app."""
-    workload, app = seen.workload, app_of(seen)
-    others = workload.init_containers
-    if workload.new_settings and workload.new_settings.annotations:  # they may mean any container
-        others += tuple(each for each in workload.containers if each is not app and each.objects)
-    if others:
-        return f"container {others[0].name} uses {others[0].objects[0]}, and would not start again"
-    return hot_obstacles.of_template(seen)
 
 
 def _of_pod(pod: PodObservation, revision: str) -> str:

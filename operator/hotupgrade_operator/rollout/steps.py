@@ -12,7 +12,7 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.resource import HotUpgradeSpec, Step
+from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
 from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.analysis.metric_kinds import gates
@@ -75,9 +75,9 @@ def advance(
     steps = seen.spec.strategy.steps
     if not is_stepwise(seen.spec, status, target, standings):
         return status
-    status = waves.with_first_wave(seen.spec, status, standings, now)
+    status = waves.with_first_wave(seen, status, standings, now)
     while True:
-        stage = current_stage(seen.spec, status, target, standings)
+        stage = current_stage(seen, status, target, standings)
         if status.current_step_index >= len(steps):
             return _with_window(seen, status, stage, standings, now)
         if not _is_done(steps[status.current_step_index], seen, status, stage, standings, now):
@@ -92,11 +92,11 @@ def go_to_step(status: HotUpgradeStatus, index: int, now: datetime) -> HotUpgrad
     )
 
 
-def window_is_over(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> bool:
+def window_is_over(seen: Observation, status: HotUpgradeStatus, now: datetime) -> bool:
     """Whether the held pods can be promoted: time is up, and the analysis is Successful."""
     if status.window_started_at in ("", EPOCH):
         return status.window_started_at == EPOCH
-    window = spec.handoff.rollback_window_seconds
+    window = seen.window_seconds
     successful = metric_status.result(status.analysis).phase is MetricPhase.SUCCESSFUL
     return successful and seconds_since(status.window_started_at, now) >= window
 
@@ -123,16 +123,16 @@ def _is_done(
         return seconds is not None and seconds_since(status.step_started_at, now) >= seconds
     if step.analysis is not None:
         names = step.analysis.metrics
-        if not upgradable(seen.spec, standings):
+        if not upgradable(seen, standings):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
             names = [name for name in names if name in gates(seen.spec)]
         return metric_status.step_succeeded(names, status)
     is_routed = step.set_weight is None or weights.has_weight(seen, stage.route)
-    return is_routed and _is_reached(seen.spec, status, stage, standings)
+    return is_routed and _is_reached(seen, status, stage, standings)
 
 
 def _is_reached(
-    spec: HotUpgradeSpec, status: HotUpgradeStatus, stage: Stage, standings: Standings
+    seen: Observation, status: HotUpgradeStatus, stage: Stage, standings: Standings
 ) -> bool:
     """Whether as many pods as the stage asks for serve with its weight. Pods that were created
     since the upgrade began may be missing, as a large fleet always has some; but more than half of
@@ -144,8 +144,8 @@ def _is_reached(
             serving += 1
         elif is_young(status, pod):
             young.append((pod, standing))
-    pods = upgradable(spec, standings)
-    enough = max(pods - upgradable(spec, tuple(young)), pods // 2 + 1)
+    pods = upgradable(seen, standings)
+    enough = max(pods - upgradable(seen, tuple(young)), pods // 2 + 1)
     return serving >= min(stage.pods, enough)
 
 
@@ -162,7 +162,7 @@ def _with_window(
         return status if serves else msgspec.structs.replace(status, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
-    reached = stage.pods and _is_reached(seen.spec, status, stage, able)
+    reached = stage.pods and _is_reached(seen, status, stage, able)
     if reached and weights.has_weight(seen, stage.route):
         return msgspec.structs.replace(status, window_started_at=format_time(now))
     return status

@@ -11,7 +11,7 @@ from hotupgrade_operator.model.standings import find_rollback_standings, find_st
 from hotupgrade_operator.rollout import steps
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.fallback import Fallback, find_fallback
-from hotupgrade_operator.rollout.remaining_blocker import lacks_former_image
+from hotupgrade_operator.rollout.remaining_obstacle import lacks_former_image
 
 
 @dataclass(frozen=True)

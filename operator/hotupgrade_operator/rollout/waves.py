@@ -7,17 +7,16 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.timestamps import EPOCH, format_exact_time, seconds_since
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.standing import Standings
 from hotupgrade_operator.rollout.pod_counts import updated, upgradable
 from hotupgrade_operator.rollout.stage import wave_size
 
 
 def next_flips(
-    spec: HotUpgradeSpec,
+    seen: Observation,
     status: HotUpgradeStatus,
     standings: Standings,
     waiting: list[PodObservation],
@@ -27,29 +26,28 @@ def next_flips(
     still take effect."""
     if not waiting:
         return []
-    places = wave_size(spec, upgradable(spec, standings))
-    if not status.first_wave_at or first_wave_left(spec, status, now) > 0:
+    places = wave_size(seen.spec, upgradable(seen, standings))
+    if not status.first_wave_at or first_wave_left(seen, status, now) > 0:
         places -= updated(standings)
     return sorted(waiting, key=lambda pod: not _has_command(pod))[: max(places, 0)]
 
 
 def with_first_wave(
-    spec: HotUpgradeSpec, status: HotUpgradeStatus, standings: Standings, now: datetime
+    seen: Observation, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> HotUpgradeStatus:
     """Records when the first wave is complete."""
-    if not spec.strategy.flips_in_waves or status.first_wave_at:
+    if not seen.spec.strategy.flips_in_waves or status.first_wave_at:
         return status
-    if updated(standings) < wave_size(spec, upgradable(spec, standings)):
+    if updated(standings) < wave_size(seen.spec, upgradable(seen, standings)):
         return status
     return msgspec.structs.replace(status, first_wave_at=format_exact_time(now))
 
 
-def first_wave_left(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> float:
+def first_wave_left(seen: Observation, status: HotUpgradeStatus, now: datetime) -> float:
     """For how many more seconds the first wave serves alone; 0 if it is not complete yet."""
-    early = spec.strategy.early_start
-    if early is None or not status.first_wave_at or status.window_started_at:
+    if not status.first_wave_at or status.window_started_at:
         return 0.0
-    return max(0.0, early.first_wave_seconds - seconds_since(status.first_wave_at, now))
+    return max(0.0, seen.first_wave_seconds - seconds_since(status.first_wave_at, now))
 
 
 def end_first_wave(status: HotUpgradeStatus) -> HotUpgradeStatus:

@@ -1,14 +1,12 @@
 """When an upgrade is complete, and when it cannot complete without help."""
 
-from dataclasses import replace
-
-from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.delivery.table import may_roll, pod_obstacles
+from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.rollout.blockers import Cause, find_blockers
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.condition_content import ConditionContent, false
 from hotupgrade_operator.status.pod_problems import other_image, problem_of
@@ -42,7 +40,7 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
         return false(Reason.SUPERSEDED, f"{other_image(plan)}; {text}")
     if plan.fallback and plan.fallback.reason == Reason.ROLLOUT_UNDONE and plan.fallback.impossible:
         return false(Reason.ROLLOUT_UNDONE, plan.fallback.impossible)
-    hot_only = seen.spec.strategy.type is StrategyType.HOT_ONLY
+    hot_only = not may_roll(seen.spec)
     stable = plan.target.revision == plan.status.stable_revision
     if not (hot_only or stable or (plan.fallback and plan.fallback.impossible)):
         return None
@@ -50,24 +48,22 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
         return None
     finished = (Standing.DONE, Standing.SUPERSEDED, Standing.ABSENT)
     left = tuple(each for each in plan.standings if each[1] not in finished)
-    blockers = find_blockers(seen.spec, left)
+    obstacles = pod_obstacles(seen, left)
     if not left or any(
-        pod.name not in blockers or blockers[pod.name].cause is Cause.MEMORY_HEADROOM
+        pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM
         for pod, _ in left
     ):
         return None
     pod, where = left[0]
     if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
         return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
-    blocker = blockers[pod.name]
-    if blocker.cause is Cause.REQUIRES_RESTART and seen.image.refused:
-        blocker = replace(blocker, message=seen.image.refused)
+    obstacle = obstacles[pod.name]
     # Here a deleted pod would boot the stable version, which may be what crashes.
     if hot_only and not stable:
         advice = "set spec.strategy.type to HotIfPossible to allow a rolling update"
-        return false(blocker.cause.value, f"{blocker.message}; {advice}")
-    text = f"{pod.name} does not run the version: {blocker.message}; delete the pod to replace it"
-    return false(blocker.cause.value, text)
+        return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
+    text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
+    return false(obstacle.cause.value, text)
 
 
 def _may_still_arrive(seen: Observation, plan: Plan) -> bool:

@@ -5,14 +5,14 @@ from collections.abc import Callable, Iterator, Sequence
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffResources
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_operator.delivery.pods import missing_twin
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.second_process import can_enlarge, why_not_enlarged
 from hotupgrade_operator.model.standing import Standing, failed_hand_over, lacked_resources
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.own_servers import old_version_may_answer
-from hotupgrade_operator.status.preflight_check import PreflightCheck
-from hotupgrade_operator.validation.whole_image import missing_twin
 
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
 

@@ -1,19 +1,20 @@
 """The preflight checks: what could block a hot upgrade, checked before one starts.
 
-They only report. What does keep an upgrade from starting is decided in rollout and networkpolicy.
+They only report. What does keep an upgrade from starting is decided in delivery and networkpolicy.
 """
 
 from collections.abc import Iterator, Sequence
 
 from hotupgrade_api.resource import AutoscalingMode
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_operator.delivery.table import delivery_of_next_release, facts_of
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.pod_checks import BLOCK, PASSED, WARN, pod_findings
-from hotupgrade_operator.status.preflight_check import PreflightCheck
 from hotupgrade_operator.status.template_checks import template_findings
 
 MAX_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
@@ -27,8 +28,7 @@ def preflight(seen: Observation, plan: Plan) -> list[PreflightFinding]:
         return [finding for finding in _routes(seen) if finding.level == BLOCK]
     findings = [*pod_findings(seen, plan), *_network(plan), *_routes(seen)]
     findings += _autoscalers(seen)
-    if seen.workload.template is not None:
-        findings += template_findings(seen.workload.template, seen.spec.container)
+    findings += template_findings(facts_of(seen), delivery_of_next_release(seen))
     findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
     same_spec = seen.status.observed_generation == seen.generation
     old = seen.status.preflight if same_spec else []

@@ -1,11 +1,14 @@
 """The condition Ready. Many people read only this one, so it names the most important fact."""
 
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.revisions import entry, is_rejected
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
@@ -16,8 +19,11 @@ from hotupgrade_operator.rollout.restarted_pods import app_of
 from hotupgrade_operator.status.completion import replaces_pods, stall
 from hotupgrade_operator.status.condition_content import ConditionContent, false, true
 from hotupgrade_operator.status.preflight import most_serious
-from hotupgrade_operator.status.preflight_check import PreflightCheck
 from hotupgrade_operator.status.progress import progress_text
+
+LAST_LINE = "its last line: "
+# With these reasons, the old process may have been the cause.
+NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
 
 
 def ready_condition(
@@ -98,12 +104,18 @@ def _rolled_back(
 ) -> str:
     name = version_name(rejected.revision, rejected.version, after)
     text = f"version {name} was rolled back: {rejected.message}; {progress}"
+    if rejected.reason in NOT_STARTED and after.failure_log.lines and plan.rejection is None:
+        text += f"; {LAST_LINE}{after.failure_log.lines[-1]}"
     if restart_of(rejected.revision):
         text += _configuration_stays(seen, after)
     elif seen.workload.held:
         text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
     elif seen.follows_workload and plan.refusal is None:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
+    if rejected.reason in NOT_STARTED and may_roll(seen.spec):
+        patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
+        command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
+        text += f"; if it only fails beside the old process, replace the pods: {command}"
     if plan.refusal is not None:
         now = "waits" if plan.refusal.temporary else "is refused"
         text += f"; the current spec {now}: {plan.refusal.message}"

@@ -61,7 +61,7 @@ def _share(pod: PodObservation, revision: str) -> int:
 def _end_of_wait(seen: Observation, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
     """Empty if no timer runs."""
     spec, before = seen.spec, seen.status
-    window = spec.handoff.rollback_window_seconds
+    window = seen.window_seconds
     if any(found is Standing.RUNNING and _has_flipped(pod) for pod, found in plan.standings):
         # Each agent times its own window. The last one began when the weights last changed.
         same = before.wait_ends_at and before.weights == after.weights
@@ -72,8 +72,8 @@ def _end_of_wait(seen: Observation, after: HotUpgradeStatus, plan: Plan, now: da
     if index < len(steps):
         seconds = pause.duration_seconds if (pause := steps[index].pause) else None
         return "" if seconds is None else _later(after.step_started_at, seconds)
-    if (early := spec.strategy.early_start) and first_wave_left(spec, after, now):
-        return _later(after.first_wave_at, early.first_wave_seconds)
+    if first_wave_left(seen, after, now):
+        return _later(after.first_wave_at, seen.first_wave_seconds)
     end = _later(after.window_started_at, window)
     return end if end > format_time(now) else ""
 

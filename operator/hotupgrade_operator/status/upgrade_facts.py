@@ -7,12 +7,12 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
+from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import tag_of
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry, stable
 from hotupgrade_operator.model.upgrade_records import running
-from hotupgrade_operator.rollout.blockers import Cause
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 

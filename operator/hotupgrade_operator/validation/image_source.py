@@ -11,8 +11,9 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, OciSource, StrategyType
+from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.delivery.table import delivery_of_next_release, image_obstacle, may_roll
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import (
@@ -25,7 +26,7 @@ from hotupgrade_operator.model.image_source import (
 from hotupgrade_operator.model.observation import ImageCheck, Observation, Refusal
 from hotupgrade_operator.model.revisions import is_rejected, wanted_revision
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.validation import hot_obstacles, whole_image
+from hotupgrade_operator.validation import whole_image
 from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.followed_image import with_followed_image
 from hotupgrade_operator.validation.image_comparison import compare
@@ -55,11 +56,16 @@ def with_resolved_image(seen: Observation) -> Observation:
 
 
 def _rolled_out(seen: Observation) -> ResolvedImage:
-    """The status goes on saying why the template's image did not come hot. Any other image is
-    forgotten, so that its tag is resolved again later."""
-    known = seen.status.image
-    in_template = any(each.image == known.ref for each in seen.workload.containers)
-    return known if seen.follows_workload and known.refused and in_template else ResolvedImage()
+    """The status says why the template's image did not come hot, also if the webhook did not hold
+    it. Any other image is forgotten, so that its tag is resolved again later."""
+    known, image, stable = seen.status.image, seen.template_image, seen.status.stable_images
+    if not seen.follows_workload:
+        return ResolvedImage()
+    if known.refused and any(each.image == known.ref for each in seen.workload.containers):
+        return known
+    is_new = bool(stable) and stable[-1].ref != image and not seen.workload.held
+    why = delivery_of_next_release(seen).why_not_hot if is_new else ""
+    return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
 
 
 def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
@@ -72,7 +78,8 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
         ):
             return known  # no obstacle may lead to a rolling update with this image
     check = _check(seen, source)
-    if seen.workload.held and (why := hot_obstacles.of_template(seen)):
+    is_new = seen.workload.held and not is_resolved(source, seen.status.image)
+    if is_new and may_roll(seen.spec) and (why := delivery_of_next_release(seen).why_not_hot):
         return _for_new_pods(seen, check, why)
     if seen.whole_image:
         return _with_whole_image(seen, source, check)
@@ -82,9 +89,8 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
     seen = replace(seen, comparisons=compared.waiting)
     if compared.image is not None:
         resolved = _resolved(seen, compared.image)
-        may_roll = seen.workload.held and seen.spec.strategy.type is not StrategyType.HOT_ONLY
-        goes_hot = may_roll and not compared.image.refused
-        why = hot_obstacles.of_pods(seen, resolved.spec.artifact) if goes_hot else ""
+        goes_hot = seen.workload.held and may_roll(seen.spec) and not compared.image.refused
+        why = image_obstacle(resolved) if goes_hot else ""
         return _for_new_pods(replace(seen, comparisons=()), check, why) if why else resolved
     if compared.unavailable:
         return _refused(seen, _unavailable(check, compared.unavailable))

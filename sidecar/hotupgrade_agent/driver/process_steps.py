@@ -11,7 +11,7 @@ from hotupgrade_agent.launcher import commands
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events
-from hotupgrade_agent.upgrade.failure import Failed, check_base
+from hotupgrade_agent.upgrade.failure import Failed, check_base, check_lock, conflict
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import next_action, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout
@@ -23,6 +23,7 @@ from hotupgrade_api.launcher_messages import (
     RetireCommand,
     RollbackCommand,
     StartCommand,
+    StatusCommand,
     WeightCommand,
 )
 from hotupgrade_api.store_records import RevisionRecord
@@ -53,6 +54,8 @@ class ProcessSteps:
         timeout = listen_timeout(command.handoff, self._startup)
         if await self._await_listener(journal, status, timeout):
             return self._upgrade.journal or journal
+        if command.handoff.checks_overlap:
+            check_lock(await self._launcher.call(StatusCommand(find_lock=True)))
         await self._upgrade.save(events.moved(journal, PodState.STARTING))
         saved = self._upgrade.journal
         if saved is None or saved.progress.state is not PodState.STARTING:
@@ -126,6 +129,8 @@ class ProcessSteps:
         rollback_ms = status.upgrade.rollback_ms if status.upgrade and not refusal else 0.0
         self._store.commit(previous)
         self.prune({previous})
+        if evidence := conflict(journal.progress, status, shares_memory=journal.launcher is None):
+            journal = events.failed_beside(journal, evidence)
         return events.rolled_back(journal, rollback_ms, self._upgrade.clock())
 
     async def end(self, command: PromoteCommand | RollbackCommand) -> tuple[LauncherStatus, str]:

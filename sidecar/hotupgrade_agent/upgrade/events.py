@@ -88,6 +88,12 @@ def step_failed(journal: Journal, error: Exception) -> Journal:
     return failed(journal, reason_of(error), f"the agent cannot continue: {why}")
 
 
+def failed_beside(journal: Journal, evidence: str) -> Journal:
+    """The version may be good, so the operator does not reject it."""
+    text = f"the new process cannot run beside the old one: {evidence} ({journal.progress.message})"
+    return with_progress(journal, reason=FailureReason.NOT_HOT_CAPABLE, message=as_message(text))
+
+
 def rolled_back(journal: Journal, rollback_ms: float, now: float) -> Journal:
     return with_progress(journal, state=PodState.FAILED, rollback_ms=rollback_ms, finished_at=now)
 

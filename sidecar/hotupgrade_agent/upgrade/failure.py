@@ -2,14 +2,16 @@
 
 import errno
 
-from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.artifact import ARCHIVES, Artifact
-from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.launcher_messages import Base, LauncherStatus
 
 # The agent's container or the node is short of a resource: that says nothing about the version.
 SHORTAGES = frozenset({errno.EAGAIN, errno.EMFILE, errno.ENFILE, errno.ENOMEM})
 FULL_DISK = frozenset({errno.ENOSPC, errno.EDQUOT})
 NOT_STARTED = (FailureReason.START_FAILED, FailureReason.PROCESS_EXITED, FailureReason.NOT_READY)
+# A new process that fills more than the rest of the memory limit would hardly fit alone.
+LEAST_SHARE_OF_OLD_PROCESS = 1 / 8
 
 
 class Failed(Exception):
@@ -46,6 +48,30 @@ def check_base(expected: Base | None, image: str, sha256: str = "") -> None:
         if wanted and found and wanted != found:
             why = f"the revision is for {name} {wanted}, but the container has {found}"
             raise Failed(FailureReason.SUPERSEDED, why)
+
+
+def check_lock(status: LauncherStatus) -> None:
+    """Raises Failed if the serving process has claimed data in a volume for itself."""
+    if status.locked_file:
+        raise Failed(
+            FailureReason.NOT_HOT_CAPABLE,
+            f"the old process holds a lock on {status.locked_file}, in a volume; set "
+            "spec.handoff.overlap to Allow if two processes may run at a time",
+        )
+
+
+def conflict(progress: Progress, status: LauncherStatus, shares_memory: bool) -> str:
+    """The evidence that the new process failed only because the old one runs; empty without any."""
+    upgrade, limit = status.upgrade, status.memory_limit_bytes
+    if upgrade is None or upgrade.id != progress.id:
+        return ""
+    if progress.reason in (*NOT_STARTED, FailureReason.PROBE_FAILED):
+        return upgrade.conflict
+    old = sum(each.rss_bytes for each in status.generations if each.number == upgrade.replaces)
+    is_large = shares_memory and old >= limit * LEAST_SHARE_OF_OLD_PROCESS > 0
+    if progress.reason is FailureReason.OUT_OF_MEMORY and is_large:
+        return f"the old one uses {old >> 20} MiB of their memory"
+    return ""
 
 
 def advice_for_archive(artifact: Artifact | None, reason: FailureReason, only_folder: str) -> str:

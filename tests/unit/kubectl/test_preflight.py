@@ -17,7 +17,8 @@ from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.output import preflight_lines as preflight_text
 from hotupgrade_kubectl.preflight import findings as preflight
-from hotupgrade_operator.kube.pod_template import PodTemplate, read
+from hotupgrade_operator.kube.pod_template import read
+from hotupgrade_operator.kube.workload import Workload
 from tests.unit.kubectl.seen import GENERATION, hot_upgrade, pod
 
 FOUND = [
@@ -28,13 +29,13 @@ FOUND = [
     {"check": "Probes", "level": "Warn", "field": "of the template before", "message": "exec"},
     {"check": "PodsCapable", "level": "Pass", "message": "every pod"},
 ]
-HOOK = {"containers": [{"name": "web", "lifecycle": {"preStop": {"exec": {}}}}]}
+HOOK = {"containers": [{"name": "web", "lifecycle": {"postStart": {"exec": {}}}}]}
 
 
-def template(spec: Any) -> PodTemplate:
+def template(spec: Any) -> Workload:
     found = read(json.dumps({"spec": {"template": {"spec": spec}}}).encode())
     assert found is not None
-    return found
+    return Workload(template=found)
 
 
 def applied(**status: Any) -> HotUpgrade:
@@ -68,7 +69,7 @@ def test_what_was_found_for_another_spec_is_left_out_where_it_does_not_hold(
 def test_template_is_read_again() -> None:
     found = preflight.of_manifest(applied().spec, template(HOOK), [], applied())
     fields = [f.field for f in found if f.field]
-    assert fields == ["spec.template.spec.containers[name=web].lifecycle.preStop.exec"]
+    assert fields == ["spec.template.spec.containers[name=web].lifecycle.postStart.exec"]
 
 
 def test_pods_that_no_operator_looked_at_are_injected_or_not() -> None:
@@ -90,7 +91,7 @@ def test_pods_that_no_operator_looked_at_are_injected_or_not() -> None:
 
 
 def test_workload_that_is_nowhere_blocks() -> None:
-    found = preflight.of_manifest(hot_upgrade().spec, None, [], None)
+    found = preflight.of_manifest(hot_upgrade().spec, Workload(found=False), [], None)
     assert preflight.is_blocked(found)
     assert "Deployment web is neither" in found[0].message
 

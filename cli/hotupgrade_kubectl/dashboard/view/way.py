@@ -5,11 +5,16 @@ from hotupgrade_api.resource import StrategyType
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, arriving, condition, is_upgrading
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_operator.delivery.table import CHECKS
 from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.status.preflight_check import PreflightCheck
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 
 # Other checks that block let the upgrade wait.
-NEED_NEW_PODS = (PreflightCheck.PODS_CAPABLE, PreflightCheck.MEMORY_HEADROOM)
+NEED_NEW_PODS = (
+    PreflightCheck.PODS_CAPABLE,
+    PreflightCheck.MEMORY_HEADROOM,
+    *(c.reported_as for c in CHECKS),
+)
 
 
 def way(found: HotUpgrade) -> Label:

@@ -1,4 +1,4 @@
-// Package appfiles recognizes files that all process generations of an app share: pid files and readiness files.
+// Package appfiles recognizes files that all process generations of an app share: pid files, readiness files and locks.
 //
 // A pid file names the serving process for `nginx -s reload`, logrotate and others. Each process writes it at its start and
 // removes it at its exit. A readiness file is one that an exec probe checks, as in `cat /tmp/healthy`. While two process

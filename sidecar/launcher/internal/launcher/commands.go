@@ -50,6 +50,9 @@ func (l *Launcher) handle(c protocol.Command, client *os.File) protocol.Launcher
 		l.measureUsage()
 	}
 	status := l.status()
+	if c.FindLock {
+		status.LockedFile = l.generations.LockInVolume()
+	}
 	return protocol.LauncherAnswer{Status: &status}
 }
 

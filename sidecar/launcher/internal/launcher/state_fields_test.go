@@ -75,7 +75,8 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 		reflect.TypeFor[upgrade](): {
 			"Upgrade id spec autoPromote held oomKills beganAt flippedAt reason message listenMS flipMS rollbackMS",
-			"stopTimer meter usage", // measured again
+			"files conflict " + // without them a failed version is rejected
+				"stopTimer meter usage", // measured again
 		},
 		reflect.TypeFor[mode.Upgrade](): {"State Old New Used", ""},
 		transparent:                     {"steered traps whyNoTrace", "notListening"},

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"hotupgrade.io/launcher/internal/appfiles"
 	"hotupgrade.io/launcher/internal/connections"
 	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/process"
@@ -24,6 +25,9 @@ type upgrade struct {
 	flippedAt   time.Time
 	stopTimer   func() // of the ready timeout or the rollback window; nil if there is none
 
+	files    *appfiles.Watch // until the new process generation gets users
+	conflict string          // see protocol.UpgradeStatus
+
 	meter connections.UsageMeter
 	usage connections.Usage // at the last measurement
 
@@ -38,6 +42,13 @@ func (u *upgrade) setTimer(stop func()) {
 		u.stopTimer()
 	}
 	u.stopTimer = stop
+}
+
+// endFileWatch returns which lock or pid file of the old process generation the new one has met, or "".
+func (u *upgrade) endFileWatch() string {
+	files := u.files
+	u.files = nil
+	return files.End()
 }
 
 // updateProcessStates derives the states of both process generations from their weights.
@@ -57,7 +68,7 @@ func (u *upgrade) updateProcessStates() {
 
 func (u *upgrade) status() *protocol.UpgradeStatus {
 	return &protocol.UpgradeStatus{
-		ID: u.id, State: u.State, Revision: u.spec.Revision, Generation: numberOf(u.New), Reason: u.reason, Message: u.message,
+		ID: u.id, State: u.State, Revision: u.spec.Revision, Generation: numberOf(u.New), Reason: u.reason, Message: u.message, Conflict: u.conflict,
 		ListenMS: u.listenMS, FlipMS: u.flipMS, RollbackMS: u.rollbackMS, ReadyTimeoutSeconds: u.spec.Handoff.Ready.Seconds(),
 		Replaces: numberOf(u.Old), Staying: u.usage.Staying, Unproven: u.usage.Unproven, Arrived: u.usage.Arrived,
 	}

@@ -145,6 +145,9 @@ func (l *Launcher) prepareNew(spec program.Spec, ignoreMemory bool) (executable 
 // startNew starts the new process generation, and waits for its exec. If that fails by a shortage, it removes the upgrade and
 // returns the error, so that the caller can try again. Each try has its own copy of the upgrade.
 func (l *Launcher) startNew(c protocol.Command, u upgrade, executable program.Executable) (refused *protocol.LauncherError, err error) {
+	if l.mode.Steers() {
+		u.files = l.generations.WatchFiles()
+	}
 	l.locked(func() {
 		defer l.ChangedLocked()
 		if refused = l.checkOthersLocked(c); refused != nil { // a held upgrade has flipped while the file was hashed
@@ -157,6 +160,7 @@ func (l *Launcher) startNew(c protocol.Command, u upgrade, executable program.Ex
 		}
 	})()
 	if refused != nil || err != nil {
+		u.endFileWatch()
 		return refused, err
 	}
 	if <-u.New.ExecDone; !shortage.Is(u.New.StartError) {
@@ -169,6 +173,7 @@ func (l *Launcher) startNew(c protocol.Command, u upgrade, executable program.Ex
 		return nil, nil
 	}
 	u.setTimer(nil)
+	u.endFileWatch()
 	l.upgrades = l.upgrades.without(&u)
 	return nil, u.New.StartError
 }

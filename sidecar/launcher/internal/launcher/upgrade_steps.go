@@ -128,6 +128,9 @@ func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherErr
 		l.moveConnectionsLocked(u.spec.Handoff, u.Old, u.New)
 	}
 	u.State, u.Used = state, u.Used || weight > 0
+	if u.Used {
+		u.endFileWatch()
+	}
 	u.updateProcessStates()
 	if state != protocol.UpgradeFlipped {
 		if table.Serving == u.New { // otherwise another held upgrade may have flipped
@@ -201,6 +204,7 @@ func (l *Launcher) RollBackLocked(g *process.Generation, reason protocol.Rollbac
 		return
 	}
 	began, before := time.Now(), u.Upgrade
+	u.conflict = cmp.Or(u.endFileWatch(), l.droppedAddressLocked(g, reason))
 	u.State, u.reason, u.message, g.Weight = protocol.UpgradeRolledBack, reason, message, 0
 	l.setTimerLocked(u)
 	l.mode.RestoreOldLocked(before, 100-l.upgrades.weight())
@@ -216,6 +220,17 @@ func (l *Launcher) RollBackLocked(g *process.Generation, reason protocol.Rollbac
 	}
 	l.mode.EndNewLocked(before)
 	l.ChangedLocked()
+}
+
+// droppedAddressLocked describes a process generation that has started, but has other addresses than the serving one.
+func (l *Launcher) droppedAddressLocked(g *process.Generation, reason protocol.RollbackReason) string {
+	if reason != protocol.RollbackNotReady || len(l.sockets.InodesLocked(&g.Owner)) == 0 {
+		return ""
+	}
+	if address, missing := l.sockets.MissingLocked(&g.Owner); missing {
+		return fmt.Sprintf("it listens, but not on %v as the old one does", address)
+	}
+	return ""
 }
 
 // closeUnusedStoresLocked closes the stored descriptors that no process will inherit. An exited process generation is started

@@ -32,6 +32,27 @@ func (t *Table) RecordPIDFiles() {
 	}
 }
 
+// WatchFiles watches the locks and the recorded pid files of the serving process generation.
+func (t *Table) WatchFiles() *appfiles.Watch {
+	pids, files := t.servingFiles()
+	return appfiles.WatchFiles(appfiles.FindLocks(pids), files)
+}
+
+// LockInVolume returns a file in a volume that the serving process generation keeps locked, or "".
+func (t *Table) LockInVolume() string {
+	pids, _ := t.servingFiles()
+	return appfiles.LastingLockInVolume(pids)
+}
+
+func (t *Table) servingFiles() (pids []int, files []appfiles.PIDFile) {
+	t.Lock.Lock()
+	defer t.Lock.Unlock()
+	if t.Serving == nil {
+		return nil, nil
+	}
+	return t.Serving.PIDsIn(t.List()), slices.Clone(t.Serving.pidFiles)
+}
+
 func (g *Generation) recordPIDFile(f appfiles.PIDFile) {
 	g.pidFiles = append(slices.DeleteFunc(g.pidFiles, func(other appfiles.PIDFile) bool { return other.Path == f.Path }), f)
 }

@@ -154,6 +154,7 @@ type Command struct {
 	After       int64             `json:"after,omitempty"`
 	Timeout     *float64          `json:"timeoutSeconds,omitempty"`
 	Measure     bool              `json:"measure,omitempty"`
+	FindLock    bool              `json:"findLock,omitempty"`
 
 	IgnoreMemory bool `json:"ignoreMemory,omitempty"`
 	Hold         bool `json:"hold,omitempty"`
@@ -227,6 +228,7 @@ type UpgradeStatus struct {
 	Generation int            `json:"generation,omitempty"`
 	Reason     RollbackReason `json:"reason,omitempty"`
 	Message    string         `json:"message,omitempty"`
+	Conflict   string         `json:"conflict,omitempty"` // evidence that the new process failed only because the old one runs
 	ListenMS   float64        `json:"listenMs,omitempty"`
 	FlipMS     float64        `json:"flipMs,omitempty"`
 	RollbackMS float64        `json:"rollbackMs,omitempty"`
@@ -261,7 +263,8 @@ type LauncherStatus struct {
 	Restarts         int                 `json:"restarts,omitempty"`
 	Generations      []ProcessGeneration `json:"generations,omitempty"`
 	Upgrade          *UpgradeStatus      `json:"upgrade,omitempty"`
-	Beside           []UpgradeStatus     `json:"beside,omitempty"` // the upgrades other than Upgrade
+	Beside           []UpgradeStatus     `json:"beside,omitempty"`     // the upgrades other than Upgrade
+	LockedFile       string              `json:"lockedFile,omitempty"` // only in the answer to FindLock
 	MemoryBytes      int64               `json:"memoryBytes,omitempty"`
 	MemoryLimitBytes int64               `json:"memoryLimitBytes,omitempty"`
 	Pairing          *Pairing            `json:"pairing,omitempty"` // nil if the pod has no twin

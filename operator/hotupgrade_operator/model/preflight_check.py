@@ -21,3 +21,6 @@ class PreflightCheck(StrEnum):
     PRE_STOP_HOOKS = "PreStopHooks"
     SHARED_VOLUMES = "SharedVolumes"
     PORTS = "Ports"
+    OVERLAP = "Overlap"
+    POD_START = "PodStart"
+    UNKNOWN_FIELDS = "UnknownFields"

@@ -1,15 +1,15 @@
-"""What a rolling update is needed for: the blocker that is left when no pod can be upgraded hot any
-longer."""
+"""What a rolling update is needed for: the obstacle that is left after all hot upgrades."""
 
 from datetime import datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.delivery.table import pod_obstacles
+from hotupgrade_operator.delivery.way import Cause, Finding, Obstacle
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings, lacked_resources
 from hotupgrade_operator.model.standings import attempt, stable_target
-from hotupgrade_operator.rollout.blockers import Blocker, Cause, find_blockers
 from hotupgrade_operator.rollout.pod_counts import IN_FLIGHT
 
 # A pod may have memory or kernel resources again a moment later.
@@ -17,14 +17,14 @@ MEMORY_TIMEOUT_SECONDS = 60.0
 MOST_TRIES = 3
 
 
-def remaining_blocker(
+def remaining_obstacle(
     seen: Observation,
     status: HotUpgradeStatus,
     target: Target,
     left: Standings,
     rollback: bool,
     now: datetime,
-) -> Blocker | None:
+) -> Obstacle | None:
     """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
     if not rollback and status.current_step_index < len(seen.spec.strategy.steps):
         return None
@@ -38,27 +38,27 @@ def remaining_blocker(
         or not _has_revision(pod, standing, targets[pod.name].revision)
     )
     short = {
-        pod.name: Blocker(Cause.RESOURCE_SHORTAGE, f"{pod.name}: {message}", lasting=False)
+        pod.name: Obstacle(Cause.RESOURCE_SHORTAGE, Finding("", f"{pod.name}: {message}"))
         for pod, standing in lacking
         if standing is Standing.WAITING
         and (message := _lasting_shortage(seen, status, pod, targets[pod.name]))
     }
-    blockers = {**short, **find_blockers(seen.spec, lacking)}
-    if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in blockers):
+    obstacles = {**short, **pod_obstacles(seen, lacking)}
+    if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in obstacles):
         return None
-    reasons = [each for each in blockers.values() if _is_reason(each, status, rollback, now)]
-    return min(reasons, key=lambda blocker: blocker.lasting, default=None)
+    reasons = [each for each in obstacles.values() if _is_reason(each, status, rollback, now)]
+    return min(reasons, key=lambda obstacle: obstacle.lasting, default=None)
 
 
 def _hot_upgrades_continue(seen: Observation, left: Standings) -> bool:
-    """The usual case, found without the blockers of thousands of pods: an upgrade is under way, or
+    """The usual case, found without the obstacles of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
     standings = [standing for _, standing in left]
     if any(kind in standings for kind in IN_FLIGHT):
         return True
     if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
         return False
-    return not (lacked_resources(left[0][0]) or find_blockers(seen.spec, left[:1]))
+    return not (lacked_resources(left[0][0]) or pod_obstacles(seen, left[:1]))
 
 
 def lacks_former_image(seen: Observation, pod: PodObservation) -> bool:
@@ -83,11 +83,11 @@ def _lasting_shortage(
     return ""
 
 
-def _is_reason(blocker: Blocker, status: HotUpgradeStatus, rollback: bool, now: datetime) -> bool:
-    """Whether the blocker is a reason for a rolling update now."""
-    if rollback and blocker.cause is Cause.NOT_INJECTED:
+def _is_reason(obstacle: Obstacle, status: HotUpgradeStatus, rollback: bool, now: datetime) -> bool:
+    """Whether the obstacle is a reason for a rolling update now."""
+    if rollback and obstacle.cause is Cause.NOT_INJECTED:
         return False  # the pod never had the rejected revision
-    if blocker.cause is Cause.MEMORY_HEADROOM:
+    if obstacle.cause is Cause.MEMORY_HEADROOM:
         since = status.progressed_at
         return bool(since) and seconds_since(since, now) >= MEMORY_TIMEOUT_SECONDS
     return True

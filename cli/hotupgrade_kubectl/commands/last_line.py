@@ -1,0 +1,47 @@
+"""The last log line of a version that did not start.
+
+By default the operator may read no logs, so the plugin reads them with the user's rights.
+"""
+
+from contextlib import suppress
+from datetime import datetime
+
+from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.model.revisions import entry
+from hotupgrade_operator.reporting.failure_log import BEFORE, last_line, read_lines
+from hotupgrade_operator.status.ready import LAST_LINE, NOT_STARTED
+
+LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
+
+
+async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
+    """The message stays as it is if no line can be read."""
+    with suppress(CannotReach, NotFound, ValueError):
+        if LAST_LINE not in message and (line := await _read(cluster, name)):
+            return f"{message}; {LAST_LINE}{line}"
+    return message
+
+
+async def _read(cluster: Cluster, name: str) -> str:
+    status = (await cluster.hot_upgrade(name)).status
+    rejected = entry(status, status.rejected_revision)
+    if rejected is None or rejected.reason not in NOT_STARTED or not status.upgrades:
+        return ""
+    failed = (p for p in await cluster.pods(name) if rejected.message.startswith(f"{p.name}: "))
+    if (pod := next(failed, None)) is None:
+        return ""
+    since, twin = status.upgrades[-1].started_at, pod.record.twin
+    period = {
+        "timestamps": "true",
+        "sinceTime": format_time(datetime.fromisoformat(since) - BEFORE),
+    }
+    # The twin restarts after a rollback.
+    places = [{"container": twin}, {"container": twin, "previous": "true"}] if twin else []
+    for place in (*places, {"container": pod.record.container}):
+        with suppress(CannotReach):
+            raw = await cluster.log(pod.name, {**place, **period, **LIMITS})
+            if line := last_line(read_lines(raw), since):
+                return line
+    return ""

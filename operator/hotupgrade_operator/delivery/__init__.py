@@ -1,0 +1,12 @@
+"""Decides how a release reaches the pods: side by side, through the twin, or with new pods.
+
+    table.py     `delivery`, and the table of all checks. Start here
+    way.py       what the checks get, and what they return
+    overlap.py   checks whether two processes may run at a time
+    workload.py  checks the rest of the HotUpgrade and the workload
+    pods.py      checks running pods
+    fields.py    lists every field of a workload and an image, and what becomes of it
+
+The plan, both webhooks, `lint` and `enable` call it with the facts that they have. The web page
+reads the result from the status.
+"""

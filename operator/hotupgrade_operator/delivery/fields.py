@@ -1,0 +1,165 @@
+"""Every field of a workload and of an image's configuration, and what a hot upgrade makes of it.
+
+The rows are about a field that is present. A release that changes more of the pod template than its
+image is never held (admission/hold.py). A contract test compares the rows with Kubernetes' schemas.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True)
+class Honoured:
+    test: str  # that shows it: a file below tests/, or a function
+
+
+@dataclass(frozen=True)
+class NoConcern:
+    why: str
+
+
+@dataclass(frozen=True)
+class Checked:
+    """An obstacle, for some values or for all. test: shows that the other values are honoured."""
+
+    check: str  # in table.py
+    test: str = ""
+
+
+Verdict = Honoured | NoConcern | Checked
+
+READ_ONLY_VOLUMES = ("configMap", "secret", "projected", "downwardAPI", "image")
+SCRATCH_VOLUMES = ("emptyDir", "ephemeral", "gitRepo")  # they end with the pod
+NETWORK_VOLUMES = ("nfs", "cephfs", "glusterfs", "azureFile", "quobyte")  # many nodes write them
+
+_PARTS = NoConcern("its fields have rows of their own")
+_SAME_POD = NoConcern("it applies to the pod, which stays, and a new pod would get the same")
+_SAME_CONTAINER = NoConcern("the new process inherits it from the container")
+_CONTROLLER = NoConcern("the workload's controller goes on creating and deleting pods by it")
+_AVAILABLE = NoConcern("no pod becomes unavailable")
+_SURGE = NoConcern("no pod is added; the HotUpgrade's strategy limits the second processes")
+_NOT_HELD = Honoured("unit/test_hold.py")
+_NOT_INJECTED = Checked("no_launcher")
+_LASTING = Checked("lasting_volumes")
+_SETTINGS = Honoured("e2e/test_fresh_settings.py")
+_COMPARED = Checked("required_restart", "e2e/test_image_contents.py")
+_PROBED = Honoured("unit/test_default_probes.py")
+_WORKLOAD: Mapping[str, Verdict] = {
+    "template": _PARTS,
+    "selector": _CONTROLLER,
+    "minReadySeconds": Honoured("test_min_ready_seconds_lengthen_the_first_wave_and_the_window"),
+}
+
+# By type. A key has the names of all fields with the same verdict.
+_ROWS: Mapping[str, Mapping[str, Verdict]] = {
+    "DeploymentSpec": {
+        **_WORKLOAD,
+        "strategy": _PARTS,
+        "replicas revisionHistoryLimit": _CONTROLLER,
+        "paused": _NOT_HELD,
+        "progressDeadlineSeconds": Honoured("e2e/test_pipelines.py"),
+    },
+    "DeploymentStrategy": {"type": Checked("recreate"), "rollingUpdate": _PARTS},
+    "RollingUpdateDeployment": {"maxSurge": _SURGE, "maxUnavailable": _AVAILABLE},
+    "StatefulSetSpec": {
+        **_WORKLOAD,
+        "updateStrategy": _PARTS,
+        "replicas revisionHistoryLimit ordinals podManagementPolicy": _CONTROLLER,
+        "persistentVolumeClaimRetentionPolicy": _CONTROLLER,
+        "serviceName": _SAME_POD,
+        "volumeClaimTemplates": _LASTING,
+    },
+    "StatefulSetUpdateStrategy": {
+        "type": Checked("recreate", _NOT_HELD.test),
+        "rollingUpdate": _PARTS,
+    },
+    "RollingUpdateStatefulSetStrategy": {"partition": _NOT_HELD, "maxUnavailable": _AVAILABLE},
+    "DaemonSetSpec": {**_WORKLOAD, "updateStrategy": _PARTS, "revisionHistoryLimit": _CONTROLLER},
+    "DaemonSetUpdateStrategy": {"type": _NOT_HELD, "rollingUpdate": _PARTS},
+    "RollingUpdateDaemonSet": {"maxSurge": _SURGE, "maxUnavailable": _AVAILABLE},
+    "ReplicaSetSpec": {**_WORKLOAD, "replicas": _CONTROLLER},
+    "PodTemplateSpec": {"metadata": _SETTINGS, "spec": _PARTS},
+    "PodSpec": {
+        "containers volumes": _PARTS,
+        "initContainers": Checked("prepared_files"),
+        "readinessGates": Checked("readiness_gates"),
+        "resourceClaims": Checked("devices"),
+        "hostNetwork os restartPolicy": _NOT_INJECTED,
+        "runtimeClassName": Checked("not_capable"),
+        "resources": Checked("no_memory", "unit/test_pod_memory.py"),
+        "imagePullSecrets": Honoured("e2e/test_images.py"),
+        "terminationGracePeriodSeconds": Honoured("functional/test_launcher_drain.py"),
+        "activeDeadlineSeconds ephemeralContainers": NoConcern("a template may not have it"),
+        "evictionResponders": NoConcern("a rolling update evicts no pod either"),
+        "enableServiceLinks": NoConcern("it promises only Services that are older than the pod"),
+        "affinity nodeName nodeSelector tolerations topologySpreadConstraints overhead "
+        "preemptionPolicy priority priorityClassName schedulerName schedulingGates "
+        "schedulingGroup": NoConcern("it chooses a node, and the pod has one"),
+        "automountServiceAccountToken serviceAccount serviceAccountName dnsConfig dnsPolicy "
+        "hostAliases hostname hostnameOverride setHostnameAsFQDN subdomain hostIPC hostPID "
+        "hostUsers shareProcessNamespace securityContext": _SAME_POD,
+    },
+    "Container": {
+        "lifecycle livenessProbe readinessProbe startupProbe volumeMounts": _PARTS,
+        "image": _COMPARED,
+        "imagePullPolicy": Honoured("e2e/test_images.py"),
+        "command args": Honoured("test_command_is_prefixed_and_arguments_stay"),
+        "env envFrom": _SETTINGS,
+        "ports": Checked("ports", "e2e/test_upgrade_under_load.py"),
+        "resources": Checked("devices", "e2e/test_memory_limit.py"),
+        "volumeDevices": Checked("devices"),
+        "resizePolicy": Honoured("functional/test_resizes.py"),
+        "restartPolicy": _NOT_INJECTED,
+        "restartPolicyRules": Checked("twin", "test_kubelet_that_goes_by_the_exit_code_sees_each"),
+        "workingDir": Honoured("functional/test_launcher_folders.py"),
+        "stdin stdinOnce tty": Honoured("functional/test_launcher_terminal.py"),
+        "name securityContext terminationMessagePath terminationMessagePolicy": _SAME_CONTAINER,
+    },
+    "Probe": {
+        "httpGet tcpSocket grpc": _PARTS,
+        "exec": _PROBED,
+        "initialDelaySeconds timeoutSeconds periodSeconds": _PROBED,
+        "successThreshold failureThreshold": _PROBED,
+        "terminationGracePeriodSeconds": NoConcern("it applies when the kubelet ends a container"),
+    },
+    "HTTPGetAction": {"host httpHeaders path port protocol scheme": _PROBED},
+    "TCPSocketAction": {"host port": _PROBED},
+    "GRPCAction": {"mode port service": _PROBED},
+    "Lifecycle": {
+        "postStart": Checked("post_start"),
+        "preStop": _PARTS,
+        "stopSignal": Honoured("functional/test_launcher_drain.py"),
+    },
+    "LifecycleHandler": {"exec httpGet sleep tcpSocket": Checked("post_start")},
+    "VolumeMount": {
+        "readOnly": _LASTING,
+        "subPath subPathExpr": Checked("failed_in_pod", _SETTINGS.test),
+        "name mountPath mountPropagation recursiveReadOnly bindMountOptions": _SAME_CONTAINER,
+    },
+    "Volume": {
+        "name": _SAME_POD,
+        "configMap secret projected downwardAPI": _SETTINGS,
+        "gitRepo image": Checked("fetched_volumes"),
+        "emptyDir ephemeral": Checked("failed_in_pod", "functional/agent/test_conflicts.py"),
+        " ".join(NETWORK_VOLUMES): _LASTING,
+        "persistentVolumeClaim hostPath csi flexVolume awsElasticBlockStore azureDisk cinder fc "
+        "flocker gcePersistentDisk iscsi photonPersistentDisk portworxVolume rbd scaleIO storageos "
+        "vsphereVolume": _LASTING,
+    },
+    # https://github.com/opencontainers/image-spec/blob/main/config.md
+    "ImageConfig": {
+        "User Env WorkingDir Volumes": _COMPARED,
+        "Entrypoint Cmd": _COMPARED,
+        "StopSignal": Honoured("functional/test_launcher_drain.py"),
+        "ExposedPorts Labels ArgsEscaped Healthcheck Memory MemorySwap CpuShares": NoConcern(
+            "it has no effect on a Linux container in Kubernetes"
+        ),
+    },
+}
+
+FIELDS: Mapping[str, Verdict] = {
+    f"{kind}.{name}": verdict
+    for kind, rows in _ROWS.items()
+    for names, verdict in rows.items()
+    for name in names.split()
+}

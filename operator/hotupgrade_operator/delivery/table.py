@@ -1,0 +1,131 @@
+"""The table of all checks, and the functions that apply it.
+
+A release goes hot only if no check excludes the hot way of its spec. Otherwise Kubernetes replaces
+the pods, unless spec.strategy.type is HotOnly.
+"""
+
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+
+from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
+from hotupgrade_operator.delivery import overlap, pods, workload
+from hotupgrade_operator.delivery.way import (
+    HOT,
+    Cause,
+    Delivery,
+    Facts,
+    Finding,
+    Obstacle,
+    Obstacles,
+    Way,
+)
+from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.standing import Standing, Standings
+
+
+@dataclass(frozen=True)
+class Check:
+    find: Callable[[Facts], Iterator[Finding]]
+    reported_as: PreflightCheck | None = None  # None: it is about one release, or the user's wish
+    cause: Cause = Cause.REQUIRES_RESTART
+    excludes: frozenset[Way] = HOT
+
+
+# For all pods. The first obstacle is the one that the status names.
+CHECKS = (
+    Check(workload.rolling_strategy, cause=Cause.ROLLING_UPDATE),
+    Check(overlap.recreate, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap.lasting_volumes, PreflightCheck.SHARED_VOLUMES, Cause.NO_OVERLAP),
+    Check(overlap.devices, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap.never, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(workload.required_restart),
+    Check(workload.unreadable_template, PreflightCheck.UNKNOWN_FIELDS),
+    Check(workload.changed_unknown_fields),
+    Check(workload.other_configured_containers),
+    Check(workload.post_start, PreflightCheck.POD_START),
+    Check(workload.readiness_gates, PreflightCheck.POD_START),
+    Check(workload.fetched_volumes, PreflightCheck.POD_START),
+    Check(workload.prepared_files, PreflightCheck.POD_START),
+    Check(workload.ports, PreflightCheck.PORTS),
+    Check(workload.twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN})),
+    Check(overlap.scratch_volumes, PreflightCheck.SHARED_VOLUMES),
+    Check(workload.present_unknown_fields, PreflightCheck.UNKNOWN_FIELDS),
+)
+# For each pod, while a followed image is held. An obstacle in one pod applies to all.
+IMAGE_CHECKS = {Way.SIDE_BY_SIDE: pods.no_copy, Way.TWIN: pods.no_image_change}
+# For each pod with this standing. One with another standing keeps the way that it began.
+POD_CHECKS = {
+    Standing.WAITING: (pods.no_memory, Cause.MEMORY_HEADROOM),
+    Standing.FAILED: (pods.failed_in_pod, Cause.HAND_OVER_FAILED),
+    Standing.NOT_INJECTED: (pods.no_launcher, Cause.NOT_INJECTED),
+    Standing.NOT_CAPABLE: (pods.not_capable, Cause.NOT_CAPABLE),
+    Standing.UNREACHABLE: (pods.no_response, Cause.UNREACHABLE),
+}
+
+
+def delivery(facts: Facts, hot: Way | None = None) -> Delivery:
+    """hot: the way to try; by default that of the spec's artifact."""
+    hot = hot or _hot_way(facts.spec)
+    found = [
+        Obstacle(check.cause, finding, check.reported_as)
+        for check in CHECKS
+        if hot in check.excludes
+        for finding in check.find(facts)
+    ]
+    obstacles = tuple(each for each in found if not each.finding.warning)
+    warnings = tuple(each for each in found if each.finding.warning)
+    otherwise = Way.ROLLING if may_roll(facts.spec) else None
+    return Delivery(otherwise if obstacles else hot, obstacles, warnings)
+
+
+def may_roll(spec: HotUpgradeSpec) -> bool:
+    return spec.strategy.type is not StrategyType.HOT_ONLY
+
+
+def facts_of(seen: Observation, *, restarts: bool = False) -> Facts:
+    return Facts(seen.spec, seen.workload, refused_image=seen.image.refused, restarts=restarts)
+
+
+def delivery_of_next_release(seen: Observation) -> Delivery:
+    """Between two followed images, the spec in force has no artifact that names the scope."""
+    return delivery(facts_of(seen), Way.TWIN if seen.whole_image else Way.SIDE_BY_SIDE)
+
+
+def may_overlap(seen: Observation) -> bool:
+    return all(each.cause is not Cause.NO_OVERLAP for each in delivery(facts_of(seen)).obstacles)
+
+
+def image_obstacle(seen: Observation) -> str:
+    """Why a pod cannot get the followed image; empty if each may. The agents are not needed."""
+    check = IMAGE_CHECKS[_hot_way(seen.spec)]
+    return next((why for p in seen.pods if not p.is_ending and (why := check(seen.spec, p))), "")
+
+
+def pod_obstacles(seen: Observation, standings: Standings) -> Obstacles:
+    """Of the pods that have not begun, and cannot go hot."""
+    left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
+    if left and (of_all := delivery(facts_of(seen)).obstacles):
+        return {pod.name: of_all[0] for pod, _ in left}
+    found = {pod.name: why for pod, standing in left if (why := _of_pod(seen.spec, pod, standing))}
+    failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]
+    if not failed:
+        return found
+    text = f"in {len(failed)} pods, {found[failed[0]].message}"
+    counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text))
+    found |= dict.fromkeys(failed, counted)
+    if len(failed) < seen.spec.strategy.fallback_after:
+        return found
+    return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
+
+
+def _of_pod(spec: HotUpgradeSpec, pod: PodObservation, standing: Standing) -> Obstacle | None:
+    check, cause = POD_CHECKS[standing]
+    why = check(spec, pod)
+    lasting = cause is Cause.NOT_INJECTED and bool(pod.refused)
+    return Obstacle(cause, Finding("", why), lasting=lasting) if why else None
+
+
+def _hot_way(spec: HotUpgradeSpec) -> Way:
+    return Way.TWIN if is_whole_image(spec.artifact) else Way.SIDE_BY_SIDE

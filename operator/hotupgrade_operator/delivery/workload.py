@@ -1,0 +1,125 @@
+"""Checks what a HotUpgrade and its workload ask for that only a new pod would get."""
+
+from collections.abc import Iterator
+
+from hotupgrade_api.resource import ArtifactRequires, StrategyType
+from hotupgrade_operator.delivery.fields import FIELDS
+from hotupgrade_operator.delivery.overlap import allocated_devices
+from hotupgrade_operator.delivery.way import Facts, Finding
+from hotupgrade_operator.kube.app_container import app_container
+from hotupgrade_operator.kube.pod_template import POD_SPEC
+
+HANDED_OVER = ("TCP", "UDP")
+# These gates wait until a load balancer knows the pod's address, or belong to OpenKruise. They say
+# nothing about a version.
+GATES_OF_THE_POD = (
+    "target-health.elbv2.k8s.aws/",
+    "target-health.alb.ingress.k8s.aws/",
+    "cloud.google.com/load-balancer-neg-ready",
+    "InPlaceUpdateReady",
+    "KruisePodReady",
+)
+
+
+def rolling_strategy(facts: Facts) -> Iterator[Finding]:
+    if facts.spec.strategy.type is StrategyType.ROLLING_UPDATE:
+        yield Finding("", "spec.strategy.type is RollingUpdate")
+
+
+def required_restart(facts: Facts) -> Iterator[Finding]:
+    artifact = facts.spec.artifact
+    if artifact is not None and artifact.requires is ArtifactRequires.RESTART:
+        yield Finding("", facts.refused_image or "spec.artifact.requires is Restart")
+
+
+def unreadable_template(facts: Facts) -> Iterator[Finding]:
+    if facts.workload.fields and facts.workload.template is None:
+        yield Finding("spec.template", "has a value of a type that hotupgrade does not know")
+
+
+def changed_unknown_fields(facts: Facts) -> Iterator[Finding]:
+    for name in sorted(facts.changed.difference(FIELDS)):
+        yield Finding(name, "has changed, and this release of hotupgrade does not know it")
+
+
+def present_unknown_fields(facts: Facts) -> Iterator[Finding]:
+    """No obstacles: a later Kubernetes may give every workload such a field."""
+    for name in sorted(facts.workload.fields.difference(FIELDS)):
+        why = "is not known to this release of hotupgrade, so a hot upgrade may not honour it"
+        yield Finding(name, why, "check its spelling, or upgrade hotupgrade", warning=True)
+
+
+def post_start(facts: Facts) -> Iterator[Finding]:
+    hook = facts.app.lifecycle.post_start
+    if kind := hook.kind or ("sleep" if hook.sleep is not None else ""):
+        field = f"{facts.app.path}.lifecycle.postStart.{kind}"
+        yield Finding(field, "runs only when a container starts", "move it into the command")
+
+
+def readiness_gates(facts: Facts) -> Iterator[Finding]:
+    for gate in facts.template.template.spec.readiness_gates:
+        if not gate.condition_type.startswith(GATES_OF_THE_POD):
+            field = f"{POD_SPEC}.readinessGates[conditionType={gate.condition_type}]"
+            why = "keeps users from a new pod, and would not keep them from a new process"
+            yield Finding(field, why, "use a webhook in spec.analysis instead")
+
+
+def fetched_volumes(facts: Facts) -> Iterator[Finding]:
+    for mount, source in facts.template.mounts(facts.app):
+        field = f"{POD_SPEC}.volumes[name={mount.name}].{source.kind}"
+        if source.kind == "gitRepo":
+            yield Finding(field, "is cloned only for a new pod")
+        elif source.pull_policy == "Always":
+            yield Finding(f"{field}.pullPolicy", "is Always, and only a new pod pulls")
+
+
+def prepared_files(facts: Facts) -> Iterator[Finding]:
+    """An init container that writes the app's files from configuration, which may have changed."""
+    template, read = facts.template, {mount.name for mount in facts.app.volume_mounts}
+    used = {each.name: each.objects for each in facts.workload.init_containers}
+    for init in template.template.spec.init_containers:
+        mounts = template.writable_mounts(init)
+        written = [m.name for m, source in mounts if m.name in read and source.kind == "emptyDir"]
+        if written and used.get(init.name) and init.restart_policy != "Always":
+            why = f"writes the volume {written[0]} from {used[init.name][0]} only in a new pod"
+            field = f"{POD_SPEC}.initContainers[name={init.name}]"
+            yield Finding(field, why, "move that into the app's command")
+
+
+def other_configured_containers(facts: Facts) -> Iterator[Finding]:
+    """What a new pod would do with new configuration, besides starting the app."""
+    workload = facts.workload
+    others = workload.init_containers
+    if workload.new_settings and workload.new_settings.annotations:  # they may mean any container
+        app = app_container([each.name for each in workload.containers], facts.spec.container)
+        others += tuple(each for each in workload.containers if each.name != app and each.objects)
+    for each in others if facts.restarts else ():
+        why = f"container {each.name} uses {each.objects[0]}, and would not start again"
+        yield Finding("", why)
+
+
+def ports(facts: Facts) -> Iterator[Finding]:
+    for port in facts.app.ports:
+        if port.protocol not in HANDED_OVER and facts.spec.handoff.signal is None:
+            field = f"{facts.app.path}.ports[containerPort={port.container_port}]"
+            yield Finding(field, f"is {port.protocol}: must be TCP or UDP to be handed over")
+
+
+def twin(facts: Facts) -> Iterator[Finding]:
+    """What a second container cannot have, or a restart of the app's container would break."""
+    app = facts.app
+    if facts.spec.handoff.signal is not None:
+        why = "in mode Signal the app starts its successor itself, in its own container"
+        yield Finding("", why, "spec.handoff.mode must be Transparent or Activation")
+    for field in allocated_devices(app):
+        yield Finding(f"{app.path}.{field}", "is given to one container", "use scope Path")
+    for name, probe in (("readiness", app.readiness_probe), ("startup", app.startup_probe)):
+        if probe.exec is not None:
+            why = f"has a {name}Probe of kind exec, which cannot run while the container restarts"
+            yield Finding(app.path, why, "it must be httpGet, tcpSocket or grpc")
+    if app.lifecycle.pre_stop.http_get is not None:
+        why = "has a preStop hook of kind httpGet, which would reach the new process"
+        yield Finding(app.path, why, "it must be sleep")
+    if any(rule.action == "RestartAllContainers" for rule in app.restart_policy_rules):
+        why = "restarts all containers when it ends, as an upgrade makes it do"
+        yield Finding(app.path, why, "remove that rule")

@@ -1,0 +1,50 @@
+package procfs
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernelfile"
+)
+
+// A LockedFile is a file or folder on which a process holds a lock of flock(2) or fcntl(2).
+type LockedFile struct {
+	Path  string
+	Mount uint64 // as of MountOf
+}
+
+// LockedFiles returns what a process has locked. It leaves out deleted files, which no other process can open, and shared
+// locks of a reader.
+func LockedFiles(pid int) (found []LockedFile) {
+	_ = asOwner(uint32(pid), func() error { // a process that cannot be inspected shows no lock
+		return kernelfile.EachLink(fmt.Sprintf("/proc/%d/fd/", pid), func(fd, target string) {
+			if !strings.HasPrefix(target, "/") || strings.HasSuffix(target, " (deleted)") {
+				return
+			}
+			info, _ := kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%s", pid, fd))
+			if mount, locked := readLock(string(info)); locked {
+				found = append(found, LockedFile{target, mount})
+			}
+		})
+	})
+	return found
+}
+
+// readLock parses proc_pid_fdinfo(5), where the flags come before the locks.
+func readLock(info string) (mount uint64, locked bool) {
+	var flags uint64
+	for line := range strings.Lines(info) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":\t"); name {
+		case "flags":
+			flags, _ = strconv.ParseUint(value, 8, 64)
+		case "mnt_id":
+			mount, _ = strconv.ParseUint(value, 10, 64)
+		case "lock":
+			locked = locked || strings.Contains(value, " WRITE ") || flags&unix.O_ACCMODE != unix.O_RDONLY
+		}
+	}
+	return mount, locked
+}

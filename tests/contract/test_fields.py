@@ -1,0 +1,55 @@
+"""delivery/fields.py has a verdict for every field that Kubernetes knows."""
+
+import json
+import re
+from importlib.resources import files
+from pathlib import Path
+
+import pytest
+
+from hotupgrade_operator.delivery.fields import FIELDS, Checked, NoConcern
+from hotupgrade_operator.delivery.table import CHECKS, POD_CHECKS
+from hotupgrade_operator.kube.field_names import TYPES
+
+TESTS = Path(__file__).parents[1]
+SCHEMAS = Path(str(files("kubernetes_validate"))) / "kubernetes-json-schema"
+KINDS = {*TYPES.values(), *(name.partition(".")[0] for name in TYPES)}
+
+
+@pytest.fixture(scope="module")
+def schema():
+    """The fields of the newest version, so that an update of the schemas asks for a review."""
+    newest = max(SCHEMAS.glob("v1.*-local"), key=lambda folder: int(folder.name.split(".")[1]))
+    types = json.loads((newest / "_definitions.json").read_text())["$defs"]
+    return {
+        f"{kind}.{name}": field
+        for kind in KINDS
+        for group in ("apps", "core")
+        for name, field in types.get(f"io.k8s.api.{group}.v1.{kind}", {})
+        .get("properties", {})
+        .items()
+    }
+
+
+def test_table_has_exactly_the_fields_of_kubernetes(schema):
+    assert {name for name in FIELDS if not name.startswith("ImageConfig.")} == set(schema)
+
+
+def test_nested_fields_have_the_types_of_kubernetes(schema):
+    for name, kind in TYPES.items():
+        assert schema[name].get("items", schema[name])["$ref"].endswith(f".v1.{kind}")
+
+
+def test_every_obstacle_names_a_check():
+    checks = [*(each.find for each in CHECKS), *(find for find, _ in POD_CHECKS.values())]
+    named = {each.check for each in FIELDS.values() if isinstance(each, Checked)}
+    assert named <= {each.__name__ for each in checks}
+
+
+def test_every_named_test_exists():
+    known = {""}
+    for path in TESTS.rglob("test_*.py"):
+        known |= {str(path.relative_to(TESTS)), *re.findall(r"def (test_\w+)", path.read_text())}
+    assert {
+        each.test for each in FIELDS.values() if not isinstance(each, NoConcern)
+    } - known == set()
