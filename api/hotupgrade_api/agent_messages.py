@@ -35,7 +35,7 @@ from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import Base, Id, LauncherStatus
 from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.restart import Configuration, ObjectChanges
-from hotupgrade_api.scalars import Bytes, Percent, UnixSeconds
+from hotupgrade_api.scalars import Bytes, Percent, Seconds, UnixSeconds
 from hotupgrade_api.twin import Launchers, Role
 from hotupgrade_api.wire import Wire
 
@@ -119,6 +119,7 @@ class UpgradeCommand(TargetedCommand, frozen=True, kw_only=True):
     expected_base: Base | None = None
     dark_probe_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] | None = None
     configuration: Configuration | None = None  # None: no restart is known
+    stop_delay_seconds: Seconds = 0  # the sleep of the container's preStop hook
 
 
 class WeightRequest(TargetedCommand, frozen=True, kw_only=True):
@@ -215,6 +216,7 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     trust: str = ""  # digest of the CA bundle, see trust_digest
     store_room_bytes: Bytes | None = None  # free space; None: older agent
     watchable: bool = False  # it answers /v1/watch; False: older agent
+    all_probes: bool = False  # it sends probes of kind grpc and exec; False: older agent
     objects: ObjectChanges | None = None  # None: it watches no ConfigMap or Secret
     launchers: Launchers | None = None  # None: the pod has no twin
     v: int = 1

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from hotupgrade_api.health import KINDS
+
 from hotupgrade_api.handoff import ADDRESS
 from hotupgrade_api.resource import LABEL_NAME
 
@@ -120,7 +122,11 @@ RULES: Rules = {
         {
             "rule": "!(has(self.httpGet) && has(self.tcpSocket))",
             "message": "must not have both httpGet and tcpSocket",
-        }
+        },
+        {
+            "rule": f"!(has(self.grpc) || has(self.exec)) || {_one_of(*KINDS)['rule']}",
+            "message": f"must have at most one of {', '.join(KINDS)}",
+        },
     ],
 }
 

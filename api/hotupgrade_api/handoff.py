@@ -97,6 +97,11 @@ class HandoffResources(StrEnum):
     IGNORE = "Ignore"
 
 
+class PodTermination(StrEnum):
+    FOLLOW = "Follow"
+    IGNORE = "Ignore"
+
+
 class KeptConnections(StrEnum):
     LEAVE = "Leave"
     MOVE = "Move"
@@ -125,7 +130,11 @@ class Handoff(Wire, frozen=True, kw_only=True):
     """The time until the new process listens, and then again the time until it is healthy. If one
     of them is exceeded, the version is rolled back."""
     drain_seconds: Seconds = 30
-    """The time from the stop signal until the old process is killed."""
+    """The time from the stop signal until the old process is killed. 30 grows to the pod's
+    terminationGracePeriodSeconds, unless podTermination is Ignore."""
+    pod_termination: PodTermination = PodTermination.FOLLOW
+    """Follow: the old process gets the pod's grace period, and the sleep of a preStop hook. With
+    another preStop hook, the pods are replaced. Ignore: it gets neither hook nor grace period."""
     lame_duck_seconds: Seconds = 0
     """How long the connections of the old process may continue before it gets the stop signal."""
     kept_connections: KeptConnections = KeptConnections.LEAVE

@@ -7,6 +7,9 @@ import msgspec
 from hotupgrade_api.scalars import Port, Scheme
 from hotupgrade_api.wire import Wire
 
+LATER_KINDS = ("grpc", "exec")  # only for an agent that reports `allProbes`
+KINDS = ("httpGet", "tcpSocket", *LATER_KINDS)
+
 
 class HttpGet(Wire, frozen=True, kw_only=True):
     path: Annotated[str, msgspec.Meta(max_length=2048, pattern="^/")] = "/"
@@ -23,6 +26,17 @@ class TcpSocket(Wire, frozen=True, kw_only=True):
     port: Port
 
 
+class Grpc(Wire, frozen=True, kw_only=True):
+    port: Port
+    service: Annotated[str, msgspec.Meta(max_length=1024)] = ""
+    """The service to ask about. Default: the whole server."""
+
+
+class Exec(Wire, frozen=True, kw_only=True):
+    command: Annotated[list[str], msgspec.Meta(min_length=1, max_length=256)]
+    """The program and its arguments, without a shell."""
+
+
 class Expect(Wire, frozen=True, kw_only=True):
     """A healthy response meets every condition that is set."""
 
@@ -34,12 +48,16 @@ class Expect(Wire, frozen=True, kw_only=True):
 
 class Health(Wire, frozen=True, kw_only=True):
     """The health check of a new process, before it gets connections of users (dark probe) and
-    during the rollback window. Without httpGet and tcpSocket: the template's readiness probe."""
+    during the rollback window. Without a probe of its own: the template's readiness probe."""
 
     http_get: HttpGet | None = None
     """Sends an HTTP request."""
     tcp_socket: TcpSocket | None = None
     """Opens a TCP connection."""
+    grpc: Grpc | None = None
+    """Calls gRPC's health service, without TLS."""
+    exec: Exec | None = None
+    """Runs a command in the app's container. It must connect to the new process, and exit with 0."""
     expect: Expect = Expect()
     """What a healthy response to httpGet looks like."""
     period_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] = 1
@@ -51,6 +69,17 @@ class Health(Wire, frozen=True, kw_only=True):
     failure_threshold: Annotated[int, msgspec.Meta(ge=1, le=100)] = 3
     """Failed probes in a row, during the rollback window, after which it is rolled back."""
 
+    @property
+    def kind(self) -> str:
+        """The field with its probe; empty if it has none."""
+        probes = zip(KINDS, (self.http_get, self.tcp_socket, self.grpc, self.exec), strict=True)
+        return next((name for name, probe in probes if probe is not None), "")
+
+    @property
+    def port(self) -> int | None:
+        probe = self.http_get or self.tcp_socket or self.grpc
+        return probe.port if probe else None
+
 
 class Startup(Wire, frozen=True, kw_only=True):
     """What a kubelet waits for before a new container gets users. Times count from its start."""
@@ -58,3 +87,4 @@ class Startup(Wire, frozen=True, kw_only=True):
     probe: Health | None = None  # the startup probe; None: none that the agent can send
     delay_seconds: int = 0  # the larger initialDelaySeconds of startup and readiness probe
     limit_seconds: int = 0  # how long the start may take; at least delay_seconds
+    steady_seconds: int = 0  # from the first to the last probe of readiness' successThreshold

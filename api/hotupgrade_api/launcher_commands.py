@@ -67,6 +67,7 @@ class LauncherHandoff(Wire, frozen=True, kw_only=True):
     ready_timeout_seconds: float = 60.0
     drain_seconds: float = 30.0  # from the stop signal to SIGKILL
     lame_duck_seconds: float = 0.0  # without new connections, before the stop signal
+    stop_delay_seconds: float = 0.0  # the same, also if no connection is left
     rollback_window_seconds: float = 60.0  # used with auto_promote
     stop_signal: str = "SIGTERM"
     kept_connections: KeptConnections = KeptConnections.LEAVE
@@ -111,6 +112,17 @@ class GiveCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="giv
     (SCM_RIGHTS): one end of a SOCK_SEQPACKET socket pair. Nothing changes until that launcher asks.
     Send it only to a launcher that has reported `pairing`."""
 
+    v: int = VERSION
+
+
+class ProbeCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="probe"):
+    """Run a command with the files and variables of the new process generation. Its connections
+    reach that one at any weight. The answer comes at its end, and has `probed`. Unsupported in mode
+    signal; Invalid for an older launcher."""
+
+    upgrade: Id
+    exec: list[str]
+    timeout_seconds: float
     v: int = VERSION
 
 
@@ -176,6 +188,7 @@ LauncherCommand = (
     StatusCommand
     | StartCommand
     | GiveCommand
+    | ProbeCommand
     | WeightCommand
     | RetireCommand
     | PromoteCommand

@@ -11,6 +11,7 @@ from hotupgrade_api.launcher_commands import (
     Id,
     LauncherCommand,
     LauncherHandoff,
+    ProbeCommand,
     Program,
     PromoteCommand,
     ReexecCommand,
@@ -46,7 +47,7 @@ __all__ = [
     "ProcessGeneration", "ProcessState", "Program", "PromoteCommand", "ReexecCommand",
     "ReopenCommand", "RetireCommand", "RollbackCommand", "SocketStatus", "StartCommand",
     "StatusCommand", "Steering", "TakenBack", "UpgradeState", "UpgradeStatus", "VERSION",
-    "WaitCommand", "WeightCommand", "Wire",
+    "WaitCommand", "WeightCommand", "Wire", "ProbeCommand",
 ]  # fmt: skip
 
 MAX_LINE = 1 << 20

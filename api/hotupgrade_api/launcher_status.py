@@ -161,6 +161,14 @@ class UpgradeStatus(Wire, frozen=True, kw_only=True):
     arrived: int = 0  # on the new process
 
 
+class ProbeOutcome(Wire, frozen=True, kw_only=True):
+    """The result of the command `probe`."""
+
+    failure: str = ""  # empty after exit status 0
+    output: str = ""  # its beginning, after a failure
+    reached: bool = False  # it connected to the new process generation, and to no other
+
+
 class Base(Wire, frozen=True, kw_only=True):
     """What a revision was made for: the container's image, and the digest of the replaced file."""
 
@@ -191,4 +199,5 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     memory_bytes: Bytes = 0
     memory_limit_bytes: Bytes = 0
     pairing: Pairing | None = None  # None: the pod has no twin
+    probed: ProbeOutcome | None = None  # only in the answer to `probe`
     v: int = VERSION

@@ -39,6 +39,7 @@ UNIONS: dict[str, list[type]] = {
         launcher_messages.StartCommand,
         launcher_messages.ReopenCommand,
         launcher_messages.ReexecCommand,
+        launcher_messages.ProbeCommand,
         launcher_messages.WeightCommand,
         launcher_messages.PromoteCommand,
         launcher_messages.RollbackCommand,

@@ -5,13 +5,12 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"strings"
 	"syscall"
 	"time"
 
 	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/pathtext"
+	"hotupgrade.io/launcher/internal/environ"
+	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -42,19 +41,22 @@ func mainExec(args []string) int {
 	if errors.Is(err, errIdle) && orImage {
 		return 0 // a probe or hook is for the app's process
 	}
-	if err == nil {
-		words, err = enter(serving, words)
-	} else if orImage {
-		err = nil
-	}
-	if err != nil {
+	if err != nil && !orImage {
 		return cli.Fail(err)
 	}
-	path, err := findProgram(words[0], serving)
-	if err == nil {
-		err = syscall.Exec(path, words, os.Environ())
+	if err != nil {
+		serving = &protocol.Serving{}
 	}
-	cli.Fail(fmt.Errorf("cannot run %s: %w", words[0], err))
+	command := program.OtherCommand(*serving, words)
+	if command.Dir != "" {
+		if err := os.Chdir(command.Dir); err != nil {
+			return cli.Fail(fmt.Errorf("cannot enter the serving version's folder: %w", err))
+		}
+	}
+	if err = exec.ErrNotFound; command.Path != "" {
+		err = syscall.Exec(command.Path, command.Argv, environ.Override(os.Environ(), command.Env))
+	}
+	cli.Fail(fmt.Errorf("cannot run %s: %w", command.Argv[0], err))
 	return exitCannotRun
 }
 
@@ -79,54 +81,4 @@ func describeServing(socket string) (*protocol.Serving, error) {
 			return serving, err
 		}
 	}
-}
-
-// enter sets the variables and the working directory of this process, and returns the command with the new paths.
-func enter(serving *protocol.Serving, words []string) ([]string, error) {
-	for _, entry := range serving.Env {
-		if name, value, _ := strings.Cut(entry, "="); name != "PWD" {
-			if err := os.Setenv(name, value); err != nil {
-				return nil, fmt.Errorf("cannot set %s: %w", name, err)
-			}
-		}
-	}
-	if serving.Replaces == "" {
-		return words, nil
-	}
-	moved := func(text string) string {
-		if text == serving.Replaces {
-			return serving.By
-		}
-		if filepath.IsAbs(serving.Replaces) {
-			return pathtext.Replace(text, filepath.Clean(serving.Replaces), serving.By)
-		}
-		return text
-	}
-	changed := make([]string, len(words))
-	for at, word := range words {
-		changed[at] = moved(word)
-	}
-	if folder, err := os.Getwd(); err == nil && moved(folder) != folder {
-		if err := errors.Join(os.Chdir(moved(folder)), os.Setenv("PWD", moved(folder))); err != nil {
-			return nil, fmt.Errorf("cannot enter the serving version's folder: %w", err)
-		}
-	}
-	return changed, nil
-}
-
-// findProgram returns the new file if the word is another name of the replaced one, such as ./server for /app/server.
-func findProgram(word string, serving *protocol.Serving) (string, error) {
-	path, err := exec.LookPath(word)
-	if err != nil && !errors.Is(err, exec.ErrDot) {
-		return "", err
-	}
-	if serving != nil && serving.Replaces != "" {
-		replaced, _ := exec.LookPath(serving.Replaces)
-		one, oneErr := os.Stat(path)
-		other, otherErr := os.Stat(replaced)
-		if oneErr == nil && otherErr == nil && os.SameFile(one, other) {
-			return serving.By, nil
-		}
-	}
-	return path, nil
 }

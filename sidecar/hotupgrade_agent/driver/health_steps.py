@@ -30,21 +30,24 @@ class HealthSteps:
 
     async def dark_probe(self, journal: Journal, status: LauncherStatus) -> Journal:
         """Passes after `successThreshold` successful probes in a row, within the ready timeout
-        after the new process has started."""
+        after the new process has started. They take as long as the kubelet's would, or longer."""
         health, successes = journal.command.health, 0
         period = journal.command.dark_probe_seconds or health.period_seconds
         if await self._await_startup(journal, status, period):
             return self._upgrade.journal or journal
-        deadline = time.monotonic() + journal.command.handoff.ready_timeout_seconds
+        steady, healthy_since = self._health.startup.steady_seconds, 0.0
+        deadline = time.monotonic() + journal.command.handoff.ready_timeout_seconds + steady
         while True:
-            problem = await self._health.probe_once(journal, status)
-            successes = 0 if problem else successes + 1
-            if successes >= health.success_threshold:
+            failure = await self._health.probe_once(journal, status)
+            now = time.monotonic()
+            healthy_since = healthy_since if successes else now
+            successes = 0 if failure else successes + 1
+            if successes >= health.success_threshold and now - healthy_since >= steady:
                 return events.probe_passed(self._upgrade.journal or journal)
-            if time.monotonic() >= deadline:
-                wanted = health.success_threshold
-                problem = problem or f"was healthy {successes} times in a row, not {wanted}"
-                raise Failed(FailureReason.PROBE_FAILED, f"the new process {problem}")
+            if now >= deadline:
+                wanted = f"{health.success_threshold}{f' and for {steady} s' if steady else ''}"
+                why = f"the new process was healthy {successes} times in a row, not {wanted}"
+                raise failure or Failed(FailureReason.PROBE_FAILED, why)
             if await self._upgrade.changes_within(period, journal):
                 return self._upgrade.journal or journal
             status = await self._launcher.status()
@@ -60,10 +63,10 @@ class HealthSteps:
         deadline = max(first + timeout, now + startup.limit_seconds - age)
         while True:
             if (pause := first - time.monotonic()) <= 0:
-                if not (problem := await self._health.probe_startup(journal, status)):
+                if not (failure := await self._health.probe_startup(journal, status)):
                     return False
                 if time.monotonic() >= deadline:
-                    raise Failed(FailureReason.PROBE_FAILED, f"the new process {problem}")
+                    raise failure
                 pause = period
             if await self._upgrade.changes_within(min(pause, period), journal):
                 return True

@@ -14,6 +14,7 @@ from hotupgrade_api.launcher_messages import (
     LauncherCommand,
     LauncherErrorCode,
     LauncherStatus,
+    ProbeCommand,
     StartCommand,
     StatusCommand,
     WaitCommand,
@@ -70,6 +71,8 @@ class LauncherClient(Launcher):
         although nobody waits. If the launcher dies, the connection ends.
         """
         seconds = None if isinstance(command, StartCommand) else self._answer_seconds
+        if isinstance(command, ProbeCommand):
+            seconds = self._answer_seconds + command.timeout_seconds
         try:
             async with asyncio.timeout(seconds):
                 answer = await self._exchange(msgspec.json.encode(command) + b"\n", link)

@@ -41,6 +41,7 @@ def start(
             ready_timeout_seconds=timeout,
             drain_seconds=handoff.drain_seconds,
             lame_duck_seconds=handoff.lame_duck_seconds,
+            stop_delay_seconds=command.stop_delay_seconds,
             stop_signal=handoff.stop_signal,
             kept_connections=handoff.kept_connections,
         ),

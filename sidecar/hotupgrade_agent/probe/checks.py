@@ -5,76 +5,103 @@ from dataclasses import dataclass
 import msgspec
 
 from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
-from hotupgrade_api.health import Health, Startup
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.health import LATER_KINDS, Health, Startup
+from hotupgrade_api.launcher_messages import LauncherStatus, Mode
 
 
 @dataclass(frozen=True)
 class Check:
     health: Health
-    suffix: str = ""  # of its messages: tells which check failed
+    probe: str = ""  # of the container: startup, readiness or liveness; empty: spec.health
+    optional: bool = False  # spec.health stands in for it if it cannot ask the new process
+
+    @property
+    def suffix(self) -> str:
+        """Of its messages: tells which check failed."""
+        return f" (the container's {self.probe} probe)" if self.probe else ""
+
+    def cannot_ask(self, why: str) -> Failed:
+        """That says nothing about the version, so the operator replaces the pod."""
+        field = f"{self.probe}Probe" if self.probe else "spec.health"
+        remedy = "; set spec.health to stay hot" if self.probe and not self.optional else ""
+        return Failed(
+            FailureReason.NOT_HOT_CAPABLE,
+            f"{field}.{self.health.kind} cannot tell the new process from the old: {why}{remedy}",
+        )
 
 
 def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tuple[Check, ...]:
     """First the upgrade's own check, with the thresholds and the period of the dark probe.
 
     Then the template's liveness probe: after the flip the kubelet sends it to the new process, and
-    a failure would restart the container with both processes. Only on a port that is handed over:
-    on others, such as that of a proxy, the flip changes nothing. Raises Failed if the template's
-    readiness probe is needed, and cannot be used.
+    a failure would restart the container with both processes. Raises Failed if a probe is needed,
+    also the startup probe, and cannot ask the new process.
     """
-    problem = default.error or _foreign_port(default.health, status)
-    if problem and not (wanted.http_get or wanted.tcp_socket):
-        raise Failed(
-            FailureReason.UNSUPPORTED,
-            f"cannot use the template's readiness probe: {problem}; "
-            "set spec.health.httpGet or spec.health.tcpSocket",
-        )
-    own = Check(resolved(wanted, default.health))
-    if default.liveness is None or not _handed_over(_port_of(default.liveness), status):
-        return (own,)
-    return own, Check(default.liveness, " (the container's liveness probe)")
+    if default.error and not wanted.kind:
+        why = f"cannot use the template's readiness probe: {default.error}; set spec.health"
+        raise Failed(FailureReason.NOT_HOT_CAPABLE, why)
+    startup_check(wanted, default.startup, status)
+    ready = default.health
+    found: list[Check | None] = []
+    if wanted.kind or ready is None:
+        found.append(Check(wanted))
+        if wanted.exec and (why := _obstacle(wanted, status)):
+            raise Check(wanted).cannot_ask(why)
+    # For earlier releases, tcpSocket was the only way to describe such a server in spec.health.
+    if ready and (not wanted.kind or (wanted.tcp_socket and ready.kind in LATER_KINDS)):
+        paced = resolved(msgspec.structs.replace(wanted, tcp_socket=None), ready)
+        found.append(_of_container("readiness", paced, wanted, status))
+    found.append(_of_container("liveness", default.liveness, wanted, status))
+    return tuple(filter(None, found))
 
 
-def startup_check(startup: Startup, status: LauncherStatus) -> Check | None:
-    """Only on a port that is handed over: on others, the new process would not answer."""
-    if startup.probe is None or not _handed_over(_port_of(startup.probe), status):
-        return None
-    return Check(startup.probe, " (the container's startup probe)")
+def startup_check(wanted: Health, startup: Startup, status: LauncherStatus) -> Check | None:
+    """Raises Failed as `checks` does."""
+    return _of_container("startup", startup.probe, wanted, status)
 
 
 def resolved(wanted: Health, default: Health | None) -> Health:
     """The check with its probe: if the spec has none, the template's, with its timeout unless the
     spec sets one."""
-    if wanted.http_get or wanted.tcp_socket or default is None:
+    if wanted.kind or default is None:
         return wanted
     is_set = wanted.timeout_seconds != Health().timeout_seconds
     return msgspec.structs.replace(
         wanted,
         http_get=default.http_get,
         tcp_socket=default.tcp_socket,
+        grpc=default.grpc,
+        exec=default.exec,
         timeout_seconds=wanted.timeout_seconds if is_set else default.timeout_seconds,
     )
 
 
-def _foreign_port(health: Health | None, status: LauncherStatus) -> str:
-    """Says so if the old process listens on other ports only. Then a sidecar may answer there."""
-    port = _port_of(health)
-    if port is None or _handed_over(port, status):
-        return ""
-    new = status.upgrade.generation if status.upgrade else 0
-    old = [found for found in status.generations if found.number != new]
-    if not any(socket.is_tcp for found in old for socket in found.sockets):
-        return ""
-    return f"it calls port {port}, on which neither the old nor the new process listens"
+def _of_container(
+    name: str, probe: Health | None, wanted: Health, status: LauncherStatus
+) -> Check | None:
+    if probe is None:
+        return None
+    check, why = Check(probe, name, optional=bool(wanted.kind)), _obstacle(probe, status)
+    if check.optional:
+        return None if why or _has_other_port(probe, status) else check
+    if why:
+        raise check.cannot_ask(why)
+    return check
 
 
-def _port_of(health: Health | None) -> int | None:
-    probe = None if health is None else health.http_get or health.tcp_socket
-    return None if probe is None else probe.port
+def _obstacle(health: Health, status: LauncherStatus) -> str:
+    """If the old process listens elsewhere only, a sidecar may answer on the probe's port."""
+    if health.exec and status.mode is Mode.SIGNAL:
+        return "in mode Signal, both accept from the same sockets"
+    new = status.upgrade.generation if unfinished_upgrade(status) and status.upgrade else 0
+    old_listens = any(found.sockets for found in status.generations if found.number != new)
+    if old_listens and _has_other_port(health, status):
+        return f"it calls port {health.port}, which is not handed over"
+    return ""
 
 
-def _handed_over(port: int | None, status: LauncherStatus) -> bool:
+def _has_other_port(health: Health, status: LauncherStatus) -> bool:
     sockets = [socket for found in status.generations for socket in found.sockets]
-    return port is not None and any(socket.has_port(port) for socket in sockets)
+    return health.port is not None and not any(each.has_port(health.port) for each in sockets)

@@ -4,14 +4,17 @@ import asyncio
 from collections.abc import Callable
 from functools import partial
 
-from hotupgrade_agent.launcher.client import Launcher
+from hotupgrade_agent.launcher.client import Launcher, LauncherRefused
 from hotupgrade_agent.probe.checks import Check, checks, startup_check
-from hotupgrade_agent.probe.probe import generation_of, probe
+from hotupgrade_agent.probe.probe import ProbeResult, generation_of, probe
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.next_action import next_action
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
-from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.launcher_messages import LauncherStatus, ProbeCommand
+from hotupgrade_api.launcher_status import ProbeOutcome
+
+NOT_REACHED = "its command made no connection that only the new process could answer"
 
 
 class HealthChecker:
@@ -27,16 +30,16 @@ class HealthChecker:
     def checks(self, journal: Journal, status: LauncherStatus) -> tuple[Check, ...]:
         return checks(journal.command.health, self._default, status)
 
-    async def probe_once(self, journal: Journal, status: LauncherStatus) -> str:
-        """Runs every check once, in parallel. Returns the first problem, or an empty text."""
+    async def probe_once(self, journal: Journal, status: LauncherStatus) -> Failed | None:
+        """Runs every check once, in parallel. Returns the first failure, to raise if it lasts."""
         checks = self.checks(journal, status)
-        problems = await asyncio.gather(*(self._probe(journal, c, status) for c in checks))
-        return next(filter(None, problems), "")
+        failures = await asyncio.gather(*(self._failure(journal, c, status) for c in checks))
+        return next(filter(None, failures), None)
 
-    async def probe_startup(self, journal: Journal, status: LauncherStatus) -> str:
-        """Sends the startup probe once, if there is one. Returns its problem, or an empty text."""
-        check = startup_check(self.startup, status)
-        return await self._probe(journal, check, status) if check else ""
+    async def probe_startup(self, journal: Journal, status: LauncherStatus) -> Failed | None:
+        """The same for the startup probe, if there is one."""
+        check = startup_check(journal.command.health, self.startup, status)
+        return await self._failure(journal, check, status) if check else None
 
     async def keep_probing(self, journal: Journal, healthy: asyncio.Event) -> None:
         """Until a check fails `failureThreshold` times in a row. The checks run independently: one
@@ -59,18 +62,51 @@ class HealthChecker:
     async def _repeat(self, journal: Journal, check: Check, record: Callable[[str], None]) -> None:
         failures = 0
         while True:
-            problem = await self._probe(journal, check, await self._launcher.status())
-            record(problem)
-            failures = failures + 1 if problem else 0
+            result = await self._probe(journal, check, await self._launcher.status())
+            record(result.problem)
+            failures = failures + 1 if result.problem else 0
             if failures >= check.health.failure_threshold:
-                raise Failed(FailureReason.PROBE_FAILED, f"the new process {problem}")
+                raise _unhealthy(check, result)
             await asyncio.sleep(check.health.period_seconds)
 
-    async def _probe(self, journal: Journal, check: Check, status: LauncherStatus) -> str:
+    async def _failure(
+        self, journal: Journal, check: Check, status: LauncherStatus
+    ) -> Failed | None:
+        result = await self._probe(journal, check, status)
+        if result.healthy:
+            return None
+        if result.reached:
+            return _unhealthy(check, result)
+        return check.cannot_ask(f"{NOT_REACHED}, and {result.problem}")
+
+    async def _probe(self, journal: Journal, check: Check, status: LauncherStatus) -> ProbeResult:
         next_action(journal, status)  # raises Failed after a rollback by the launcher
         number = status.upgrade.generation if status.upgrade else 0
         generation = generation_of(status, number)
         if generation is None:
-            return "has exited"
-        result = await probe(check.health, generation, self._pod_ip)
-        return result.problem and result.problem + check.suffix
+            return ProbeResult("has exited")
+        if check.health.exec is not None:
+            return await self._run(journal, check, check.health.exec.command)
+        return await probe(check.health, generation, self._pod_ip)
+
+    async def _run(self, journal: Journal, check: Check, words: list[str]) -> ProbeResult:
+        """Only the launcher can run a command in the app's container."""
+        seconds = check.health.timeout_seconds
+        command = ProbeCommand(upgrade=upgrade_id(journal), exec=words, timeout_seconds=seconds)
+        try:
+            status = await self._launcher.call(command)
+        except LauncherRefused as error:
+            next_action(journal, await self._launcher.status())
+            raise check.cannot_ask(f"the launcher does not run it: {error}") from error
+        next_action(journal, status)
+        outcome = status.probed or ProbeOutcome()
+        if outcome.failure:
+            output = f": {outcome.output!r:.300}" if outcome.output else ""
+            return ProbeResult(f"failed the check: {outcome.failure:.300}{output}", outcome.reached)
+        if not outcome.reached and not check.optional:
+            raise check.cannot_ask(NOT_REACHED)
+        return ProbeResult()
+
+
+def _unhealthy(check: Check, result: ProbeResult) -> Failed:
+    return Failed(FailureReason.PROBE_FAILED, f"the new process {result.problem}{check.suffix}")

@@ -37,7 +37,7 @@ async def get(
 
     Raises OSError, BadResponse or ValueError.
     """
-    host = _literal(pod_ip or _reached_at(probe.port, generation, "127.0.0.1"))
+    host = host_literal(pod_ip or _reached_at(probe.port, generation, "127.0.0.1"))
     authority = f"{host}:{probe.port}"
     url = HttpUrl.parse(f"{probe.scheme.lower()}://{authority}{probe.path}")
     headers = _headers(probe, authority)
@@ -103,7 +103,7 @@ def _reached_at(port: int, generation: ProcessGeneration, otherwise: str) -> str
     return address_of(found)[0] if found else otherwise
 
 
-def _literal(host: str) -> str:
+def host_literal(host: str) -> str:
     return f"[{host}]" if ":" in host else host
 
 

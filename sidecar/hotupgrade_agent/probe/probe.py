@@ -19,9 +19,10 @@ from hotupgrade_api.launcher_messages import (
 
 @dataclass(frozen=True)
 class ProbeResult:
-    """problem: empty if the process is healthy."""
+    """problem: empty if the process is healthy. reached: False if the answer may be another's."""
 
     problem: str = ""
+    reached: bool = True
 
     @property
     def healthy(self) -> bool:
@@ -33,15 +34,22 @@ def generation_of(status: LauncherStatus, number: int) -> ProcessGeneration | No
 
 
 async def probe(health: Health, generation: ProcessGeneration, pod_ip: str = "") -> ProbeResult:
-    """Without httpGet and tcpSocket: a connection to each TCP socket. pod_ip: the host in HTTP
+    """Any kind but exec. Without a probe: a connection to each TCP socket. pod_ip: the host in
     requests, as in a kubelet's probes."""
+    if health.grpc is not None:
+        # Imported here: other pods need no memory for HTTP/2. It does not count for the timeout.
+        from hotupgrade_agent.probe import grpc_probe  # noqa: PLC0415
     try:
         async with asyncio.timeout(health.timeout_seconds):
             if health.http_get is not None:
                 _socket_on(health.http_get.port, generation)
                 answer = await http_probe.get(health.http_get, health.expect, generation, pod_ip)
                 return evaluate(health.expect, *answer)
-            port = health.tcp_socket.port if health.tcp_socket else None
+            if health.grpc is not None:
+                host, _ = address_of(_socket_on(health.grpc.port, generation))
+                problem = await grpc_probe.check(health.grpc, host, generation.probe, pod_ip)
+                return ProbeResult(problem)
+            port = health.port
             targets = [_socket_on(port, generation)] if port else _tcp_sockets(generation)
             for target in targets:
                 (await connected(*address_of(target), generation.probe)).close()

@@ -113,6 +113,7 @@ class StatusApi:
             trust=trust_digest(self.listener.ca_bundle),
             store_room_bytes=self.store.room_bytes(),
             watchable=True,
+            all_probes=True,
             objects=self._objects(),
             launchers=self.launcher.launchers,
         )

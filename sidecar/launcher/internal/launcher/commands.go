@@ -9,6 +9,10 @@ import (
 
 	"hotupgrade.io/launcher/internal/cmdsocket"
 	"hotupgrade.io/launcher/internal/environ"
+	"hotupgrade.io/launcher/internal/execprobe"
+	"hotupgrade.io/launcher/internal/intercept"
+	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sdnotify"
 	"hotupgrade.io/launcher/internal/shortage"
@@ -24,6 +28,8 @@ func (l *Launcher) handle(c protocol.Command, client *os.File) protocol.Launcher
 	switch c.Command {
 	case "describe":
 		return l.describeServing()
+	case "probe":
+		return l.probe(c)
 	case "start":
 		refused = l.start(c)
 	case "give":
@@ -96,11 +102,36 @@ func (l *Launcher) describeServing() protocol.LauncherAnswer {
 	if g == nil {
 		return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeBusy, "cannot describe the serving process: there is none")}
 	}
+	serving := versionOf(g)
+	return protocol.LauncherAnswer{Serving: &serving}
+}
+
+func versionOf(g *process.Generation) protocol.Serving {
 	serving := protocol.Serving{Env: g.Executable.Env}
 	if p := g.Spec.Program; p != nil {
 		serving.Replaces, serving.By = cmp.Or(p.Replaces, g.Spec.Argv[0]), cmp.Or(environ.Get(serving.Env, environ.Artifact), p.File)
 	}
-	return protocol.LauncherAnswer{Serving: &serving}
+	return serving
+}
+
+// probe runs a command for the new process generation of an upgrade.
+func (l *Launcher) probe(c protocol.Command) protocol.LauncherAnswer {
+	if !l.mode.Steers() {
+		return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeUnsupported, "cannot probe: in this mode both processes accept from the same sockets")}
+	}
+	l.mu.Lock()
+	u := l.upgrades.active().withID(c.Upgrade)
+	if u == nil {
+		l.mu.Unlock()
+		return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeNotFound, "cannot probe: upgrade %q is not under way", c.Upgrade)}
+	}
+	version, sockets := versionOf(u.New), l.sockets.Borrower(&u.New.Owner)
+	calls := &intercept.Process{Generation: u.New.Number, WhyNoTrace: u.New.Calls.WhyNoTrace}
+	l.mu.Unlock()
+	outcome := execprobe.Run(program.OtherCommand(version, c.Exec), sockets, calls, c.WaitTimeout())
+	status := l.status()
+	status.Probed = &outcome
+	return protocol.LauncherAnswer{Status: &status}
 }
 
 func (l *Launcher) status() protocol.LauncherStatus {

@@ -17,7 +17,7 @@ import (
 // A drain has three steps. process.Drain records when each was reached, so that a new launcher can continue.
 //
 //  1. Wait until the accept queues are empty.
-//  2. Wait until the connections have ended, for at most the lame duck time. Then send the stop signal.
+//  2. Wait for the stop delay, and until the connections have ended, for at most the lame duck time. Then send the stop signal.
 //  3. Wait until the process exits, for at most the drain time. Then kill it.
 
 const (
@@ -49,7 +49,7 @@ func (l *Launcher) DrainLocked(g *process.Generation, h protocol.Handoff) bool {
 		return false
 	}
 	if l.upgrades.rejected(g) {
-		h.LameDuck = 0
+		h.LameDuck, h.StopDelay = 0, 0
 	}
 	g.State, g.Stopped, g.Drain.Handoff, g.Drain.BeganAt = protocol.ProcessDraining, true, h, time.Now()
 	g.Notify.Watchdog.Stop()
@@ -95,6 +95,9 @@ func (l *Launcher) drain(g *process.Generation) {
 	if d.SignalledAt.IsZero() {
 		if rejected {
 			responseTime = min(responseTime, rejectedResponseTime(d.EmptyAt.Sub(d.BeganAt), len(udpQueues) > 0))
+		}
+		if d.Handoff.StopDelay > 0 && clock.Sleep(l.clock, g.Gone, d.Handoff.StopDelay-time.Since(d.BeganAt)) {
+			return
 		}
 		if l.awaitClients(g, max(d.Handoff.LameDuck, requestGrace)-time.Since(d.EmptyAt), queueTime, responseTime, &clients, udpQueues) {
 			return

@@ -52,14 +52,20 @@ func (b Borrower) IsAlone() bool {
 
 // RouteTo implements intercept.Sockets.
 func (b Borrower) RouteTo(to sockaddr.Address) Route {
+	route, _ := b.FindListener(to)
+	return route
+}
+
+// FindListener returns the route to an address, and whether the owner accepts connections there.
+func (b Borrower) FindListener(to sockaddr.Address) (route Route, accepts bool) {
 	to = to.Reachable()
 	b.set.Lock.Lock()
 	defer b.set.Lock.Unlock()
 	g := b.set.groupForLocked(to)
 	if g == nil || !b.owner.Alive() || b.set.Owners.StoppingLocked() || g.overflows || g.wasRenamed() || !to.IsUnix() && !netfd.IsLocal(to) {
-		return Route{}
+		return Route{}, false
 	}
-	return g.routeFor(b.owner, to)
+	return g.routeFor(b.owner, to), g.listenerOf(b.owner) != nil && !to.Kind.Datagrams()
 }
 
 // groupForLocked returns the group that the kernel would select: the exact address before a wildcard.

@@ -133,7 +133,7 @@ func (m *signalMode) handBackLocked(old, new *process.Generation) {
 // between.
 func (m *signalMode) restartInBackgroundLocked(running *process.Generation, spec program.Spec, delay time.Duration) {
 	h := running.Spec.Handoff
-	h.Stop = protocol.SignalName(m.Profile.Stop)
+	h.Stop, h.StopDelay = protocol.SignalName(m.Profile.Stop), 0
 	m.Core.DrainLocked(running, h)
 	hasProcess := running.PID > 0
 	m.inBackgroundLocked(func() {

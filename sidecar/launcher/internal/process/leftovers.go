@@ -143,7 +143,7 @@ func (w *leftoverWatcher) check() (done bool) {
 	w.table.Lock.Lock()
 	left, _ := w.table.leftoversLocked(g)
 	isLeft := func(pid int) bool { return slices.ContainsFunc(left, func(p procfs.Stat) bool { return p.PID == pid }) }
-	killed, overdue := !g.KilledAt.IsZero(), time.Since(w.at) >= g.Spec.Handoff.Drain && time.Now().After(g.Notify.ExtendedUntil)
+	killed, overdue := !g.KilledAt.IsZero(), time.Since(w.at) >= max(g.Spec.Handoff.Drain, g.Drain.Handoff.Drain) && time.Now().After(g.Notify.ExtendedUntil)
 	if at := slices.IndexFunc(left, func(p procfs.Stat) bool { return p.Parent == procfs.Self }); at >= 0 && !isLeft(g.PID) {
 		g.setMain(left[at]) // for the status, and for signals
 	}

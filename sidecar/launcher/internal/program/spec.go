@@ -176,6 +176,8 @@ type HandoffState struct {
 	Stop     string        `json:"Stop"`
 
 	Kept protocol.KeptConnections `json:"Kept,omitempty"`
+
+	StopDelay time.Duration `json:"StopDelay,omitempty"`
 }
 
 // Save returns the saved form.

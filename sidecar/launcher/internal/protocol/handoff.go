@@ -14,6 +14,8 @@ type Handoff struct {
 	Window   time.Duration
 	Stop     string
 	Kept     KeptConnections // "" is KeptLeave
+
+	StopDelay time.Duration // the least time from the start of a drain to the stop signal
 }
 
 // KeptConnections says what happens to established connections when the weights change.
@@ -59,6 +61,7 @@ func (h Handoff) Over(l LauncherHandoff) Handoff {
 	set(&h.Ready, l.ReadyTimeoutSeconds)
 	set(&h.Drain, l.DrainSeconds)
 	set(&h.LameDuck, l.LameDuckSeconds)
+	set(&h.StopDelay, l.StopDelaySeconds)
 	set(&h.Window, l.RollbackWindowSeconds)
 	if l.StopSignal != "" {
 		h.Stop = l.StopSignal

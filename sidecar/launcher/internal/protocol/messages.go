@@ -131,6 +131,7 @@ type LauncherHandoff struct {
 	ReadyTimeoutSeconds   *float64 `json:"readyTimeoutSeconds,omitempty"`
 	DrainSeconds          *float64 `json:"drainSeconds,omitempty"`
 	LameDuckSeconds       *float64 `json:"lameDuckSeconds,omitempty"`
+	StopDelaySeconds      *float64 `json:"stopDelaySeconds,omitempty"`
 	RollbackWindowSeconds *float64 `json:"rollbackWindowSeconds,omitempty"`
 	StopSignal            string   `json:"stopSignal,omitempty"`
 
@@ -163,6 +164,8 @@ type Command struct {
 
 	File   string `json:"file,omitempty"`
 	SHA256 string `json:"sha256,omitempty"`
+
+	Exec []string `json:"exec,omitempty"` // the words of a probe
 
 	Attached []int `json:"-"` // descriptors that came with the line; they are closed after the command
 }
@@ -221,6 +224,13 @@ type ProcessGeneration struct {
 	Remote bool `json:"remote,omitempty"` // it runs in the other container, and PID is 0
 }
 
+// ProbeOutcome is the result of the command "probe".
+type ProbeOutcome struct {
+	Failure string `json:"failure,omitempty"` // "" after exit status 0
+	Output  string `json:"output,omitempty"`  // its beginning, after a failure
+	Reached bool   `json:"reached,omitempty"` // it connected to the new process generation, and to no other
+}
+
 type UpgradeStatus struct {
 	ID         string         `json:"id"`
 	State      UpgradeState   `json:"state"`
@@ -268,6 +278,7 @@ type LauncherStatus struct {
 	MemoryBytes      int64               `json:"memoryBytes,omitempty"`
 	MemoryLimitBytes int64               `json:"memoryLimitBytes,omitempty"`
 	Pairing          *Pairing            `json:"pairing,omitempty"` // nil if the pod has no twin
+	Probed           *ProbeOutcome       `json:"probed,omitempty"`  // only in the answer to "probe"
 	V                int                 `json:"v,omitempty"`
 }
 
@@ -385,12 +396,16 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 		}
 		return c, nil
 	case "start", "retire", "promote", "rollback":
+	case "probe":
+		if len(c.Exec) == 0 {
+			return c, Refusal(CodeInvalid, "cannot probe: exec must have the words of a command")
+		}
 	case "weight":
 		if c.Weight == nil || *c.Weight < 0 || *c.Weight > 100 {
 			return c, Refusal(CodeInvalid, "cannot set the weight: weight must be 0 to 100")
 		}
 	default:
-		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, give, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
+		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, give, probe, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
 	}
 	if c.Upgrade == "" || len(c.Upgrade) > maxIDLength {
 		return c, Refusal(CodeInvalid, "cannot %s: upgrade must be 1 to %d characters", c.Command, maxIDLength)
@@ -416,7 +431,7 @@ func (c Command) sanitize() (Command, *LauncherError) {
 	return c, nil
 }
 
-// WaitTimeout returns how long the command "wait" may wait for a change.
+// WaitTimeout returns how long the command "wait" may wait for a change, and "probe" for its program.
 func (c Command) WaitTimeout() time.Duration {
 	if c.Timeout == nil {
 		return defaultWait

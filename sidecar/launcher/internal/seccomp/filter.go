@@ -32,6 +32,8 @@ type Wanted struct {
 	Removals bool
 	// Connections traps connect. This slows down every outgoing connection for the lifetime of the app.
 	Connections bool
+	// OnlyConnections traps connect and no other call, for a client of the app.
+	OnlyConnections bool
 }
 
 // Filter returns a filter that traps bind, listen, getsockopt of SO_ACCEPTCONN, and setsockopt of the given options. It
@@ -42,6 +44,10 @@ func Filter(options []sockopt.Option, wanted Wanted) []unix.SockFilter {
 	a.Op(bpf.LdWordAbs, 4) // arch
 	a.SkipUnless(bpf.JeqK, auditArch(), "allow")
 	a.Op(bpf.LdWordAbs, 0) // nr
+	if wanted.OnlyConnections {
+		a.RetIf(bpf.JeqK, unix.SYS_CONNECT, unix.SECCOMP_RET_USER_NOTIF)
+		a.Far("allow")
+	}
 	calls := []uint32{unix.SYS_BIND, unix.SYS_LISTEN}
 	if wanted.Removals {
 		calls = append(calls, unlinkCalls()...)

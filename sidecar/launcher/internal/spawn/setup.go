@@ -61,6 +61,11 @@ func newSetup(image Image, options Options, pair [2]int) (*setup, error) {
 	s.script = forkexec.New(s.socket)
 	s.must("cannot leave the launcher's end to it", unix.SYS_CLOSE, uintptr(pair[0])) // so the child notices the launcher's exit
 	s.newProcessGroup()
+	if options.Output != nil {
+		for _, fd := range []int{unix.Stdout, unix.Stderr} {
+			s.must("cannot redirect the output", unix.SYS_DUP3, options.Output.Fd(), uintptr(fd), 0)
+		}
+	}
 	s.inherit(files, len(options.Files))
 	s.installFilter(image, options)
 	s.resetSignals(activated)
