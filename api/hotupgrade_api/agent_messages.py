@@ -181,6 +181,7 @@ class Progress(Wire, frozen=True, kw_only=True):
     message: Text = ""
     started_at: UnixSeconds = 0.0
     flipped_at: UnixSeconds = 0.0
+    weighted_at: UnixSeconds = 0.0  # when it first got a weight, while it held
     finished_at: UnixSeconds = 0.0
     fetch_ms: float = 0.0
     flip_ms: float = 0.0

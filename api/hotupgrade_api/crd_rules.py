@@ -2,9 +2,8 @@
 
 from typing import Any
 
-from hotupgrade_api.health import KINDS
-
 from hotupgrade_api.handoff import ADDRESS
+from hotupgrade_api.health import KINDS
 from hotupgrade_api.resource import LABEL_NAME
 
 Schema = dict[str, Any]

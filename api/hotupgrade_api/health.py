@@ -57,7 +57,7 @@ class Health(Wire, frozen=True, kw_only=True):
     grpc: Grpc | None = None
     """Calls gRPC's health service, without TLS."""
     exec: Exec | None = None
-    """Runs a command in the app's container. It must connect to the new process, and exit with 0."""
+    """Runs a command in the app's container. It must connect to the app, and exit with 0."""
     expect: Expect = Expect()
     """What a healthy response to httpGet looks like."""
     period_seconds: Annotated[float, msgspec.Meta(gt=0, le=60)] = 1

@@ -9,6 +9,7 @@ from hotupgrade_api import launcher_messages as m
 from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.image_copy import ImageCopy
 from hotupgrade_api.launcher_commands import GiveCommand
+from hotupgrade_api.launcher_status import ProbeOutcome
 from hotupgrade_api.resource import Artifact, HttpSource, Source
 from hotupgrade_api.store_records import RevisionRecord
 from hotupgrade_api.twin import ContainerVersion, Pairing, Part, Role
@@ -69,6 +70,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
             ready_timeout_seconds=1.5,
             drain_seconds=2.5,
             lame_duck_seconds=3.5,
+            stop_delay_seconds=0.5,
             rollback_window_seconds=4.5,
             stop_signal="SIGQUIT",
             kept_connections=KeptConnections.MOVE,
@@ -78,6 +80,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         hold=True,
     ),
     "command-give": GiveCommand(),
+    "command-probe": m.ProbeCommand(upgrade="u1", exec=["check", "-q"], timeout_seconds=1.5),
     "command-weight": m.WeightCommand(upgrade="u1", weight=0),
     "command-retire": m.RetireCommand(upgrade="u1"),
     "command-promote": m.PromoteCommand(upgrade="u1"),
@@ -116,6 +119,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
             beside=[m.UpgradeStatus(id="u0", state=m.UpgradeState.SHIFTED)],
             memory_bytes=5,
             memory_limit_bytes=6,
+            probed=ProbeOutcome(failure="exit status 1", output="LOADING", reached=True),
             pairing=Pairing(
                 role=Role.TWIN,
                 part=Part.TAKING,

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.functional.launcher_commands import Commands
 from tests.functional.launcher_process import (
     LauncherProcess,
     Load,
@@ -65,6 +66,22 @@ def test_lame_duck_time_lets_requests_finish_before_the_stop_signal(tmp_path: Pa
         assert versions(f"http://127.0.0.1:{port}/") == {"v2"}
         assert answer_of(slow) == "v1"
         until("its end", lambda: launcher.states() == ["exited", "serving"])
+
+
+def test_stop_delay_holds_back_the_signal_but_not_from_a_rejected_version(tmp_path: Path) -> None:
+    port = free_port()
+    with LauncherProcess(tmp_path, odd_server("plain", port)) as launcher:
+        until("it listens", lambda: listens("127.0.0.1", port))
+        commands = Commands(launcher.socket)
+        for name, seconds, end in (
+            ("a", 3600, "promote"),
+            ("b", 0.5, "promote"),
+            ("c", 3600, "rollback"),
+        ):
+            commands.start(name, handoff={"stopDelaySeconds": seconds})
+            commands.say(end, upgrade=name)
+        commands.close()
+        until("two end", lambda: launcher.states() == ["draining", "exited", "serving", "exited"])
 
 
 def test_rejected_version_gets_no_lame_duck_time(tmp_path: Path) -> None:

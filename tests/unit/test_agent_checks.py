@@ -5,6 +5,7 @@ import pytest
 from hotupgrade_agent.probe.checks import checks, resolved
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import HealthDefault
+from hotupgrade_api.health import Grpc
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     Mode,
@@ -65,9 +66,17 @@ def test_liveness_is_asked_beside_whatever_the_upgrade_asks(wanted: Health) -> N
 
 
 @pytest.mark.parametrize("address", ["0.0.0.0:80", "udp:0.0.0.0:8080", "unix:/run/a:8080"])
-def test_liveness_is_not_asked_where_the_launcher_has_no_say(address: str) -> None:
+def test_liveness_on_a_port_that_is_not_handed_over_needs_spec_health(address: str) -> None:
     default = HealthDefault(liveness=ALIVE)
-    assert len(checks(Health(), default, listening(address))) == 1
+    with pytest.raises(Failed, match=r"livenessProbe\.httpGet cannot tell"):
+        checks(Health(), default, listening(address))
+    assert len(checks(Health(tcp_socket=TCP), default, listening(address))) == 1
+
+
+def test_open_port_in_the_spec_does_not_stand_in_for_a_grpc_probe() -> None:
+    default = HealthDefault(health=Health(grpc=Grpc(port=81)))
+    found = checks(Health(tcp_socket=TCP), default, listening("[::]:81"))
+    assert [check.health.kind for check in found] == ["tcpSocket", "grpc"]
 
 
 def test_probes_that_cannot_be_read_fail_what_relies_on_them() -> None:

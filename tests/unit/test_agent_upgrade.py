@@ -116,7 +116,7 @@ def test_weight_that_is_asked_for_is_set_once_also_after_a_restart() -> None:
     assert next_action(held, launcher(UpgradeState.LISTENING)) is Action.HOLD
     asked = events.weight_requested(held, 30)
     assert next_action(asked, launcher(UpgradeState.LISTENING)) is Action.SET_WEIGHT
-    done = events.weight_set(asked, 30)
+    done = events.weight_set(asked, 30, 1.0)
     assert done.progress.weight == 30
     assert next_action(done, launcher(UpgradeState.SHIFTED)) is Action.HOLD
 
@@ -124,7 +124,7 @@ def test_weight_that_is_asked_for_is_set_once_also_after_a_restart() -> None:
 def test_weight_that_is_asked_for_while_another_is_set_is_not_lost() -> None:
     asked = events.weight_requested(at(PodState.HOLDING), 30)
     meanwhile = events.weight_requested(asked, 60)
-    after = events.merged(events.weight_set(asked, 30), meanwhile)
+    after = events.merged(events.weight_set(asked, 30, 1.0), meanwhile)
     assert (after.progress.weight, after.weight) == (30, 60)
 
 

@@ -5,8 +5,9 @@ from typing import Any
 import msgspec
 import pytest
 
+from hotupgrade_api.health import Exec, Grpc
 from hotupgrade_api.resource import Health, HttpGet, TcpSocket
-from hotupgrade_operator.admission.default_probes import (
+from hotupgrade_operator.kube.default_probes import (
     DarkProbe,
     liveness,
     pace,
@@ -73,8 +74,10 @@ def test_time_out_is_within_what_an_agent_takes(seconds: int, expected: int) -> 
     ("probe", "why"),
     [
         (None, "no readiness probe"),
-        ({"exec": {"command": ["true"]}}, "of kind exec"),
-        ({"grpc": {"port": 1}}, "of kind grpc"),
+        ({"exec": {"command": ["cat", "/tmp/ready"]}}, "runs `cat`"),
+        ({"grpc": {"port": 1, "mode": "TLS"}}, "grpc.mode TLS"),
+        ({"httpGet": {"port": 1, "protocol": "HTTP2"}}, "httpGet.protocol HTTP2"),
+        ({"later": {}}, "unknown kind"),
         ({"httpGet": {"port": "another"}}, "'another' is not a port of the container"),
         ({"httpGet": {"port": 80, "host": "10.0.0.1"}}, "calls 10.0.0.1"),
         ({"httpGet": {"port": 15020, "path": "/app-health/web/readyz"}}, "calls istio-proxy"),
@@ -88,7 +91,6 @@ def test_what_one_process_cannot_be_asked_is_said_not_left_out_in_silence(
     found = readiness({"name": "web", "readinessProbe": probe, "ports": PORTS})
     assert found.health is None
     assert why in found.note
-    assert "spec.health" in found.note
 
 
 def test_liveness_probe_is_asked_at_a_pace_of_its_own() -> None:
@@ -104,8 +106,7 @@ def test_liveness_probe_is_asked_at_a_pace_of_its_own() -> None:
 @pytest.mark.parametrize(
     ("probe", "why"),
     [
-        ({"exec": {"command": ["true"]}}, "a liveness probe of kind exec"),
-        ({"grpc": {"port": 1}}, "a liveness probe of kind grpc"),
+        ({"exec": {"command": ["pgrep", "web"]}}, "runs `pgrep`"),
         ({"httpGet": {"port": 15020, "path": "/app-health/web/livez"}}, "calls istio-proxy"),
     ],
 )
@@ -113,7 +114,6 @@ def test_liveness_probe_that_cannot_be_asked_is_noted(probe: dict[str, Any], why
     found = liveness({"name": "web", "livenessProbe": probe})
     assert found.health is None
     assert why in found.note
-    assert "the kubelet may restart" in found.note
 
 
 @pytest.mark.parametrize(
@@ -167,4 +167,43 @@ def test_delays_count_from_the_start_and_do_not_add_up(
 def test_startup_probe_that_cannot_be_sent_has_a_note_and_keeps_its_delay() -> None:
     found, note = startup({"startupProbe": {"exec": {}, "initialDelaySeconds": 4}})
     assert (found.probe, found.delay_seconds) == (None, 4)
-    assert "a startup probe of kind exec" in note
+    assert "cannot use the startup probe" in note
+
+
+@pytest.mark.parametrize(
+    ("text", "asked"),
+    [
+        ("redis-cli ping | grep -q PONG", True),
+        ('[ "$(redis-cli -a $(cat /secret/password) ping)" = PONG ]', True),
+        ("cat /etc/request | nc localhost 80", True),
+        ("test -f /tmp/ready && curl -f localhost", False),
+        ("pg_isready\n[ -f /tmp/initialized ]", False),
+        ("curl -f localhost || cat /tmp/ready", False),
+        ("kill -0 $(cat /run/web.pid)", False),
+    ],
+)
+def test_shell_text_that_looks_at_files_or_processes_is_not_trusted(text: str, asked: bool) -> None:
+    assert (of({"exec": {"command": ["/bin/sh", "-c", text]}}) is not None) is asked
+
+
+def test_command_is_expanded_as_by_the_kubelet() -> None:
+    env = [{"name": "PORT", "value": "80"}, {"name": "KEY", "valueFrom": {}}]
+    probe = {"exec": {"command": ["check", "$(PORT)", "$(KEY)", "$(OTHER)", "$$(PORT)"]}}
+    found = readiness({"env": env, "readinessProbe": probe}).health
+    assert found == Health(exec=Exec(command=["check", "80", "", "$(OTHER)", "$(PORT)"]))
+
+
+def test_probes_that_istio_rewrote_are_restored() -> None:
+    originals = {
+        "/app-health/web/readyz": {"grpc": {"port": 1, "service": None}, "timeoutSeconds": 3},
+        "/app-health/web/livez": {"httpGet": {"port": 2, "path": "/live", "scheme": "HTTPS"}},
+        "/app-health/web/startupz": {"tcpSocket": {"port": 3}},
+    }
+    names = zip(("readinessProbe", "livenessProbe", "startupProbe"), originals, strict=True)
+    app = {name: {"httpGet": {"port": 15020, "path": path}} for name, path in names}
+    variable = {"name": "ISTIO_KUBE_APP_PROBERS", "value": msgspec.json.encode(originals).decode()}
+    pod: list[Any] = [app, {"name": "istio-proxy", "env": [variable]}]
+    assert readiness(app, pod).health == Health(grpc=Grpc(port=1), timeout_seconds=3)
+    get = HttpGet(port=2, path="/live", scheme="HTTPS")
+    assert liveness(app, pod).health == Health(http_get=get)
+    assert startup(app, pod)[0].probe == Health(tcp_socket=TcpSocket(port=3))

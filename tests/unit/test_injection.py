@@ -166,7 +166,7 @@ def test_default_health_and_what_it_lacks_are_written_where_agent_and_people_loo
     assert health is not None
     assert health.tcp_socket is not None
     assert record(after).health == ""
-    assert "kind exec" in record(after).liveness
+    assert "cannot use" in record(after).liveness
     assert "no readiness probe" in record(inject(pod(), what())).health
 
 

@@ -9,9 +9,9 @@ import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.admission import agent_user, default_probes
+from hotupgrade_operator.admission import agent_user
 from hotupgrade_operator.admission.removal import without_injection
-from hotupgrade_operator.kube import limit_range, service_mesh
+from hotupgrade_operator.kube import default_probes, limit_range, service_mesh
 from hotupgrade_operator.kube.json_patch import Metadata
 from hotupgrade_operator.networkpolicy import decision, types
 from hotupgrade_operator.traffic import istio_types, istio_weights

@@ -152,7 +152,7 @@ def what_goes_hot(
             "the pod template.",
             "So does code that names its own files by an absolute path. The status then says why.",
         ]
-    if record.health and not (spec.health.http_get or spec.health.tcp_socket):
+    if record.health and not spec.health.kind:
         lines.append(f"Warn: {record.health}")
     if spec.handoff.checks_overlap:
         lines.append(TWO_PROCESSES)

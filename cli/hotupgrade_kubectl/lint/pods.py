@@ -121,7 +121,7 @@ def _ports(workload: Document, pod: Object) -> list[Finding]:
 
 def _probes(workload: Document, record: InjectionRecord, spec: HotUpgradeSpec) -> list[Finding]:
     found = []
-    if record.health and not (spec.health.http_get or spec.health.tcp_socket):
+    if record.health and not spec.health.kind:
         found.append(
             workload.finding(CONTAINERS, record.health, "set spec.health", Severity.WARNING)
         )

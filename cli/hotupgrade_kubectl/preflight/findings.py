@@ -59,7 +59,7 @@ def of_manifest(
 
 def _of_operator(applied: HotUpgrade, spec: HotUpgradeSpec) -> Iterator[PreflightFinding]:
     """The operator's findings that apply to this spec, too."""
-    mine = spec.health.http_get or spec.health.tcp_socket
+    mine = spec.health.kind
     other_resources = spec.handoff.resources is not applied.spec.handoff.resources
     for finding in applied.status.preflight:
         of_other_spec = (finding.check == PreflightCheck.DARK_PROBE and mine) or (

@@ -15,7 +15,6 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission import (
     container_resources,
-    default_probes,
     drift,
     removal,
     scale_down,
@@ -41,7 +40,7 @@ from hotupgrade_operator.admission.record import annotations_of, record_of, with
 from hotupgrade_operator.admission.source_secrets import mounted_secrets
 from hotupgrade_operator.admission.twin_obstacles import TwinSupport
 from hotupgrade_operator.admission.watched_objects import watched_kinds, watches
-from hotupgrade_operator.kube import service_mesh
+from hotupgrade_operator.kube import default_probes, service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.kube.template_settings import restart_digest
@@ -94,7 +93,8 @@ def inject(pod: Object, injection: Injection) -> Object:
     check_workload(pod, injection.spec.workload_ref, injection.adopted)
     app, command = app_and_command(before, injection.spec)
     containers = [*before["containers"], *(before.get("initContainers") or [])]
-    ready, alive = default_probes.readiness(app, containers), default_probes.liveness(app)
+    ready = default_probes.readiness(app, containers)
+    alive = default_probes.liveness(app, containers)
     startup, startup_note = default_probes.startup(app, containers)
     health = HealthDefault(health=ready.health, liveness=alive.health, startup=startup)
     try:

@@ -8,8 +8,8 @@ at each restart too, and must do nothing in a container that is idle.
 from typing import Any
 from urllib.parse import quote
 
-from hotupgrade_operator.admission.default_probes import http_get, port_number
 from hotupgrade_operator.admission.launcher_command import PROBES, RUN
+from hotupgrade_operator.kube.default_probes import http_get, port_number
 
 Object = dict[str, Any]
 

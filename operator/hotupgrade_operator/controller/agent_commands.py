@@ -33,6 +33,7 @@ from hotupgrade_operator.model.observation import Observation
 
 def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
     target, early = action.target, seen.spec.strategy.early_start
+    handoff = action.pod.termination.applied_to(seen.spec.handoff)
     return UpgradeCommand(
         pod_uid=action.pod.uid,
         hot_upgrade_uid=seen.uid,
@@ -40,7 +41,8 @@ def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
         id=action.id,
         artifact=target.artifact,
         version=target.version,
-        handoff=replace(seen.spec.handoff, rollback_window_seconds=seen.window_seconds),
+        handoff=replace(handoff, rollback_window_seconds=seen.window_seconds),
+        stop_delay_seconds=action.pod.termination.stop_delay(seen.spec.handoff),
         health=seen.spec.health,
         hold=action.hold,
         configuration=action.configuration,

@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.agent_poller import NOT_CALLED, AgentPoller, Answer
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.pod_conditions import unready_since
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.model.observation import UNREAD, PodObservation
 
@@ -138,6 +139,8 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
     record = read_record(pod.metadata.annotations.injected)
     twin = read_twin_pod(pod, record.container, record.twin) if record.twin else None
     app = (each for each in pod.status.container_statuses if each.name == record.container)
+    # With a twin, the agent's container has the app's probe, and an upgrade restarts the others.
+    without_probe = {record.container, record.twin} if twin else {AGENT_CONTAINER}
     return PodObservation(
         name=pod.metadata.name,
         uid=pod.metadata.uid,
@@ -145,6 +148,9 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         ip=pod.status.pod_ip,
         restarts=twin.crashes if twin else sum(each.restart_count for each in app),
         ready=pod.ready,
+        unready_since=unready_since(pod.status.conditions, without_probe),
+        termination=pod.spec.termination(record.container),
+        has_startup_probe=pod.spec.has_startup_probe(record.container),
         terminating=bool(pod.metadata.deletion_timestamp),
         started=pod.started,
         injected=pod.has_init_container(AGENT_CONTAINER),

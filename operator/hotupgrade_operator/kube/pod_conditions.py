@@ -1,8 +1,11 @@
-"""A pod's conditions, and what its kubelet says there about a resize (KEP-1287)."""
+"""A pod's conditions, and what its kubelet says there about readiness and a resize (KEP-1287)."""
 
+import re
 from collections.abc import Iterable
 
 import msgspec
+
+UNREADY = re.compile(r"containers with unready status: \[(.+)\]")  # the kubelet's message
 
 
 class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
@@ -11,6 +14,15 @@ class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
     reason: str = ""
     message: str = ""
     last_transition_time: str = ""
+
+
+def unready_since(conditions: Iterable[PodCondition], ignored: set[str]) -> str:
+    """RFC 3339; empty if the pod is ready, or would be without the ignored containers."""
+    for each in conditions:
+        if each.type == "Ready" and each.status == "False":
+            named = UNREADY.fullmatch(each.message)
+            return "" if named and set(named[1].split()) <= ignored else each.last_transition_time
+    return ""
 
 
 def resize_problem(conditions: Iterable[PodCondition]) -> str:

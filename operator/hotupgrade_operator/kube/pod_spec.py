@@ -2,6 +2,9 @@
 
 import msgspec
 
+from hotupgrade_operator.kube.pod_template import GRACE_SECONDS, Lifecycle, Present
+from hotupgrade_operator.kube.termination import Termination
+
 
 class _Port(msgspec.Struct, frozen=True, rename="camel", gc=False):
     container_port: int
@@ -52,6 +55,8 @@ class _RegularContainer(_Container, frozen=True, rename="camel", gc=False):
     resources: _Resources = _Resources()
     resize_policy: tuple[_ResizePolicy, ...] = ()
     env: tuple[_Variable, ...] = ()
+    lifecycle: Lifecycle = Lifecycle()
+    startup_probe: Present | None = None
 
     @property
     def notices_cpu_request(self) -> bool:
@@ -69,3 +74,11 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
     resources: _Resources = _Resources()
     host_network: bool = False
     restart_policy: str = "Always"
+    termination_grace_period_seconds: int = GRACE_SECONDS
+
+    def termination(self, container: str) -> Termination:
+        hooks = next((c.lifecycle for c in self.containers if c.name == container), Lifecycle())
+        return Termination(hooks.pre_stop, self.termination_grace_period_seconds)
+
+    def has_startup_probe(self, container: str) -> bool:
+        return any(c.name == container and c.startup_probe is not None for c in self.containers)

@@ -7,6 +7,7 @@ from hotupgrade_operator.kube.app_container import app_container
 
 POD_SPEC = "spec.template.spec"
 CLAIM_TEMPLATE = "volumeClaimTemplate"  # as a VolumeSource.kind
+GRACE_SECONDS = 30  # the default of terminationGracePeriodSeconds
 
 
 class Present(msgspec.Struct, frozen=True):
@@ -17,11 +18,19 @@ class Probe(msgspec.Struct, frozen=True):
     exec: Present | None = None
 
 
+class _Exec(msgspec.Struct, frozen=True):
+    command: tuple[str, ...] | None = None
+
+
+class _Sleep(msgspec.Struct, frozen=True):
+    seconds: int = 0
+
+
 class Hook(msgspec.Struct, frozen=True, rename="camel"):
-    exec: Present | None = None
+    exec: _Exec | None = None
     http_get: Present | None = None
     tcp_socket: Present | None = None
-    sleep: Present | None = None
+    sleep: _Sleep | None = None
 
     @property
     def kind(self) -> str:

@@ -1,8 +1,12 @@
 """What a service mesh's proxy in the pod needs, so that the operator can reach the agent, and boot
-the network."""
+the network; and the probes that Istio has redirected to its proxy."""
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Any
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
 
 Object = dict[str, Any]
 Annotations = dict[str, str]
@@ -19,6 +23,22 @@ VALIDATORS = {  # init container that a mesh with a CNI plugin adds -> its proxy
 }
 # Consul adds no such container, but tells its CNI plugin by an annotation what to capture.
 CONSUL_CAPTURE, CONSUL_PROXY = "consul.hashicorp.com/redirect-traffic-config", "consul-dataplane"
+# The path of a probe that Istio has rewritten, and its proxy's variable with the originals by path.
+ISTIO_PATH, ISTIO_PROBERS = "/app-health/", "ISTIO_KUBE_APP_PROBERS"
+
+
+def original_probe(probe: Object, containers: Iterable[Object]) -> Object | None:
+    """The probe as it was before Istio rewrote it, if it did. None if the original is lost."""
+    path = (probe.get("httpGet") or {}).get("path") or ""
+    if not path.startswith(ISTIO_PATH):
+        return probe
+    variables = (each for container in containers for each in container.get("env") or [])
+    text = next((each.get("value") for each in variables if each["name"] == ISTIO_PROBERS), "")
+    try:
+        original = decode((text or "").encode(), dict[str, Object])[path]
+    except (msgspec.DecodeError, KeyError):
+        return None
+    return {**probe, "httpGet": None, **original}
 
 
 def exclude_ports(annotations: Annotations, ports: Collection[int]) -> Annotations:

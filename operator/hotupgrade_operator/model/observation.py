@@ -17,6 +17,7 @@ from hotupgrade_operator.kube import managed_fields
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.kube.twin_pod import TwinPod
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model import autoscaler_view, traffic_view
@@ -46,6 +47,9 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     ip: str = ""
     restarts: int = 0  # of the app's container
     ready: bool = True
+    unready_since: str = ""  # RFC 3339; empty also if the cause says nothing about the app
+    termination: Termination = Termination()
+    has_startup_probe: bool = False
     crash_looping: bool = False  # CrashLoopBackOff of the app
     lacks_image: bool = False  # its node cannot pull the app's first image again
     terminating: bool = False

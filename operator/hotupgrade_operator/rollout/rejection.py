@@ -8,6 +8,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.readiness import turned_unready
 from hotupgrade_operator.model.revisions import Desired
 from hotupgrade_operator.model.standing import (
     Standing,
@@ -58,6 +59,9 @@ def find_rejection(
         if standing is Standing.FAILED and progress is not None:
             reason = progress.reason.value if progress.reason else Reason.FAILED
             return Rejection(revision, pod.name, reason, progress.message)
+    if (unready := turned_unready(standings, revision)) is not None:
+        message = "the pod turned unready after the new process got its users"
+        return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
     analysis = analysis_step.result(status, desired)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)

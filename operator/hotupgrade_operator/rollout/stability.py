@@ -6,6 +6,7 @@ the new revision at the same moment, it would never become stable.
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.readiness import none_is_ready
 from hotupgrade_operator.model.standing import Standing, Standings
 
 NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
@@ -14,7 +15,9 @@ UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
 
 def is_stable(status: HotUpgradeStatus, standings: Standings) -> bool:
     """Whether every pod that is older than the upgrade runs the revision, and more than half of all
-    pods do: there may be few old ones."""
+    pods do: there may be few old ones. At least one must be ready."""
+    if none_is_ready(standings):
+        return False
     counted = [(pod, standing) for pod, standing in standings if standing not in NOT_COUNTED]
     done = sum(standing is Standing.DONE for _, standing in counted)
     return 2 * done > len(counted) and all(

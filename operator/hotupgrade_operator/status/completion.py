@@ -5,6 +5,7 @@ from hotupgrade_operator.delivery.table import may_roll, pod_obstacles
 from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.readiness import none_is_ready
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.rollout.plan import Plan
@@ -22,6 +23,8 @@ def is_complete(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> bool:
         boots = after.fallback_revision or after.stable_revision
         return is_scaled_to_zero(seen) and boots == plan.target.revision
     if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(seen):
+        return False
+    if plan.target.revision != plan.status.stable_revision and none_is_ready(plan.standings):
         return False
     return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
 

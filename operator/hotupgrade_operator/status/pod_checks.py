@@ -41,7 +41,7 @@ def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
         limit = plan.target.artifact.size_limit_bytes
         text = "every store has room for the artifact"
         yield from _findings(PreflightCheck.STORE_ROOM, text, _short_of_store_room(waiting, limit))
-    if not (seen.spec.health.http_get or seen.spec.health.tcp_socket):
+    if not seen.spec.health.kind:
         text = "the agent can send the readiness probe to the new process"
         yield from _findings(
             PreflightCheck.DARK_PROBE, text, _warnings(pods, lambda pod: pod.probe_note)

@@ -37,6 +37,9 @@ def ready_condition(
         return false(missing.reason, f"{missing.message}; {plan.refusal.message}")
     if plan.refusal is not None:
         return false(plan.refusal.reason, plan.refusal.message)
+    arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
+    if arrived and plan.standings and not after.ready_pods and not replaces_pods(seen):
+        return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
     if complete:
         return true(_complete_reason(plan), progress + _brought(seen, plan))
     if plan.fallback is not None and not plan.fallback.impossible:

@@ -66,9 +66,9 @@ def _restart_problem(spec: HotUpgradeSpec) -> str:
 def _health_problem(health: Health) -> str:
     if health.http_get is None and health.expect.json:
         return "spec.health.expect.json is set without spec.health.httpGet: must be set with it"
-    if health.tcp_socket is not None and health.expect.status is not None:
+    if health.kind not in ("", "httpGet") and health.expect.status is not None:
         return (
-            "spec.health.expect.status is set with spec.health.tcpSocket: must be set with "
+            f"spec.health.expect.status is set with spec.health.{health.kind}: must be set with "
             "spec.health.httpGet"
         )
     return ""

@@ -97,7 +97,7 @@ class ProcessSteps:
     async def set_weight(self, journal: Journal) -> Journal:
         weight = journal.weight
         await self._launcher.call(WeightCommand(upgrade=journal.command.id, weight=weight))
-        return events.weight_set(journal, weight)
+        return events.weight_set(journal, weight, self._upgrade.clock())
 
     async def retire(self, journal: Journal) -> None:
         """Drains the old process. Repeating it has no effect."""

@@ -38,8 +38,9 @@ def weight_requested(journal: Journal, weight: int, retire: bool = False) -> Jou
     return msgspec.structs.replace(journal, weight=100 if retire else weight, retire=retire)
 
 
-def weight_set(journal: Journal, weight: int) -> Journal:
-    return with_progress(journal, weight=weight)
+def weight_set(journal: Journal, weight: int, now: float) -> Journal:
+    first = journal.progress.weighted_at or (now if weight else 0.0)
+    return with_progress(journal, weight=weight, weighted_at=first)
 
 
 def retired(journal: Journal) -> Journal:

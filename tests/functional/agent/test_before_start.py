@@ -66,7 +66,7 @@ def test_upgrade_that_relies_on_a_probe_that_cannot_be_read_says_so(tmp_path: Pa
     with Artifacts({"v2": file}) as artifacts, running(tmp_path, **env) as pod:
         pod.upgrade("r2", f"{artifacts.url}/v2", file)
         progress = pod.finished("u-r2")
-        assert (progress["state"], progress["reason"]) == ("failed", "Unsupported"), progress
+        assert (progress["state"], progress["reason"]) == ("failed", "NotHotCapable"), progress
         assert "readiness probe" in progress["message"]
         port = int(pod.command[1].rpartition(":")[2])
         own = {"httpGet": {"port": port, "path": "/ready"}, "periodSeconds": 0.1}

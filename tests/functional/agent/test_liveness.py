@@ -12,7 +12,7 @@ import pytest
 
 from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
-from hotupgrade_operator.admission import default_probes
+from hotupgrade_operator.kube import default_probes
 from tests.functional.agent_process import Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import Load, free_port, go_server, listens, until
@@ -112,10 +112,10 @@ def test_version_that_dies_of_its_users_is_taken_back_before_the_kubelet_acts(
     assert (report["failed"], set(report["versions"])) == (0, {"v1", "v3"}), report
 
 
-def test_port_that_is_not_handed_over_is_not_asked_of_the_new_process(tmp_path: Path) -> None:
+def test_port_that_is_not_handed_over_needs_a_new_pod(tmp_path: Path) -> None:
     """Another container of the pod listens there, or the app itself on a port that is excluded."""
     port, file = free_port(), go_server("v2")
     with Artifacts({"v2": file}) as artifacts, running(tmp_path, port, free_port()) as pod:
         pod.upgrade("r2", f"{artifacts.url}/v2", file)
         progress = pod.finished("u-r2")
-        assert progress["state"] == "committed", progress
+        assert progress["reason"] == "NotHotCapable", progress

@@ -2,28 +2,37 @@
 container."""
 
 import re
-from collections.abc import Iterable
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, cast
 
 import msgspec
 
-from hotupgrade_api.health import Startup
+from hotupgrade_api.health import KINDS, Exec, Grpc, Startup
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import Health, HttpGet, TcpSocket
 from hotupgrade_api.scalars import Scheme
+from hotupgrade_operator.kube.env_expansion import Environment
+from hotupgrade_operator.kube.service_mesh import original_probe
 
 Object = dict[str, Any]
 
+NO_PROBE = "the container has no readiness probe"  # every release begins its note with this
 PORTS_INSTEAD = "instead, each port must accept a connection. Set spec.health of the HotUpgrade"
-NOT_PROBED = "the kubelet may restart the container before a bad version is rolled back"
-NOT_AWAITED = "the new process may get users before it has started"
-# Istio rewrites probes to its proxy, with a path of this form.
-ISTIO_PATH = "/app-health/"
+# The fields that choose a protocol, and the only value that the agent speaks.
+PROTOCOLS = {"mode": "Plaintext", "protocol": "HTTP1"}
+# Commands that look at files or processes, which both versions share. This finds the usual ones
+# early, also beside a client in a shell's text. The launcher finds each that connects to nothing.
+SHARED_STATE = re.compile(
+    r"(?:^|[;&\n]|\|\||sh -[a-z]{0,4}c |\bif )[ !]{0,40}(?:(?:/usr)?/bin/)?(?:busybox )?"
+    r"((?:cat|ls|stat)(?= /(?!dev/tcp)[^|;&\n]{0,200}(?:$|[;&\n]|\|\|))"
+    r"|pgrep|pidof|ps|kill|(?:test|\[\[?) -[efs])(?= |$)"
+)
 # The kubelet parses a probe's path as a URL, and replaces its scheme and host.
 SCHEME_AND_HOST = re.compile(r"^(?:[a-z][a-z0-9+.-]*://|//(?!/))[^/?#]*", re.IGNORECASE)
 MAX_SECONDS = 60
 MIN_PERIOD_SECONDS = 0.1
+MIN_EXEC_PERIOD_SECONDS = 0.5  # each starts a process, within the CPU limit of the app
 
 
 @dataclass(frozen=True)
@@ -34,18 +43,18 @@ class DarkProbe:
     note: str = ""
 
 
-def readiness(container: Object, of_pod: Iterable[Object] = ()) -> DarkProbe:
-    """of_pod: all containers. If health is None, the agent only connects to each port."""
+def readiness(container: Object, of_pod: Sequence[Object] = ()) -> DarkProbe:
+    """of_pod: all containers. Without a probe, the agent only connects to each port."""
     probe = container.get("readinessProbe")
     if not probe:
-        return DarkProbe(note=f"the container has no readiness probe: {PORTS_INSTEAD}")
+        return DarkProbe(note=f"{NO_PROBE}: {PORTS_INSTEAD}")
     found = _own_probe("readiness", probe, container, of_pod)
     if not isinstance(found, Health):
-        return DarkProbe(note=f"{found}: {PORTS_INSTEAD}")
+        return DarkProbe(note=found)
     return DarkProbe(found)
 
 
-def startup(container: Object, of_pod: Iterable[Object] = ()) -> tuple[Startup, str]:
+def startup(container: Object, of_pod: Sequence[Object] = ()) -> tuple[Startup, str]:
     """Also returns why the agent cannot send the startup probe; its times apply anyway.
 
     The kubelet counts each initialDelaySeconds from the start of the container, so they do not add
@@ -54,25 +63,29 @@ def startup(container: Object, of_pod: Iterable[Object] = ()) -> tuple[Startup, 
     probe, ready = container.get("startupProbe") or {}, container.get("readinessProbe") or {}
     own_delay = probe.get("initialDelaySeconds") or 0
     delay = max(own_delay, ready.get("initialDelaySeconds") or 0)
+    steady = ((ready.get("successThreshold") or 1) - 1) * (ready.get("periodSeconds") or 10)
+    times = Startup(delay_seconds=delay, limit_seconds=delay, steady_seconds=steady)
     if not probe:
-        return Startup(delay_seconds=delay, limit_seconds=delay), ""
+        return times, ""
     tries = (probe.get("failureThreshold") or 3) * (probe.get("periodSeconds") or 10)
-    limit = max(delay, own_delay + tries)
+    times = msgspec.structs.replace(times, limit_seconds=max(delay, own_delay + tries))
     found = _own_probe("startup", probe, container, of_pod)
     if not isinstance(found, Health):
-        return Startup(delay_seconds=delay, limit_seconds=limit), f"{found}: {NOT_AWAITED}"
-    return Startup(probe=found, delay_seconds=delay, limit_seconds=limit), ""
+        return times, found
+    return msgspec.structs.replace(times, probe=found), ""
 
 
 def _own_probe(
-    name: str, probe: Object, container: Object, of_pod: Iterable[Object]
+    name: str, probe: Object, container: Object, of_pod: Sequence[Object]
 ) -> Health | str:
     """As _dark_probe, but not for the port of another container."""
-    found = _dark_probe(name, probe, container)
-    action = found.http_get or found.tcp_socket if isinstance(found, Health) else None
-    if action is not None and not _declares(container, action.port):
+    if (original := original_probe(probe, of_pod)) is None:
+        return f"the {name} probe calls istio-proxy, which has no record of the original"
+    found = _dark_probe(name, original, container)
+    port = found.port if isinstance(found, Health) else None
+    if port is not None and not _declares(container, port):
         for other in of_pod:
-            if _declares(other, action.port):
+            if _declares(other, port):
                 return f"the {name} probe calls the container {other['name']}"
     return found
 
@@ -81,17 +94,18 @@ def _declares(container: Object, port: int) -> bool:
     return any(each.get("containerPort") == port for each in container.get("ports") or [])
 
 
-def liveness(container: Object) -> DarkProbe:
+def liveness(container: Object, of_pod: Sequence[Object] = ()) -> DarkProbe:
     """Fast enough to fail before the kubelet restarts the container, with the old process and its
     connections."""
     probe = container.get("livenessProbe")
     if not probe:
         return DarkProbe()
-    found = _dark_probe("liveness", probe, container)
+    found = _own_probe("liveness", probe, container, of_pod)
     if not isinstance(found, Health):
-        return DarkProbe(note=f"{found}: {NOT_PROBED}")
+        return DarkProbe(note=found)
     period, failures = probe.get("periodSeconds") or 10, probe.get("failureThreshold") or 3
     period, failures = pace(period, failures, found.timeout_seconds)
+    period = max(period, MIN_EXEC_PERIOD_SECONDS) if found.exec else period
     paced = msgspec.structs.replace(found, period_seconds=period, failure_threshold=failures)
     return DarkProbe(paced)
 
@@ -115,28 +129,45 @@ def pace(period: float, failures: int, timeout: float) -> tuple[float, int]:
 
 def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
     """A text says why the agent cannot run this probe."""
-    kind = next((kind for kind in ("httpGet", "tcpSocket") if probe.get(kind)), "")
+    kind = next((kind for kind in KINDS if probe.get(kind) is not None), "")
     if not kind:
-        other = next((kind for kind in ("exec", "grpc") if probe.get(kind) is not None), "other")
-        return f"a {name} probe of kind {other} does not run against the new process"
+        return f"the {name} probe is of an unknown kind"
     action = probe[kind]
-    port = port_number(action.get("port", 0), container)
-    if port is None:
-        return f"the {name} probe's port {action.get('port')!r} is not a port of the container"
-    if action.get("host"):
-        return f"the {name} probe calls {action['host']}, which is not the pod"
-    if (action.get("path") or "").startswith(ISTIO_PATH):
-        return f"the {name} probe calls istio-proxy, not the container"
+    found = _command(action, container) if kind == "exec" else _request(kind, action, container)
+    if not isinstance(found, Health):
+        return f"the {name} probe {found}"
     seconds = min(max(probe.get("timeoutSeconds") or 1, 1), MAX_SECONDS)
-    if kind == "tcpSocket":
-        found = Health(tcp_socket=TcpSocket(port=port), timeout_seconds=seconds)
-    else:
-        found = Health(http_get=http_get(action, port), timeout_seconds=seconds)
+    found = msgspec.structs.replace(found, timeout_seconds=seconds)
     try:
         # The constructors check nothing, and an agent that cannot read its settings does not start.
         return decode(msgspec.json.encode(found), Health)
     except msgspec.ValidationError as error:
         return f"cannot use the {name} probe: {error}"
+
+
+def _command(action: Object, container: Object) -> Health | str:
+    """The kubelet expands $(NAME) to the `value` in `env` as it is written, also an empty one."""
+    values = {each["name"]: each.get("value") or "" for each in container.get("env") or []}
+    words = Environment(values).words(action.get("command") or []) or []
+    if shared := SHARED_STATE.search(" ".join(words)):
+        return f"runs `{shared[1]}`, which sees the files and processes of both versions"
+    return Health(exec=Exec(command=words))
+
+
+def _request(kind: str, action: Object, container: Object) -> Health | str:
+    port = port_number(action.get("port", 0), container)
+    if port is None:
+        return f"has no port: {action.get('port')!r} is not a port of the container"
+    if action.get("host"):
+        return f"calls {action['host']}, which is not the pod"
+    for field, spoken in PROTOCOLS.items():
+        if (action.get(field) or spoken) != spoken:
+            return f"has {kind}.{field} {action[field]}, and the agent speaks only {spoken}"
+    if kind == "grpc":
+        return Health(grpc=Grpc(port=port, service=action.get("service") or ""))
+    if kind == "tcpSocket":
+        return Health(tcp_socket=TcpSocket(port=port))
+    return Health(http_get=http_get(action, port))
 
 
 def http_get(action: Object, port: int) -> HttpGet:

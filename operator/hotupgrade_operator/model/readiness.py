@@ -1,0 +1,38 @@
+"""What the kubelet's readiness of pods says about a version that came hot."""
+
+from datetime import UTC, datetime
+
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.standing import Standing, Standings
+
+
+def none_is_ready(standings: Standings) -> bool:
+    """Whether some pods are done, and none of them is ready."""
+    done = [pod.ready for pod, standing in standings if standing is Standing.DONE]
+    return bool(done) and not any(done)
+
+
+def turned_unready(standings: Standings, revision: str) -> PodObservation | None:
+    """A pod that has turned unready since the revision got its users. One that was unready before
+    does not count: the revision may be the cure.
+
+    The kubelet may need longer than a short window. So a pod also counts after its window, while
+    no pod that has committed the revision is ready.
+    """
+    also_committed = none_is_ready(standings)
+    for pod, standing in standings:
+        progress = pod.agent.progress if pod.unready_since and pod.agent else None
+        if progress is None or progress.revision != revision or standing is Standing.ABSENT:
+            continue
+        counts = (
+            progress.state is PodState.WATCHING
+            or (progress.state is PodState.HOLDING and progress.weight > 0)
+            or (progress.state is PodState.COMMITTED and also_committed)
+        )
+        # Both times are from the node's clock. RFC 3339 texts in UTC sort by time.
+        since = progress.weighted_at or progress.flipped_at or progress.started_at
+        if counts and pod.unready_since >= format_time(datetime.fromtimestamp(since, UTC)):
+            return pod
+    return None
