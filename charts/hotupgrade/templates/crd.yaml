@@ -398,7 +398,13 @@ spec:
                     type: integer
                     minimum: 0
                     maximum: 86400
-                    description: The time from the stop signal until the old process is killed.
+                    description: The time from the stop signal until the old process is killed. 30 grows to the pod's terminationGracePeriodSeconds, unless podTermination is Ignore.
+                  podTermination:
+                    enum:
+                    - Follow
+                    - Ignore
+                    type: string
+                    description: 'Follow: the old process gets the pod''s grace period, and the sleep of a preStop hook. With another preStop hook, the pods are replaced. Ignore: it gets neither hook nor grace period.'
                   lameDuckSeconds:
                     type: integer
                     minimum: 0
@@ -593,7 +599,7 @@ spec:
                   message: signal must be set with mode Signal, and only then
                 description: How connections move from the old process to the new one.
               health:
-                description: 'The health check of the new process. The health check of a new process, before it gets connections of users (dark probe) and during the rollback window. Without httpGet and tcpSocket: the template''s readiness probe.'
+                description: 'The health check of the new process. The health check of a new process, before it gets connections of users (dark probe) and during the rollback window. Without a probe of its own: the template''s readiness probe.'
                 type: object
                 properties:
                   httpGet:
@@ -635,6 +641,33 @@ spec:
                     required:
                     - port
                     description: Opens a TCP connection.
+                  grpc:
+                    type: object
+                    properties:
+                      port:
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                      service:
+                        type: string
+                        maxLength: 1024
+                        description: 'The service to ask about. Default: the whole server.'
+                    required:
+                    - port
+                    description: Calls gRPC's health service, without TLS.
+                  exec:
+                    type: object
+                    properties:
+                      command:
+                        type: array
+                        maxItems: 256
+                        minItems: 1
+                        description: The program and its arguments, without a shell.
+                        items:
+                          type: string
+                    required:
+                    - command
+                    description: Runs a command in the app's container. It must connect to the app, and exit with 0.
                   expect:
                     description: What a healthy response to httpGet looks like. A healthy response meets every condition that is set.
                     type: object
@@ -674,6 +707,8 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.httpGet) && has(self.tcpSocket))'
                   message: must not have both httpGet and tcpSocket
+                - rule: '!(has(self.grpc) || has(self.exec)) || (has(self.httpGet) ? 1 : 0) + (has(self.tcpSocket) ? 1 : 0) + (has(self.grpc) ? 1 : 0) + (has(self.exec) ? 1 : 0) == 1'
+                  message: must have at most one of httpGet, tcpSocket, grpc, exec
               strategy:
                 type: object
                 properties:
