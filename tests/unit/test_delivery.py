@@ -9,6 +9,7 @@ import yaml
 
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.handoff import Handoff, Overlap
+from hotupgrade_api.health import Grpc, Health
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
 from hotupgrade_kubectl.lint import enabling, pods
@@ -86,6 +87,8 @@ ALLOW, NGINX = {"overlap": "Allow"}, {"mode": "Signal", "signal": {"profile": "N
 POST_START = {"lifecycle": {"postStart": {"exec": {"command": ["./prepare"]}}}}
 CONFIGURED = [{"configMapRef": {"name": "settings"}}]
 LOAD_BALANCER = [{"conditionType": "target-health.elbv2.k8s.aws/web"}]
+PING = {"readinessProbe": {"exec": {"command": ["redis-cli", "ping"]}}}
+PRE_STOP = {"lifecycle": {"preStop": {"exec": {"command": ["nginx", "-s", "quit"]}}}}
 CASES = {
     "plain": Case(""),
     "no surge": Case("", top=NO_SURGE),
@@ -117,6 +120,16 @@ CASES = {
     "ConfigMap": volume("", {"configMap": {"name": "settings"}}, kind="StatefulSet"),
     "gitRepo": volume("gitRepo", {"gitRepo": {"repository": "web"}}),
     "pulled image": volume("image.pullPolicy", {"image": {"pullPolicy": "Always"}}),
+    "grpc probe": Case("", {"readinessProbe": {"grpc": {"port": 80}}}),
+    "client as probe": Case("", PING),
+    "client as probe, own hand-over": Case("readinessProbe.exec", PING, handoff=NGINX),
+    "file as probe": Case("startupProbe", {"startupProbe": {"exec": {"command": ["cat", "/up"]}}}),
+    "other host": Case("livenessProbe", {"livenessProbe": {"tcpSocket": {"port": 1, "host": "a"}}}),
+    "preStop": Case("lifecycle.preStop.exec", PRE_STOP),
+    "preStop, Ignore": Case("", PRE_STOP, handoff={"podTermination": "Ignore"}),
+    "preStop sleep": Case("", {"lifecycle": {"preStop": {"sleep": {"seconds": 5}}}}),
+    "grace period": Case("", pod={"terminationGracePeriodSeconds": 300}),
+    "days of grace": Case("GracePeriod", pod={"terminationGracePeriodSeconds": 200_000}),
     "GPU": Case("nvidia.com/gpu", GPU),
     "GPU, Allow": Case("", GPU, handoff=ALLOW),
     "claimed device": Case("resources.claims", {"resources": {"claims": [{"name": "gpu"}]}}),
@@ -275,3 +288,22 @@ def test_min_ready_seconds_lengthen_the_first_wave_and_the_window():
 
     assert [after(seconds, SetWeight) for seconds in (0, 299, 1)] == [1, 0, 2]
     assert [after(seconds, Promote) for seconds in (299, 1)] == [0, 3]
+
+
+@pytest.mark.parametrize(
+    ("is_current", "health", "of_pod", "obstacle"),
+    [
+        (False, Health(), {"probe_note": "a readiness probe of kind grpc"}, "readinessProbe"),
+        (False, Health(), {"probe_note": "the container has no readiness probe: ports"}, ""),
+        (False, Health(grpc=Grpc(port=1)), {}, "spec.health.grpc"),
+        (True, Health(), {"liveness_note": "it calls a sidecar"}, "livenessProbe"),
+        (True, Health(grpc=Grpc(port=1)), {"liveness_note": "it calls a sidecar"}, ""),
+    ],
+)
+def test_pod_whose_agent_cannot_send_a_probe_is_replaced(is_current, health, of_pod, obstacle):
+    w = world(GOOD, pods=1, health=health)
+    w.put(msgspec.structs.replace(w.find("web-0"), **of_pod))
+    w.change(w.find("web-0"), all_probes=is_current)
+    w.reconcile()
+    assert (bool(w.started), w.condition("Fallback")[0]) == (not obstacle, str(bool(obstacle)))
+    assert obstacle in w.message("Fallback")

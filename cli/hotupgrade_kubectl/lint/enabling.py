@@ -14,6 +14,7 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.pod_fields import Container, Template
 from hotupgrade_operator.delivery.way import Cause, Delivery
 from hotupgrade_operator.kube import service_mesh
+from hotupgrade_operator.kube.default_probes import NO_PROBE
 from hotupgrade_operator.model.image_source import TAG, follows_workload
 
 Object = dict[str, Any]
@@ -152,7 +153,7 @@ def what_goes_hot(
             "the pod template.",
             "So does code that names its own files by an absolute path. The status then says why.",
         ]
-    if record.health and not spec.health.kind:
+    if record.health.startswith(NO_PROBE) and not spec.health.kind:
         lines.append(f"Warn: {record.health}")
     if spec.handoff.checks_overlap:
         lines.append(TWO_PROCESSES)

@@ -24,6 +24,7 @@ from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.delivery.way import Facts
+from hotupgrade_operator.kube.default_probes import NO_PROBE
 from hotupgrade_operator.kube.workload import Claim, Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.validation.workload import (
@@ -120,15 +121,9 @@ def _ports(workload: Document, pod: Object) -> list[Finding]:
 
 
 def _probes(workload: Document, record: InjectionRecord, spec: HotUpgradeSpec) -> list[Finding]:
-    found = []
-    if record.health and not spec.health.kind:
-        found.append(
-            workload.finding(CONTAINERS, record.health, "set spec.health", Severity.WARNING)
-        )
-    for note in filter(None, (record.liveness, record.startup)):
-        remedy = "must be httpGet or tcpSocket on a port of the container"
-        found.append(workload.finding(CONTAINERS, note, remedy, Severity.WARNING))
-    return found
+    if spec.health.kind or not record.health.startswith(NO_PROBE):
+        return []
+    return [workload.finding(CONTAINERS, record.health, "set spec.health", Severity.WARNING)]
 
 
 def _label(hot_upgrade: Document, workload: Document, template: Template) -> list[Finding]:

@@ -44,6 +44,8 @@ _LASTING = Checked("lasting_volumes")
 _SETTINGS = Honoured("e2e/test_fresh_settings.py")
 _COMPARED = Checked("required_restart", "e2e/test_image_contents.py")
 _PROBED = Honoured("unit/test_default_probes.py")
+_ASKED = Checked("probes", "functional/agent/test_grpc_and_exec_probes.py")
+_STOPPED = Checked("termination", "unit/test_termination.py")
 _WORKLOAD: Mapping[str, Verdict] = {
     "template": _PARTS,
     "selector": _CONTROLLER,
@@ -88,7 +90,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "runtimeClassName": Checked("not_capable"),
         "resources": Checked("no_memory", "unit/test_pod_memory.py"),
         "imagePullSecrets": Honoured("e2e/test_images.py"),
-        "terminationGracePeriodSeconds": Honoured("functional/test_launcher_drain.py"),
+        "terminationGracePeriodSeconds": _STOPPED,
         "activeDeadlineSeconds ephemeralContainers": NoConcern("a template may not have it"),
         "evictionResponders": NoConcern("a rolling update evicts no pod either"),
         "enableServiceLinks": NoConcern("it promises only Services that are older than the pod"),
@@ -117,20 +119,24 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     },
     "Probe": {
         "httpGet tcpSocket grpc": _PARTS,
-        "exec": _PROBED,
+        "exec": _ASKED,
         "initialDelaySeconds timeoutSeconds periodSeconds": _PROBED,
-        "successThreshold failureThreshold": _PROBED,
+        "successThreshold": Honoured("test_success_threshold_takes_as_long_as_the_kubelets"),
+        "failureThreshold": Honoured("functional/agent/test_liveness.py"),
         "terminationGracePeriodSeconds": NoConcern("it applies when the kubelet ends a container"),
     },
-    "HTTPGetAction": {"host httpHeaders path port protocol scheme": _PROBED},
-    "TCPSocketAction": {"host port": _PROBED},
-    "GRPCAction": {"mode port service": _PROBED},
+    "HTTPGetAction": {"httpHeaders path scheme": _PROBED, "host port protocol": _ASKED},
+    "TCPSocketAction": {"host port": _ASKED},
+    "GRPCAction": {"mode port": _ASKED, "service": Honoured(_ASKED.test)},
     "Lifecycle": {
         "postStart": Checked("post_start"),
         "preStop": _PARTS,
         "stopSignal": Honoured("functional/test_launcher_drain.py"),
     },
-    "LifecycleHandler": {"exec httpGet sleep tcpSocket": Checked("post_start")},
+    "LifecycleHandler": {  # of preStop
+        "sleep": Honoured("test_sleep_delays_the_stop_signal"),
+        "exec httpGet tcpSocket": _STOPPED,
+    },
     "VolumeMount": {
         "readOnly": _LASTING,
         "subPath subPathExpr": Checked("failed_in_pod", _SETTINGS.test),

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
-from hotupgrade_operator.delivery import overlap, pods, workload
+from hotupgrade_operator.delivery import lifecycle, overlap, pods, workload
 from hotupgrade_operator.delivery.way import (
     HOT,
     Cause,
@@ -49,6 +49,8 @@ CHECKS = (
     Check(workload.fetched_volumes, PreflightCheck.POD_START),
     Check(workload.prepared_files, PreflightCheck.POD_START),
     Check(workload.ports, PreflightCheck.PORTS),
+    Check(lifecycle.probes, PreflightCheck.PROBES),
+    Check(lifecycle.termination, PreflightCheck.PRE_STOP_HOOKS),
     Check(workload.twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN})),
     Check(overlap.scratch_volumes, PreflightCheck.SHARED_VOLUMES),
     Check(workload.present_unknown_fields, PreflightCheck.UNKNOWN_FIELDS),
@@ -56,12 +58,15 @@ CHECKS = (
 # For each pod, while a followed image is held. An obstacle in one pod applies to all.
 IMAGE_CHECKS = {Way.SIDE_BY_SIDE: pods.no_copy, Way.TWIN: pods.no_image_change}
 # For each pod with this standing. One with another standing keeps the way that it began.
-POD_CHECKS = {
-    Standing.WAITING: (pods.no_memory, Cause.MEMORY_HEADROOM),
-    Standing.FAILED: (pods.failed_in_pod, Cause.HAND_OVER_FAILED),
-    Standing.NOT_INJECTED: (pods.no_launcher, Cause.NOT_INJECTED),
-    Standing.NOT_CAPABLE: (pods.not_capable, Cause.NOT_CAPABLE),
-    Standing.UNREACHABLE: (pods.no_response, Cause.UNREACHABLE),
+POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, PodObservation], str], Cause]]] = {
+    Standing.WAITING: [
+        (lifecycle.unhonoured_in_pod, Cause.NOT_CAPABLE),
+        (pods.no_memory, Cause.MEMORY_HEADROOM),
+    ],
+    Standing.FAILED: [(pods.failed_in_pod, Cause.HAND_OVER_FAILED)],
+    Standing.NOT_INJECTED: [(pods.no_launcher, Cause.NOT_INJECTED)],
+    Standing.NOT_CAPABLE: [(pods.not_capable, Cause.NOT_CAPABLE)],
+    Standing.UNREACHABLE: [(pods.no_response, Cause.UNREACHABLE)],
 }
 
 
@@ -121,10 +126,11 @@ def pod_obstacles(seen: Observation, standings: Standings) -> Obstacles:
 
 
 def _of_pod(spec: HotUpgradeSpec, pod: PodObservation, standing: Standing) -> Obstacle | None:
-    check, cause = POD_CHECKS[standing]
-    why = check(spec, pod)
-    lasting = cause is Cause.NOT_INJECTED and bool(pod.refused)
-    return Obstacle(cause, Finding("", why), lasting=lasting) if why else None
+    for check, cause in POD_CHECKS[standing]:
+        if why := check(spec, pod):
+            lasting = cause is Cause.NOT_INJECTED and bool(pod.refused)
+            return Obstacle(cause, Finding("", why), lasting=lasting)
+    return None
 
 
 def _hot_way(spec: HotUpgradeSpec) -> Way:

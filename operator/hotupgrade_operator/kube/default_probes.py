@@ -43,6 +43,22 @@ class DarkProbe:
     note: str = ""
 
 
+def unusable(ready: str, alive: str, started: str) -> dict[str, str]:
+    """From the notes of a container's probes: those that it has and the agent cannot send."""
+    notes = {"readinessProbe": ready, "livenessProbe": alive, "startupProbe": started}
+    return {name: note for name, note in notes.items() if note and not note.startswith(NO_PROBE)}
+
+
+def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
+    """Without the containers that have no such probe."""
+    pod = [*pod_spec["containers"], *(pod_spec.get("initContainers") or [])]
+    return {
+        c["name"]: notes
+        for c in pod_spec["containers"]
+        if (notes := unusable(readiness(c, pod).note, liveness(c, pod).note, startup(c, pod)[1]))
+    }
+
+
 def readiness(container: Object, of_pod: Sequence[Object] = ()) -> DarkProbe:
     """of_pod: all containers. Without a probe, the agent only connects to each port."""
     probe = container.get("readinessProbe")

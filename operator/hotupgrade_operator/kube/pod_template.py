@@ -122,6 +122,7 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel"):
     volumes: tuple[dict[str, str | VolumeSource], ...] = ()  # the name, and one source
     readiness_gates: tuple[_Gate, ...] = ()
     affinity: _Affinity = _Affinity()
+    termination_grace_period_seconds: int = GRACE_SECONDS
 
     @property
     def may_share_node(self) -> bool:

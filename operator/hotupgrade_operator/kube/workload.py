@@ -66,6 +66,8 @@ class Workload:
     # ReplicaSets that a Deployment owns though it did not create them.
     adopted: frozenset[str] = frozenset()
     template: PodTemplate | None = None  # None if it could not be read
+    # By container and probe: why it cannot ask a new process.
+    unusable_probes: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     fields: frozenset[str] = frozenset()  # see field_names.py
     # The access modes of the claims that the app writes to. None: they were not looked up.
     claims: Mapping[str, tuple[str, ...]] | None = None

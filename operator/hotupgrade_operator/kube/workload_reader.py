@@ -7,7 +7,7 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
-from hotupgrade_operator.kube import pod_template
+from hotupgrade_operator.kube import default_probes, pod_template
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
 from hotupgrade_operator.kube.field_names import present_fields
 from hotupgrade_operator.kube.managed_fields import ManagedFields, image_author, template_writers
@@ -149,6 +149,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         template_writers=template_writers(managed),
         image_authors={each.name: image_author(managed, each.name) for each in containers},
         template=pod_template.read(raw),
+        unusable_probes=_unusable_probes(whole),
         fields=present_fields(whole),
     )
 
@@ -162,6 +163,14 @@ def _objects(workload: dict[str, Any]) -> tuple[dict[str, Any], dict[str, tuple[
         return spec, {each["name"]: object_names(each, spec) for each in containers}
     except (LookupError, TypeError, AttributeError):
         return {}, {}
+
+
+def _unusable_probes(workload: dict[str, Any]) -> dict[str, dict[str, str]]:
+    """Empty if Kubernetes would not accept the template."""
+    try:
+        return default_probes.unusable_by_container(workload["spec"]["template"]["spec"])
+    except (KeyError, TypeError, AttributeError, ValueError):
+        return {}
 
 
 def _settings_digest(workload: dict[str, Any]) -> str:

@@ -4,7 +4,9 @@ from collections.abc import Callable, Iterator, Sequence
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import Handoff, HandoffResources
+from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_operator.delivery.lifecycle import unhonoured_in_pod
 from hotupgrade_operator.delivery.pods import missing_twin
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -26,7 +28,7 @@ def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
     pods = [pod for pod, _ in present]
     waiting = [pod for pod, where in present if where is Standing.WAITING]
     yield from _findings(
-        PreflightCheck.PODS_CAPABLE, "every pod can be upgraded hot", _incapable(pods)
+        PreflightCheck.PODS_CAPABLE, "every pod can be upgraded hot", _incapable(pods, seen.spec)
     )
     if seen.whole_image:
         missing = ((pod, BLOCK, why) for pod in pods if (why := missing_twin(pod)))
@@ -75,7 +77,7 @@ def _findings(check: str, passed: str, problems: Iterator[Problem]) -> Iterator[
         yield PreflightFinding(check=check, level=PASSED.value, message=passed)
 
 
-def _incapable(pods: Sequence[PodObservation]) -> Iterator[Problem]:
+def _incapable(pods: Sequence[PodObservation], spec: HotUpgradeSpec) -> Iterator[Problem]:
     for pod in pods:
         if not pod.injected:
             text = "it has no launcher: replace the pod (kubectl rollout restart)"
@@ -86,6 +88,8 @@ def _incapable(pods: Sequence[PodObservation]) -> Iterator[Problem]:
             yield pod, WARN, pod.agent.reason or "its launcher does not respond"
         elif not pod.agent.hot_capable:
             yield pod, BLOCK, pod.agent.reason
+        elif why := unhonoured_in_pod(spec, pod):
+            yield pod, BLOCK, why.removeprefix(f"{pod.name}: ")
         elif (last := failed_hand_over(pod)) is not None:
             yield pod, WARN, f"the hand-over of the last upgrade failed: {last.message}"
         elif (last := lacked_resources(pod)) and last.reason is FailureReason.RESOURCE_SHORTAGE:

@@ -1,0 +1,77 @@
+"""Checks that the probes can ask the new process, and that the old one stops as its pod would.
+
+spec.health stands in for each probe that cannot. What a command connects to shows only when it
+runs; then the agent reports a failed hand-over.
+"""
+
+from collections.abc import Iterator
+
+from hotupgrade_api.health import LATER_KINDS
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_operator.delivery.way import Facts, Finding
+from hotupgrade_operator.kube.default_probes import unusable
+from hotupgrade_operator.kube.pod_template import POD_SPEC
+from hotupgrade_operator.kube.termination import Termination
+from hotupgrade_operator.model.observation import PodObservation
+
+CANNOT_ASK = "cannot ask the new process"
+SET_HEALTH = "set spec.health to stand in for it"
+SET_IGNORE = "set spec.handoff.podTermination to Ignore if the old process can do without it"
+SAME_SOCKETS = f"{CANNOT_ASK}: in mode Signal, both accept from the same sockets"
+
+
+def probes(facts: Facts) -> Iterator[Finding]:
+    app, health, by_signal = facts.app, facts.spec.health, facts.spec.handoff.signal is not None
+    if by_signal and health.exec is not None:
+        yield Finding("spec.health.exec", SAME_SOCKETS, "use httpGet")
+    if health.kind:
+        return
+    notes = facts.workload.unusable_probes.get(app.name, {})
+    for name, probe in (
+        ("readinessProbe", app.readiness_probe),
+        ("livenessProbe", app.liveness_probe),
+        ("startupProbe", app.startup_probe),
+    ):
+        field = f"{app.path}.{name}{'' if probe.exec is None else '.exec'}"
+        if name in notes:
+            yield Finding(field, f"{CANNOT_ASK}: {notes[name]}", SET_HEALTH)
+        elif probe.exec is not None and by_signal:
+            yield Finding(field, SAME_SOCKETS, SET_HEALTH)
+        elif probe.exec is not None:
+            why = "must connect to the app; if it does not, each release replaces the pods"
+            yield Finding(field, why, warning=True)
+
+
+def termination(facts: Facts) -> Iterator[Finding]:
+    grace = facts.template.template.spec.termination_grace_period_seconds
+    if found := Termination(facts.app.lifecycle.pre_stop, grace).obstacle(facts.spec.handoff):
+        field, why = found
+        parent = facts.app.path if field.startswith("lifecycle.") else POD_SPEC
+        yield Finding(f"{parent}.{field}", why, SET_IGNORE)
+
+
+def unhonoured_in_pod(spec: HotUpgradeSpec, pod: PodObservation) -> str:
+    """The same for a running pod: a webhook may have changed it, or an earlier release made it."""
+    if found := pod.termination.obstacle(spec.handoff):
+        return f"{pod.name}: {Finding(*found, SET_IGNORE).text}"
+    notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
+    if field := _unknown_to_agent(spec, pod, notes):
+        return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
+    if spec.health.kind or not notes:
+        return ""
+    name, note = next(iter(notes.items()))
+    return f"{pod.name}: {name} {CANNOT_ASK}: {note}; {SET_HEALTH}"
+
+
+def _unknown_to_agent(spec: HotUpgradeSpec, pod: PodObservation, notes: dict[str, str]) -> str:
+    """The field of a probe that the pod's agent would leave out."""
+    agent = pod.agent
+    if agent is None or agent.launcher is None or agent.all_probes:
+        return ""
+    if spec.health.kind in LATER_KINDS:
+        return f"spec.health.{spec.health.kind}"
+    # The releases whose launchers are not configurable ignored the startup probe without a note.
+    if pod.has_startup_probe and not agent.launcher.configurable:
+        return "startupProbe"
+    replaced = "readinessProbe" if spec.health.http_get else ""
+    return next((name for name in notes if name != replaced), "")
