@@ -131,6 +131,5 @@ def test_a_pod_that_cannot_have_a_twin_is_rolled_and_preflight_says_why(namespac
     set_image(namespace, release(images, "1", "v4"))
     until_upgraded(namespace)
     assert not is_held(namespace)
-    assert "preStop" in namespace.status("web").image.refused
     after = namespace.until("a new pod", lambda: [p for p in namespace.pods("web") if p != pod])
     assert [response(each) for each in after if each.uid != pod.uid] == ["v4"]

@@ -7,7 +7,8 @@ from pathlib import Path
 import pytest
 
 from tests.functional.container import restricted, without
-from tests.functional.launcher_process import Load, free_port, listens, until, versions
+from tests.functional.launcher_commands import Commands
+from tests.functional.launcher_process import Load, free_port, go_server, listens, until, versions
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make a container")
 
@@ -39,6 +40,17 @@ def test_restricted_container_is_upgraded(epoll_first: Path) -> None:
             "transparent",
             "the kernel and the runtime allow it",
         )
+
+
+def test_exec_probe_reaches_the_new_process_in_a_restricted_container() -> None:
+    port = free_port()
+    with restricted(go_server("v1"), [f":{port}"]) as container:
+        until("it listens", lambda: listens("127.0.0.1", port))
+        commands = Commands(container.socket)
+        commands.start("v2")
+        check = ["/server", "check", f"http://127.0.0.1:{port}/ready"]
+        assert commands.say("probe", upgrade="v2", exec=check)["probed"] == {"reached": True}
+        commands.close()
 
 
 def test_app_that_needs_tracing_runs_in_mode_plain_where_ptrace_is_forbidden(

@@ -337,14 +337,14 @@ def test_missing_route_is_a_finding_and_other_spec_problems_are_not() -> None:
     assert refused.seen.status.preflight == []
 
 
-def test_template_findings_do_not_block_an_upgrade() -> None:
+def test_template_warnings_do_not_block_an_upgrade() -> None:
     raw = b"""{"spec": {"template": {"spec": {"containers": [
-        {"name": "web", "lifecycle": {"preStop": {"exec": {}}}}]}}}}"""
+        {"name": "web", "livenessProbe": {"exec": {}}}]}}}}"""
     w = world(GOOD)
     w.seen = replace(w.seen, workload=Workload(template=read(raw)))
     w.settle()
     assert w.condition("Preflight") == ("True", "Warnings")
-    assert w.seen.status.preflight[0].field.endswith("[name=web].lifecycle.preStop.exec")
+    assert w.seen.status.preflight[0].field.endswith("[name=web].livenessProbe.exec")
     assert w.condition("Ready") == ("True", "Upgraded")
 
 

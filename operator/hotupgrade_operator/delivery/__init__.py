@@ -3,6 +3,7 @@
     table.py     `delivery`, and the table of all checks. Start here
     way.py       what the checks get, and what they return
     overlap.py   checks whether two processes may run at a time
+    lifecycle.py checks the probes, the preStop hook and the grace period
     workload.py  checks the rest of the HotUpgrade and the workload
     pods.py      checks running pods
     fields.py    lists every field of a workload and an image, and what becomes of it

@@ -98,6 +98,8 @@ def _replaceable(app: Object) -> dict[str, str]:
     values = _values(app)
     texts = [*values.values(), *(app.get("command") or []), *(app.get("args") or [])]
     texts += [mount.get("subPathExpr") or "" for mount in app.get("volumeMounts") or []]
+    for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
+        texts += ((app.get(probe) or {}).get("exec") or {}).get("command") or []
     used = {name for text in texts for name in references(text)}
     return {
         name: value

@@ -64,14 +64,14 @@ async def test_manifest_is_checked_in_the_cluster_without_writing(
     }
     file = tmp_path / "web.json"
     file.write_text(json.dumps(manifest))
-    hook = {"containers": [{"name": "web", "lifecycle": {"preStop": {"exec": {}}}}]}
-    workload: Object = {"metadata": {"name": "web"}, "spec": {"template": {"spec": hook}}}
+    pod = {"containers": [{"name": "web", "livenessProbe": {"exec": {"command": ["check"]}}}]}
+    workload: Object = {"metadata": {"name": "web"}, "spec": {"template": {"spec": pod}}}
     await plugin.server.put(kind_of("deployments"), "shop", workload)
     writes = plugin.server.writes.total()
     found = await plugin.run("lint", "--cluster", str(file))
     assert found.code == 0, found.output
     assert "HotUpgrades checked: 1" in found.output
-    assert "shop/web: Warn: PreStopHooks: " in found.output
+    assert "shop/web: Warn: Probes: " in found.output
     elsewhere = await plugin.run("lint", "--cluster", str(file), "-n", "elsewhere")
     assert elsewhere.code == 1
     assert "elsewhere/web: Block: Workload: Deployment web is neither" in elsewhere.output

@@ -25,7 +25,7 @@ containers:
     httpGet: {port: http, path: /, scheme: HTTP, httpHeaders: [{name: A, value: a}]}
   livenessProbe: {tcpSocket: {port: 80, host: ""}, periodSeconds: 5, failureThreshold: 3}
   startupProbe: {tcpSocket: {port: 80}, timeoutSeconds: 1, initialDelaySeconds: 1}
-  lifecycle: {preStop: {exec: {}}}
+  lifecycle: {preStop: {exec: {command: [sleep, "5"]}}}
   securityContext: {runAsUser: 1}
   restartPolicy: Always
   restartPolicyRules: [{}]

@@ -165,6 +165,6 @@ def test_pods_that_cannot_have_a_twin_are_a_warning(fields: Object, why: str) ->
     web = {"name": "web", "image": "web:1", "command": ["/app/server"], **fields}
     whole = hot_upgrade(artifact={"source": {"oci": {"scope": "Image"}}})
     found = findings(deployment(None, web), whole)
-    assert [(each.severity, why in each.message) for each in found] == (
-        [(Severity.WARNING, True)] if why else []
+    assert {(each.severity, why in each.message) for each in found} == (
+        {(Severity.WARNING, True)} if why else set()
     )
