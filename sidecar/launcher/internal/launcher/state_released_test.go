@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/protocol"
 )
 
 // A launcher in a running pod may be replaced by one that is up to two releases newer, which must read its state and lose
@@ -20,6 +21,7 @@ func TestStatesOfReleasedLaunchersSurviveARoundTrip(t *testing.T) {
 		"activation":  {"--mode", "activation", "--listen", "http=tcp://127.0.0.1:80"},
 		"signal":      {"--mode", "signal", "--profile", "nginx"},
 	}
+	roles := map[string]protocol.Role{"idle-app": protocol.RoleApp, "serving-twin": protocol.RoleTwin}
 	files, err := filepath.Glob("../../../../tests/contract/released/*/launcher-states/*.json")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no states: %v", err)
@@ -39,6 +41,7 @@ func TestStatesOfReleasedLaunchersSurviveARoundTrip(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
+			c.Role = roles[name]
 			again := mustSave(t, mustRestore(t, c, released))
 			for part, want := range released.Parts {
 				if part == "commands" {
