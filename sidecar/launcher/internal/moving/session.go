@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// quietTime lets a client finish with what it has got. It is halved, down to an eighth, for each pause that was too short.
-	quietTime = 16 * time.Millisecond
+	// quietTime lets a client finish with what it has got. It is less for a client whose pauses are short.
+	quietTime = 60 * time.Millisecond
 	// pingsInPause is 2 because a client may read the first PING together with its response.
 	pingsInPause = 2
 	unreadTime   = 200 * time.Millisecond // without an answer to a PING, the client does not read
@@ -43,6 +43,8 @@ type session struct {
 
 	firstAt, busyAt time.Time // when the first stream was opened, and the first one after the last pause
 	changedAt       time.Time // when a stream was last opened or ended, or a PING answered
+	pausedAt        time.Time // when a stream last ended
+	lastPause       time.Duration
 	pauses          int       // that have ended
 	pings           int       // in this pause
 	pingedAt        time.Time // zero if no answer is due
@@ -96,7 +98,7 @@ func (s *session) begin(stream uint32, now time.Time) {
 	case s.first == 0:
 		s.first, s.firstAt, s.busyAt = stream, now, now
 	case len(s.open) == 0 && len(s.toClient) == 0:
-		s.pauses, s.busyAt = s.pauses+1, now
+		s.pauses, s.lastPause, s.busyAt = s.pauses+1, now.Sub(s.pausedAt), now
 		unread := !s.pingedAt.IsZero() && now.Sub(s.pingedAt) > unreadTime
 		if unread || s.pauses >= minPauses && now.Sub(s.firstAt) > searchTime {
 			s.moment = max(s.moment, withLastFrame)
@@ -119,7 +121,7 @@ func (s *session) remember(stream uint32, answered bool) {
 
 func (s *session) end(stream uint32, now time.Time) {
 	delete(s.open, stream)
-	s.changedAt, s.pings = now, 0
+	s.changedAt, s.pausedAt, s.pings = now, now, 0
 }
 
 // fromServer returns the bytes for the client, and whether the piece was recognized.
@@ -171,16 +173,23 @@ func (s *session) due(now time.Time) ([]byte, outcome) {
 	case !s.timed():
 	case len(s.open) > 0:
 		return s.release(), undecided
-	case len(s.toClient) > 0 && quiet < 2*quietTime:
+	case len(s.toClient) > 0 && quiet < quietTime:
 	case !s.mayInsert():
 		return s.release(), undecided
+	case len(s.toClient) == 0 && s.expectsRequest(now):
 	case len(s.toClient) > 0 || s.pings == pingsInPause:
 		return append(s.release(), goAway...), asked
-	case quiet >= quietTime>>min(s.pauses, 3):
+	case quiet >= quietTime || s.pauses > 0 && quiet >= max(s.lastPause/10, time.Millisecond):
 		s.pings, s.pingedAt = s.pings+1, now
 		return []byte(ping), undecided
 	}
 	return nil, undecided
+}
+
+// expectsRequest reports whether the pause is about as long as the last one. A request that crosses GOAWAY may fail too.
+func (s *session) expectsRequest(now time.Time) bool {
+	length := now.Sub(s.pausedAt)
+	return s.pauses > 0 && length > s.lastPause*2/3 && length < s.lastPause+quietTime
 }
 
 func (s *session) release() (held []byte) {

@@ -22,8 +22,8 @@ func answered(after int, stream uint32) turn {
 }
 
 func TestMomentOfGoAway(t *testing.T) {
-	pause := []turn{{20, "", "", ping}, {1, pingAnswer, "", ""}, {20, "", "", ping}, {1, pingAnswer, "", goAway}}
-	unread := []turn{answered(0, 5), {20, "", "", ping}}
+	pause := []turn{{70, "", "", ping}, {1, pingAnswer, "", ""}, {70, "", "", ping}, {1, pingAnswer, "", goAway}}
+	unread := []turn{answered(0, 5), {70, "", "", ping}}
 	unfinished, continued := frameOf(frameHeaders, 1, 5, "\x88"), frameOf(frameContinuation, 4, 5, "")
 	extension := frameOf(0x10, 0, 0, pingAnswer[:12])
 	for name, turns := range map[string][]turn{
@@ -34,11 +34,12 @@ func TestMomentOfGoAway(t *testing.T) {
 		"canceled":     append([]turn{{0, request(5), head(5), head(5)}, {0, frameOf(frameReset, 0, 5, "1234"), "", ""}}, pause...),
 		"header block": append([]turn{{0, request(5), unfinished, unfinished}, {100, "", "", ""}, {0, "", continued, continued + ping}}, pause[1:]...),
 		"split answer": slices.Concat(unread, []turn{{0, extension + pingAnswer[:2], "", ""}, {0, pingAnswer[2:], "", ""}}, pause[2:]),
-		"crossed PING": slices.Concat(unread, []turn{answered(1, 7), {0, pingAnswer, "", ""}}, pause),
+		"crossed PING": slices.Concat(unread, []turn{answered(1, 7), {100, pingAnswer, "", ""}}, pause),
 		"does not read": append(unread, turn{300, request(7) + request(9) + pingAnswer, head(7) + tail(7) + head(9) + tail(9), head(7) + tail(7) + head(9)},
-			turn{40, "", "", tail(9) + goAway}),
-		"short pauses": {answered(0, 1), answered(1, 3), answered(1, 5), answered(1, 7), {600, request(9), head(9) + tail(9), head(9)}, {40, "", "", tail(9) + goAway}},
-		"never idle":   {{0, request(1), head(1), head(1)}, answered(1, 3), {600, request(5), head(5) + tail(5), head(5) + goAway + tail(5)}},
+			turn{70, "", "", tail(9) + goAway}),
+		"request is near": {answered(0, 1), answered(30, 3), {4, "", "", ping}, {1, pingAnswer, "", ""}, {4, "", "", ping}, {19, pingAnswer, "", ""}, {70, "", "", goAway}},
+		"short pauses":    {answered(0, 1), answered(1, 3), answered(1, 5), answered(1, 7), {600, request(9), head(9) + tail(9), head(9)}, {70, "", "", tail(9) + goAway}},
+		"never idle":      {{0, request(1), head(1), head(1)}, answered(1, 3), {600, request(5), head(5) + tail(5), head(5) + goAway + tail(5)}},
 	} {
 		var talk conversation
 		now, sent, passed := time.Unix(1, 0), "", ""
