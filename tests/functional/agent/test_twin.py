@@ -216,3 +216,13 @@ def test_pod_without_a_twin_cannot_get_a_whole_image(pod):
     assert pod.request("PUT", "/v1/upgrade", command)[0] == 202
     assert pod.finished("u")["reason"] == "NotHotCapable"
     assert "launchers" not in pod.status()
+
+
+def test_exec_probe_asks_the_new_process_in_either_container(pair):
+    check = [str(go_server("v1")), "check", f"{pair.url}ready"]
+    health = {"exec": {"command": check}, "periodSeconds": 0.1, "timeoutSeconds": 10}
+    pair.begin("v2", health=health, stopDelaySeconds=1)
+    pair.give_image("twin")
+    pair.give_image("app")
+    assert not pair.reaches(state="committed")["progress"].get("message")
+    comes_to_rest(pair)
