@@ -409,7 +409,7 @@ spec:
                   message: signature requires secretRef, which contains its key
               command:
                 type: array
-                description: The container's command, if the pod template sets none. Applies to new pods.
+                description: The container's command, if the pod template sets none. Applies to new pods. With images.enabled in the chart, each image runs its own if this is empty or that of the pods' image.
                 items:
                   type: string
               handoff:
@@ -423,6 +423,13 @@ spec:
                     - Transparent
                     type: string
                     description: 'Auto: Transparent if possible in the pod; otherwise the launcher''s status says why not. Activation: for programs that receive their sockets from a service manager. Signal: for programs that start their successor themselves.'
+                  overlap:
+                    enum:
+                    - Allow
+                    - Auto
+                    - Never
+                    type: string
+                    description: 'Whether the old and the new process may run at the same time. If not, the pods are replaced. Auto: not with the strategy Recreate, a device, a lasting volume that the workload''s rolling update gives to one pod at a time, or a lock that the old process holds in a volume. Allow: they may, in spite of these. Never: they may not.'
                   stopSignal:
                     enum:
                     - SIGABRT
@@ -471,7 +478,7 @@ spec:
                     - SIGVTALRM
                     - SIGWINCH
                     - SIGXCPU
-                    description: The signal after which the program finishes its open requests and ends. The old process gets it when it is drained. SIGTERM for most programs, SIGQUIT for nginx.
+                    description: The signal after which the program finishes its open requests and ends. The old process gets it when it is drained. If it is not set, the container's lifecycle.stopSignal applies, or the image's STOPSIGNAL.
                     type: string
                   readyTimeoutSeconds:
                     type: integer
@@ -482,7 +489,13 @@ spec:
                     type: integer
                     minimum: 0
                     maximum: 86400
-                    description: The time from the stop signal until the old process is killed.
+                    description: The time from the stop signal until the old process is killed. 30 grows to the pod's terminationGracePeriodSeconds, unless podTermination is Ignore.
+                  podTermination:
+                    enum:
+                    - Follow
+                    - Ignore
+                    type: string
+                    description: 'Follow: the old process gets the pod''s grace period, and the sleep of a preStop hook. With another preStop hook, the pods are replaced. Ignore: it gets neither hook nor grace period.'
                   lameDuckSeconds:
                     type: integer
                     minimum: 0
@@ -677,7 +690,7 @@ spec:
                   message: signal must be set with mode Signal, and only then
                 description: How connections move from the old process to the new one.
               health:
-                description: 'The health check of the new process. The health check of a new process, before it gets connections of users (dark probe) and during the rollback window. Without httpGet and tcpSocket: the template''s readiness probe.'
+                description: 'The health check of the new process. The health check of a new process, before it gets connections of users (dark probe) and during the rollback window. Without a probe of its own: the template''s readiness probe.'
                 type: object
                 properties:
                   httpGet:
@@ -719,6 +732,33 @@ spec:
                     required:
                     - port
                     description: Opens a TCP connection.
+                  grpc:
+                    type: object
+                    properties:
+                      port:
+                        type: integer
+                        minimum: 1
+                        maximum: 65535
+                      service:
+                        type: string
+                        maxLength: 1024
+                        description: 'The service to ask about. Default: the whole server.'
+                    required:
+                    - port
+                    description: Calls gRPC's health service, without TLS.
+                  exec:
+                    type: object
+                    properties:
+                      command:
+                        type: array
+                        maxItems: 256
+                        minItems: 1
+                        description: The program and its arguments, without a shell.
+                        items:
+                          type: string
+                    required:
+                    - command
+                    description: Runs a command in the app's container. It must connect to the app, and exit with 0.
                   expect:
                     description: What a healthy response to httpGet looks like. A healthy response meets every condition that is set.
                     type: object
@@ -758,6 +798,8 @@ spec:
                 x-kubernetes-validations:
                 - rule: '!(has(self.httpGet) && has(self.tcpSocket))'
                   message: must not have both httpGet and tcpSocket
+                - rule: '!(has(self.grpc) || has(self.exec)) || (has(self.httpGet) ? 1 : 0) + (has(self.tcpSocket) ? 1 : 0) + (has(self.grpc) ? 1 : 0) + (has(self.exec) ? 1 : 0) == 1'
+                  message: must have at most one of httpGet, tcpSocket, grpc, exec
               strategy:
                 type: object
                 properties:
@@ -1570,6 +1612,48 @@ spec:
                   refused:
                     type: string
                     description: 'Why running pods cannot get the image: a rolling update replaces them.'
+              imageConfigs:
+                type: array
+                description: Command and stop signal of the images in use, and of five earlier ones.
+                items:
+                  description: What a node reported about an image.
+                  type: object
+                  properties:
+                    ref:
+                      type: string
+                      description: As the pod template named it.
+                    alias:
+                      type: string
+                      description: Its name in a pod, if an admission rule changes it.
+                    digest:
+                      type: string
+                    entrypoint:
+                      type: array
+                      items:
+                        type: string
+                      description: Not set if the command was not asked for.
+                    cmd:
+                      type: array
+                      items:
+                        type: string
+                    stopSignal:
+                      type: string
+                    problem:
+                      type: string
+                      description: Why the node did not tell.
+                    triedFor:
+                      type: string
+                      description: 'With a problem: another spec, image or request leads to another try.'
+                  required:
+                  - ref
+              imageCommand:
+                type: array
+                description: spec.command, if it was the command of the pods' image. Then each image runs its own.
+                items:
+                  type: string
+              inspecting:
+                type: boolean
+                description: Whether pods that inspect an image may exist.
               restart:
                 description: The last restart for new configuration.
                 type: object
@@ -2413,7 +2497,7 @@ spec:
 ---
 # Source: hotupgrade/templates/rbac.yaml
 # The operator's permissions, each with its reason. It may not exec into pods, read other Secrets, or
-# create or delete pods. Admission policies restrict `patch` to single fields, which RBAC cannot.
+# create or delete a workload's pods. Admission policies restrict what it writes, which RBAC cannot.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -2447,6 +2531,10 @@ rules:
   - list  # the pods of a HotUpgrade, and the pods that a NetworkPolicy names as peers
   - watch  # new, ready and ended pods start a reconcile
   - patch  # sets labels and annotations of hotupgrade.io; an admission policy refuses other changes
+- apiGroups: [""]
+  resources: [persistentvolumeclaims]
+  verbs:
+  - get  # access modes: whether two processes may write to a volume
 - apiGroups: [""]
   resources: [limitranges]
   verbs:
@@ -2748,6 +2836,8 @@ spec:
           value: "hooks.slack.com,*.api.powerplatform.com,*.logic.azure.com"
         - name: HOTUPGRADE_OPERATOR_LOG_FORMAT
           value: text
+        - name: HOTUPGRADE_OPERATOR_INSPECT_IMAGES
+          value: "false"
         - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
           value: "false"
         - name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES
@@ -3276,6 +3366,102 @@ spec:
             !app.?securityContext.capabilities.drop.orValue([]).exists(dropped,
               dropped.upperAscii() in ['ALL', 'DAC_OVERRIDE', 'CAP_DAC_OVERRIDE']))))
     message: a container of the operator must be restricted, or have the user of the app and no more rights
+
+---
+# Source: hotupgrade/templates/admission-inspections.yaml
+# Restricts which pods the operator may create and delete, which RBAC cannot: only short-lived ones
+# without identity, data or privileges, in which a node reports an image's command and stop signal.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-inspections
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.1.0
+spec:
+  failurePolicy: Fail
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE, DELETE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+    - name: by-the-operator
+      expression: request.userInfo.username == 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: deletes
+    expression: request.operation == 'DELETE'
+  - name: metadata
+    expression: "(variables.deletes ? oldObject : object).metadata"
+  - name: spec
+    expression: dyn(object.spec)
+  - name: containers
+    expression: "variables.deletes ? [] : variables.spec.containers + variables.spec.?initContainers.orValue([])"
+  - name: launcher
+    expression: "'/hotupgrade/inspection/launcher'"
+  validations:
+  # Not by a label: the operator may add its labels to any pod.
+  - expression: >-
+      variables.metadata.name.startsWith('hotupgrade-inspect-') &&
+      variables.metadata.?ownerReferences.orValue([]).map(owner, owner.kind) == ['HotUpgrade']
+    message: the operator may create and delete only pods that inspect an image for a HotUpgrade
+  # The API server copies the topology labels from the node.
+  - expression: >-
+      variables.deletes || !has(variables.metadata.finalizers) &&
+      variables.metadata.?labels.orValue({}).all(key, key.startsWith('topology.kubernetes.io/') ||
+        key in ['hotupgrade.io/inspects-for', 'sidecar.istio.io/inject'])
+    message: a pod of the operator must have no finalizer, and no label that a Service could select
+  - expression: >-
+      variables.deletes || variables.spec.restartPolicy == 'Never' &&
+      variables.spec.?activeDeadlineSeconds.orValue(601) <= 600 &&
+      variables.spec.?terminationGracePeriodSeconds.orValue(30) <= 30 &&
+      variables.spec.?priority.orValue(0) <= 1000000000
+    message: a pod of the operator must end within ten minutes, and have no priority of the system
+  - expression: >-
+      variables.deletes || variables.spec.?serviceAccountName.orValue('default') == 'default' &&
+      !variables.spec.?automountServiceAccountToken.orValue(true) &&
+      variables.spec.?volumes.orValue([]).all(volume, has(volume.emptyDir)) &&
+      variables.containers.all(container, container.?env.orValue([]).all(variable, !has(variable.valueFrom)))
+    message: a pod of the operator must get no identity and no data
+  # Lists of what is allowed also cover the fields that Kubernetes adds later.
+  - expression: >-
+      variables.deletes || variables.spec.all(key, key in [
+        'activeDeadlineSeconds', 'affinity', 'automountServiceAccountToken', 'containers', 'dnsConfig', 'dnsPolicy',
+        'enableServiceLinks', 'hostUsers', 'imagePullSecrets', 'initContainers', 'nodeName', 'nodeSelector',
+        'overhead', 'preemptionPolicy', 'priority', 'priorityClassName', 'restartPolicy', 'runtimeClassName',
+        'schedulerName', 'securityContext', 'serviceAccount', 'serviceAccountName',
+        'terminationGracePeriodSeconds', 'tolerations', 'volumes']) &&
+      variables.containers.size() <= 3 && variables.containers.all(container, container.all(key, key in [
+        'args', 'command', 'env', 'image', 'imagePullPolicy', 'lifecycle', 'name', 'resources', 'securityContext',
+        'terminationMessagePath', 'terminationMessagePolicy', 'volumeMounts', 'workingDir']) &&
+        container.?resources.limits.orValue({}).all(key, key in ['cpu', 'memory', 'ephemeral-storage']))
+    message: a pod of the operator may have only the fields that an inspection needs
+  - expression: >-
+      variables.containers.all(container,
+        dyn(container.?command.orValue([]) + container.?args.orValue([])) in
+          [dyn([]), dyn([variables.launcher]), dyn(['hotupgrade-launcher', 'inspect-image', '--copy', variables.launcher])] &&
+        (!has(container.lifecycle) || !has(container.lifecycle.preStop) &&
+          container.lifecycle.?postStart.exec.command.orValue([]) == [variables.launcher, 'inspect-image', '--stop']))
+    message: a pod of the operator may name no command but the launcher's inspection
+  - expression: >-
+      variables.deletes || variables.containers.all(container,
+        container.?securityContext.readOnlyRootFilesystem.orValue(false) &&
+        !container.securityContext.?allowPrivilegeEscalation.orValue(true) &&
+        !container.securityContext.?privileged.orValue(false) &&
+        'ALL' in container.securityContext.?capabilities.drop.orValue([]) &&
+        !has(container.securityContext.capabilities.add) &&
+        container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault') &&
+      (variables.containers + [variables.spec]).all(part, !has(part.securityContext) ||
+        part.securityContext.all(key, !(key in ['appArmorProfile', 'procMount', 'sysctls', 'windowsOptions'])) &&
+        part.securityContext.?seLinuxOptions.type.orValue('') == '')
+    message: a pod of the operator must be restricted
 
 ---
 # Source: hotupgrade/templates/admission-network-policies.yaml
@@ -4053,6 +4239,24 @@ metadata:
     helm.sh/chart: hotupgrade-0.1.0
 spec:
   policyName: hotupgrade-operator-images
+  validationActions: [Deny, Audit]
+
+---
+# Source: hotupgrade/templates/admission-inspections.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-inspections
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.1.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.1.0
+spec:
+  policyName: hotupgrade-operator-inspections
   validationActions: [Deny, Audit]
 
 ---

@@ -125,7 +125,8 @@ class Handoff(Wire, frozen=True, kw_only=True):
     may, in spite of these. Never: they may not."""
     stop_signal: StopSignalName = "SIGTERM"
     """The signal after which the program finishes its open requests and ends. The old process gets
-    it when it is drained. SIGTERM for most programs, SIGQUIT for nginx."""
+    it when it is drained. If it is not set, the container's lifecycle.stopSignal applies, or the
+    image's STOPSIGNAL."""
     ready_timeout_seconds: Annotated[int, msgspec.Meta(ge=1, le=3600)] = 60
     """The time until the new process listens, and then again the time until it is healthy. If one
     of them is exceeded, the version is rolled back."""

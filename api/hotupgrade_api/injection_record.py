@@ -14,6 +14,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
 
     command, handoff: those of the spec that the container started with; empty if the pod is older
     than its HotUpgrade. handoff is also None if an older release injected the pod.
+    command_of_image: the command was left to the image.
 
     secrets: the names of the mounted Secrets of artifacts.
 
@@ -34,6 +35,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     refused: str = ""
     lacks: str = ""
     command: list[str] = []
+    command_of_image: bool = False
     handoff: Handoff | None = None
     health: str = ""
     liveness: str = ""

@@ -3,6 +3,7 @@
 from enum import StrEnum
 
 from hotupgrade_api.analysis_status import MetricPhase, MetricStatus
+from hotupgrade_api.image_status import ImageConfig, ResolvedImage, StableImage
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.notifications import UnsentMessage
 from hotupgrade_api.pod_connections import PodConnections
@@ -101,36 +102,6 @@ class Rollout(Wire, frozen=True, kw_only=True):
     """Every pod was replaced."""
 
 
-class ResolvedImage(Wire, frozen=True, kw_only=True):
-    """What spec.artifact.source.oci names. Every pod gets this image, also if the tag moves."""
-
-    ref: str = ""
-    """The ref of the spec."""
-    image: str = ""
-    """The image that it named when a pod pulled it: NAME@sha256:DIGEST."""
-    path: str = ""
-    """The file or folder of the image that a hot upgrade brings."""
-    replaces: str = ""
-    """Of a followed image: what that replaces, if the spec does not say."""
-    differences: int = 0
-    """Of a followed image: how many entries in the path differ from a pod's first image."""
-    compared: list[str] = []
-    """Of a followed image: the pods' first images that differ from it only in the path."""
-    refused: str = ""
-    """Why running pods cannot get the image: a rolling update replaces them."""
-
-
-class StableImage(Wire, frozen=True, kw_only=True):
-    """A followed image that every pod ran."""
-
-    ref: str
-    """As the pod template named it."""
-    digest: str = ""
-    """sha256:DIGEST, if a node reported it."""
-    settings: str = ""
-    """With restartOn PodTemplate: the digest of the variables and checksums that it ran with."""
-
-
 class HistoryEntry(Wire, frozen=True, kw_only=True):
     """A revision that was tried. artifact and base are needed by new pods and by `undo`. image: the
     followed image that it is the program of; pods with this image need no artifact."""
@@ -203,6 +174,12 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     remaining_seconds: int = 0
     """The time until waitEndsAt, rounded up to 10 seconds."""
     image: ResolvedImage = ResolvedImage()
+    image_configs: list[ImageConfig] = []
+    """Command and stop signal of the images in use, and of five earlier ones."""
+    image_command: list[str] = []
+    """spec.command, if it was the command of the pods' image. Then each image runs its own."""
+    inspecting: bool = False
+    """Whether pods that inspect an image may exist."""
     restart: Restart = Restart()
     rejected_revision: str = ""
     """The revision that failed. Applying the same spec again does not retry it."""

@@ -71,7 +71,9 @@ class HotUpgradeSpec(Wire, frozen=True, kw_only=True):
     artifact: Artifact | None = None
     """What the pods run. Default: the program of their image."""
     command: list[str] = []
-    """The container's command, if the pod template sets none. Applies to new pods."""
+    """The container's command, if the pod template sets none. Applies to new pods. With
+    images.enabled in the chart, each image runs its own if this is empty or that of the pods'
+    image."""
     handoff: Handoff = Handoff()
     """How connections move from the old process to the new one."""
     health: Health = Health()

@@ -76,7 +76,7 @@ def _roll(namespace: Namespace, image: str) -> None:
 def _prepare_hot(scope: OciScope, namespace: Namespace, workload: Object) -> None:
     spec = enabling.new_spec("Deployment", "web")
     spec["artifact"] = enabling.with_scope(spec["artifact"], scope)
-    namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec))
+    namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec, {}))
     namespace.until("the operator has seen it", lambda: namespace.condition("web", "Ready"))
     _create(namespace, enabling.labelled(workload, "web"))
     _until_rolled_out(namespace)

@@ -72,7 +72,7 @@ tracing:
   headersSecret: ""  # a Secret in the operator's namespace whose key headers has one NAME: VALUE in each line
 
 images:
-  enabled: false  # lets the operator copy artifacts out of container images; docs/upgrade.md
+  enabled: false  # lets the operator inspect container images, and copy artifacts out of them; docs/upgrade.md
   follow: false  # lets it upgrade pods hot after `kubectl set image`; needs enabled
   whole: false  # lets it change images of running pods, for scope Image; needs follow; docs/security.md
 

@@ -63,6 +63,7 @@ class Settings:
     tracing_endpoint: str  # takes OTLP over HTTP; empty: no traces
     tracing_headers: str = field(repr=False)  # read at each use, so that a mistake stops nothing
     log_format: str  # also of the agents in new pods
+    inspect_images: bool  # whether the operator may create pods that inspect images
     follow_images: bool  # whether the operator may hold and finish rollouts of workloads
     whole_images: bool  # whether the operator may change images of running pods
     autoscaling: bool  # whether the operator may patch autoscalers
@@ -115,6 +116,7 @@ class Settings:
             tracing_endpoint=read.parsed("TRACING_ENDPOINT", "", _endpoint),
             tracing_headers=read.parsed("TRACING_HEADERS", "", str),
             log_format=read.choice("LOG_FORMAT", "text", LOG_FORMATS),
+            inspect_images=read.flag("INSPECT_IMAGES"),
             follow_images=read.flag("FOLLOW_IMAGES"),
             whole_images=read.flag("WHOLE_IMAGES"),
             autoscaling=read.flag("AUTOSCALING"),

@@ -16,6 +16,9 @@ var version = "dev"
 func main() { os.Exit(dispatch(os.Args[1:])) }
 
 func dispatch(args []string) int {
+	if code, found := standIn(args); found {
+		return code
+	}
 	if len(args) == 0 {
 		fmt.Fprint(os.Stderr, usage)
 		return 2

@@ -21,6 +21,7 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
   take --to FILE PATH                 copy a file or folder of a container image to the store
   compare --list FILE | --with FILE JSON
                                       compare two container images, and find what to copy
+  inspect-image --copy FILE | --stop  help to learn the command and stop signal of a container image
   fits JSON                           check that a container image allows these mount points
   hook --sleep SECONDS | --ready PORT a container's hook in a pod with a twin
   selftest                            print what this host allows
@@ -29,7 +30,7 @@ const usage = `hotupgrade-launcher runs a server and replaces it without refusin
 Each verb explains its options with --help. --socket PATH (or HOTUPGRADE_SOCKET) names the launcher.
 `
 
-const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, fits, hook, selftest and version"
+const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, exec, supervise, take, compare, inspect-image, fits, hook, selftest and version"
 
 // dispatchOwn runs a command that only this system has. It reports whether there is one with the name.
 func dispatchOwn(command string, rest []string) (code int, found bool) {
@@ -53,6 +54,8 @@ func dispatchOwn(command string, rest []string) (code int, found bool) {
 		return mainTake(rest), true
 	case "compare":
 		return mainCompare(rest), true
+	case inspectCommand:
+		return mainInspect(rest), true
 	case "fits":
 		return mainFits(rest), true
 	case "hook":

@@ -75,3 +75,6 @@ func mainRun(args []string) int {
 	}
 	return code
 }
+
+// standIn is only for the images of Linux.
+func standIn([]string) (code int, found bool) { return 0, false }

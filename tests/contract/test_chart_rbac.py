@@ -71,6 +71,7 @@ def operators_rules(*values: str) -> list[Rule]:
 def test_images_need_rights_that_come_only_with_their_values() -> None:
     copies = operators_rules("images.enabled=true")
     assert verbs(copies, "pods/ephemeralcontainers") == {"patch"}
+    assert verbs(copies, "pods") == {"list", "watch", "patch", "create", "delete"}
     assert verbs(copies, "replicasets") == {"get"}
     follows = operators_rules("images.enabled=true", "images.follow=true")
     assert verbs(follows, "deployments") == {"get", "list", "watch", "patch"}

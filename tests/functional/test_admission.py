@@ -45,7 +45,7 @@ class Asked:
         self._context = ssl.create_default_context(cadata=bundle.decode())
 
     async def review(
-        self, made: dict[str, Any], path: str = PATH, **more: dict[str, Any]
+        self, made: dict[str, Any], path: str = PATH, allowed: bool = True, **more: dict[str, Any]
     ) -> dict[str, Any]:
         request = {"uid": "r", "namespace": "default", "object": made, **more}
         async with aiohttp.ClientSession() as session:
@@ -57,7 +57,7 @@ class Asked:
             ) as answer:
                 assert answer.status == 200, await answer.text()
                 response: dict[str, Any] = (await answer.json())["response"]
-        assert response["allowed"] is True
+        assert response["allowed"] is allowed
         return response
 
 
@@ -112,6 +112,15 @@ async def test_pod_is_injected_for_its_hot_upgrade() -> None:
 async def test_pod_that_is_made_before_its_hot_upgrade_is_injected_for_nobody_yet() -> None:
     async with webhook() as asked:
         assert owner_in(await asked.review(pod())) == ""
+
+
+async def test_only_a_controller_has_to_wait_for_the_command_of_an_image() -> None:
+    async with webhook(INSPECT_IMAGES="true") as asked:
+        await put_hot_upgrade(asked.server)
+        made = pod(command=[])
+        assert "not known yet" in (await asked.review(made))["warnings"][0]
+        made["metadata"]["ownerReferences"] = [{"kind": "ReplicaSet", "name": "web-1"}]
+        assert "try again" in (await asked.review(made, allowed=False))["status"]["message"]
 
 
 async def test_pod_without_a_command_is_admitted_and_noted_and_nothing_is_written() -> None:

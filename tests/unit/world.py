@@ -44,10 +44,15 @@ class World(SimulatedAgents, SimulatedWorkload):
         """Makes a plan and writes the status, like an operator that ends before it acts."""
         unasked = tuple(msgspec.structs.replace(each, agent=None) for each in self.seen.pods)
         seen = with_resolved_image(with_accepted_spec(replace(self.seen, pods=unasked)))
+        seen = self.inspected(seen)
         seen = replace(seen, pods=self.seen.pods)  # the observer reads the agents last
         made = plan.make(seen, self.now)
         self.write(render(seen, made, self.now))
         return made
+
+    def inspected(self, seen: Observation) -> Observation:
+        """This operator may not inspect images."""
+        return seen
 
     def reconcile(self) -> plan.Plan:
         made = self.decide()

@@ -52,6 +52,8 @@
 - name: HOTUPGRADE_OPERATOR_TRACING_HEADERS
   valueFrom: {secretKeyRef: {name: {{ quote . }}, key: headers, optional: true}}
 {{- end }}
+- name: HOTUPGRADE_OPERATOR_INSPECT_IMAGES
+  value: {{ .Values.images.enabled | quote }}
 - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
   value: {{ .Values.images.follow | quote }}
 - name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES

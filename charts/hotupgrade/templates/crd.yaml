@@ -318,7 +318,7 @@ spec:
                   message: signature requires secretRef, which contains its key
               command:
                 type: array
-                description: The container's command, if the pod template sets none. Applies to new pods.
+                description: The container's command, if the pod template sets none. Applies to new pods. With images.enabled in the chart, each image runs its own if this is empty or that of the pods' image.
                 items:
                   type: string
               handoff:
@@ -387,7 +387,7 @@ spec:
                     - SIGVTALRM
                     - SIGWINCH
                     - SIGXCPU
-                    description: The signal after which the program finishes its open requests and ends. The old process gets it when it is drained. SIGTERM for most programs, SIGQUIT for nginx.
+                    description: The signal after which the program finishes its open requests and ends. The old process gets it when it is drained. If it is not set, the container's lifecycle.stopSignal applies, or the image's STOPSIGNAL.
                     type: string
                   readyTimeoutSeconds:
                     type: integer
@@ -1521,6 +1521,48 @@ spec:
                   refused:
                     type: string
                     description: 'Why running pods cannot get the image: a rolling update replaces them.'
+              imageConfigs:
+                type: array
+                description: Command and stop signal of the images in use, and of five earlier ones.
+                items:
+                  description: What a node reported about an image.
+                  type: object
+                  properties:
+                    ref:
+                      type: string
+                      description: As the pod template named it.
+                    alias:
+                      type: string
+                      description: Its name in a pod, if an admission rule changes it.
+                    digest:
+                      type: string
+                    entrypoint:
+                      type: array
+                      items:
+                        type: string
+                      description: Not set if the command was not asked for.
+                    cmd:
+                      type: array
+                      items:
+                        type: string
+                    stopSignal:
+                      type: string
+                    problem:
+                      type: string
+                      description: Why the node did not tell.
+                    triedFor:
+                      type: string
+                      description: 'With a problem: another spec, image or request leads to another try.'
+                  required:
+                  - ref
+              imageCommand:
+                type: array
+                description: spec.command, if it was the command of the pods' image. Then each image runs its own.
+                items:
+                  type: string
+              inspecting:
+                type: boolean
+                description: Whether pods that inspect an image may exist.
               restart:
                 description: The last restart for new configuration.
                 type: object

@@ -1,5 +1,5 @@
 # The operator's permissions, each with its reason. It may not exec into pods, read other Secrets, or
-# create or delete pods. Admission policies restrict `patch` to single fields, which RBAC cannot.
+# create or delete a workload's pods. Admission policies restrict what it writes, which RBAC cannot.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -28,6 +28,11 @@ rules:
   - watch  # new, ready and ended pods start a reconcile
   - patch  # sets labels and annotations of hotupgrade.io{{ if .Values.images.whole }}, and two images{{ end }}; an admission policy refuses other changes
 {{- if .Values.images.enabled }}
+- apiGroups: [""]
+  resources: [pods]
+  verbs:
+  - create  # a short-lived pod reports an image's command and stop signal; an admission policy refuses others
+  - delete  # such a pod, once it is read; an admission policy refuses others
 - apiGroups: [""]
   resources: [pods/ephemeralcontainers]
   verbs:

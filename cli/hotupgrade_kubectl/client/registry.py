@@ -16,10 +16,11 @@ import msgspec
 import oras.auth
 import requests
 
+from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.registry_login import find_login
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.objects.image import ImageConfig, Manifest
+from hotupgrade_kubectl.objects.image import Configuration, Manifest
 from hotupgrade_operator.model.image_source import TAG, tag_of
 
 T = TypeVar("T")
@@ -58,7 +59,7 @@ def read_config(image: str, architecture: str, environment: Mapping[str, str]) -
                 manifest = repository.read("manifests", platform, Manifest)
             if manifest.config is None:
                 raise ValueError("it is no image for Linux")
-            return repository.read("blobs", manifest.config.digest, ImageConfig)
+            return repository.read("blobs", manifest.config.digest, Configuration).of_image(image)
     except (OSError, ValueError, docker.errors.DockerException) as error:
         raise CannotReadImage(
             f"cannot read the command of the image {image}: {error}; or name it with --command"

@@ -12,6 +12,7 @@ import msgspec
 from rich.console import Console
 
 from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import Phase
@@ -42,6 +43,7 @@ class _Changes:
     added: Object | None  # the fields that an existing HotUpgrade lacks; None: it is new
     has_label: bool
     former_scope: str  # of an existing HotUpgrade whose scope changes; else empty
+    notes: Object  # annotations to write
 
 
 async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
@@ -60,7 +62,9 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
         raise CannotEnable(f"cannot enable {what}: {error}") from error
     if asked.as_yaml:
-        hot_upgrade = enabling.new_hot_upgrade(changes.name, cluster.namespace, changes.spec)
+        hot_upgrade = enabling.new_hot_upgrade(
+            changes.name, cluster.namespace, changes.spec, changes.notes
+        )
         lines.append(f"The only change of {what} is the label {LABEL_NAME} of its pod template.")
         show_yaml(console, lines, [hot_upgrade, enabling.labelled(whole, changes.name)])
         return
@@ -93,11 +97,16 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
         raise CannotEnable(f"the HotUpgrade {name} is for another workload: set another --name")
     app = enabling.find_container(template, ref.name, asked.container or spec.get("container", ""))
     wanted: Object = {"container": app.name}
+    notes: Object = {}
     if app.command and asked.command:
         raise CannotEnable(f"container {app.name} has a command, which wins: omit --command")
     if not app.command:
         known = spec.get("command") if spec.get("container") in (None, "", app.name) else None
-        wanted["command"] = asked.command or known or await _image_command(template, app)
+        wanted["command"] = asked.command or known
+        if not wanted["command"]:
+            config = await _image_config(template, app)
+            wanted["command"] = config.command(bool(app.args))
+            notes[ANNOTATION_COMMAND_FROM] = msgspec.json.encode(config).decode()
     if asked.scope:
         wanted["artifact"] = enabling.with_scope(spec.get("artifact"), asked.scope)
     if asked.overlap:
@@ -106,14 +115,16 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
     former = ""
     if existing and "artifact" in added:
         former = existing["artifact"]["source"]["oci"].get("scope", OciScope.PATH.value)
-    return _Changes(name, {**spec, **wanted}, added if existing else None, bool(label), former)
+    return _Changes(
+        name, {**spec, **wanted}, added if existing else None, bool(label), former, notes
+    )
 
 
-async def _image_command(template: Template, app: Container) -> list[str]:
+async def _image_config(template: Template, app: Container) -> ImageConfig:
     architecture = template.spec.node_selector.get(ARCHITECTURE, "amd64")
     config = await asyncio.to_thread(registry.read_config, app.image, architecture, os.environ)
-    if words := config.command(bool(app.args)):
-        return enabling.literal(words)
+    if config.command(bool(app.args)):
+        return config
     if app.args:
         raise CannotEnable(
             f"the image {app.image} has no ENTRYPOINT, so the args of container {app.name} are its "
@@ -131,10 +142,11 @@ def _explain(template: Template, workload: Workload, spec: HotUpgradeSpec) -> li
 async def _write(cluster: Cluster, asked: Enable, changes: _Changes) -> None:
     name, stays = changes.name, "the workload was not changed"
     if changes.added is None:
-        whole = enabling.new_hot_upgrade(name, cluster.namespace, changes.spec)
+        whole = enabling.new_hot_upgrade(name, cluster.namespace, changes.spec, changes.notes)
         await cluster.create_hot_upgrade(whole)
     elif changes.added:
-        await cluster.patch_hot_upgrade(name, {"spec": changes.added})
+        notes = {"metadata": {"annotations": changes.notes}} if changes.notes else {}
+        await cluster.patch_hot_upgrade(name, {"spec": changes.added, **notes})
     try:
         async with asyncio.timeout(asked.seconds):
             found = await until(cluster, name, lambda found: found.is_observed)

@@ -1,6 +1,5 @@
 """Pure: what `enable` writes for a workload, and what it tells the user."""
 
-import re
 import shlex
 from typing import Any
 
@@ -62,13 +61,8 @@ def find_container(template: Template, workload: str, wanted: str) -> Container:
     raise CannotEnable(f"{why}: --container must be one of {names}")
 
 
-def literal(words: list[str]) -> list[str]:
-    """The words of an image, as a container's command: the kubelet expands `$(NAME)` and `$$`."""
-    return [re.sub(r"\$(?=[$(])", "$$", word) for word in words]
-
-
-def new_hot_upgrade(name: str, namespace: str, spec: Object) -> Object:
-    metadata = {"name": name, "namespace": namespace}
+def new_hot_upgrade(name: str, namespace: str, spec: Object, notes: Object) -> Object:
+    metadata = {"name": name, "namespace": namespace, **({"annotations": notes} if notes else {})}
     return {
         "apiVersion": f"{GROUP}/{API_VERSION}",
         "kind": KIND,
@@ -133,9 +127,7 @@ def what_goes_hot(
         f"Container {app.name} runs: {shlex.join([*(app.command or spec.command), *app.args])}"
     ]
     if not app.command:
-        lines.append(
-            "If an image changes ENTRYPOINT or CMD, change spec.command of the HotUpgrade."
-        )
+        lines.append("If that is the image's command, a later image runs its own, in new pods.")
     if planned.obstacles or record.no_twin:
         return [*lines, *_why_not_hot(planned, record)]
     if not follows_workload(spec.artifact):

@@ -8,6 +8,7 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
@@ -27,6 +28,8 @@ from hotupgrade_operator.delivery.way import Facts
 from hotupgrade_operator.kube.default_probes import NO_PROBE
 from hotupgrade_operator.kube.workload import Claim, Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.model.image_source import image_source
+from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.validation.workload import (
     ARTIFACT_VARIABLE,
     WORKLOADS,
@@ -99,6 +102,10 @@ def injection_record(template: Template, spec: HotUpgradeSpec) -> InjectionRecor
     what = Injection(
         uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
     )
+    if image_source(spec.artifact):  # needs images.enabled, so the operator learns the command
+        images = (each.image for each in template.spec.containers)
+        configs = tuple(ImageConfig(ref=each, entrypoint=["ENTRYPOINT"]) for each in images)
+        what = replace(what, images=ImageView(enabled=True, configs=configs))
     pod = inject(pod_of(template), what)
     return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
 

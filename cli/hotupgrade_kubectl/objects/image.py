@@ -7,6 +7,8 @@ from typing import Annotated
 
 import msgspec
 
+from hotupgrade_api.image_status import ImageConfig
+
 Digest = Annotated[str, msgspec.Meta(pattern=r"^sha(256|512):[0-9a-f]+\Z")]
 
 
@@ -38,11 +40,11 @@ class _Process(msgspec.Struct, frozen=True, rename="pascal"):
     cmd: list[str] | None = None
 
 
-class ImageConfig(msgspec.Struct, frozen=True):
+class Configuration(msgspec.Struct, frozen=True):
     config: _Process | None = None
 
-    def command(self, has_arguments: bool) -> list[str]:
-        """What comes before the container's `args`, which replace the image's CMD."""
+    def of_image(self, ref: str) -> ImageConfig:
         process = self.config or _Process()
-        words = [*(process.entrypoint or ()), *(() if has_arguments else process.cmd or ())]
-        return [] if words == [""] else words  # `ENTRYPOINT [""]` resets that of the base image
+        # `ENTRYPOINT [""]` resets that of the base image.
+        entrypoint = [] if process.entrypoint == [""] else process.entrypoint or []
+        return ImageConfig(ref=ref, entrypoint=entrypoint, cmd=process.cmd or [])

@@ -51,6 +51,8 @@ def missing_launcher(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
         if other_container or (record.lacks == "command" and spec.command):
             field = f"spec.{record.lacks}"
             return f"it was created before {field} was set; a new pod gets a launcher {RESTART}"
+        if record.command_of_image:
+            return f"{record.refused}; a new pod may get a launcher {RESTART}"
     elif record.container and other_container:
         return (
             f"its launcher is in container {record.container}, spec.container is {spec.container}; "
@@ -114,7 +116,8 @@ def outdated_settings(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
 
 def _changed_for_handover(record: InjectionRecord, spec: HotUpgradeSpec) -> Iterator[str]:
     """The names of the fields. A setting that the spec no longer has does no harm."""
-    if record.command and spec.command and record.command != spec.command:
+    has_ours = record.command or record.command_of_image
+    if has_ours and spec.command and record.command != spec.command:
         yield "spec.command"
     if record.twin and spec.artifact is not None and not is_whole_image(spec.artifact):
         yield "spec.artifact.source.oci.scope"

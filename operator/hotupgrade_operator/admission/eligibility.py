@@ -1,4 +1,4 @@
-"""Which pods the webhook can inject, and which command it puts the launcher before."""
+"""Which pods the webhook can inject, and which of their containers is the app."""
 
 from collections.abc import Collection
 from typing import Any
@@ -60,8 +60,8 @@ def check_workload(pod: Object, ref: WorkloadRef, adopted: frozenset[str]) -> No
         )
 
 
-def app_and_command(spec: Object, wanted: HotUpgradeSpec) -> tuple[Object, list[str]]:
-    """The app's container and its command. Raises NotInjected if the HotUpgrade must name one."""
+def find_app(spec: Object, wanted: HotUpgradeSpec) -> Object:
+    """The app's container. Raises NotInjected if the HotUpgrade must name one."""
     names = [container["name"] for container in spec["containers"]]
     name = app_container(names, wanted.container)
     if not name:
@@ -70,21 +70,13 @@ def app_and_command(spec: Object, wanted: HotUpgradeSpec) -> tuple[Object, list[
         raise NotInjected(why, "container", wanted.container)
     app: Object = next(each for each in spec["containers"] if each["name"] == name)
     _check_restart_policy(app, f"container {name}")
-    command = app.get("command") or wanted.command
-    if not command:
-        raise NotInjected(
-            f"cannot inject: container {name} sets no command, and the API does not know the "
-            "image's entrypoint: set its command, or spec.command of the HotUpgrade",
-            "command",
-            name,
-        )
-    return app, command
+    return app
 
 
 def app_image(pod: Object, wanted: HotUpgradeSpec) -> str:
     """The image of the app's container; empty if `inject` will refuse the pod."""
     try:
-        app, _ = app_and_command(pod["spec"], wanted)
+        app = find_app(pod["spec"], wanted)
     except NotInjected:
         return ""
     image: str = app["image"]

@@ -20,6 +20,11 @@ from hotupgrade_operator.admission import (
     scale_down,
     twin,
 )
+from hotupgrade_operator.admission.app_command import (
+    chosen_command,
+    command_of_image,
+    with_stop_signal,
+)
 from hotupgrade_operator.admission.boot_from_image import with_image
 from hotupgrade_operator.admission.container_resources import LimitRangeTooLow
 from hotupgrade_operator.admission.containers import (
@@ -30,9 +35,9 @@ from hotupgrade_operator.admission.containers import (
 )
 from hotupgrade_operator.admission.eligibility import (
     NotInjected,
-    app_and_command,
     check_pod,
     check_workload,
+    find_app,
 )
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.launcher_command import with_launcher
@@ -53,7 +58,7 @@ SUPPORTED = TwinSupport()
 
 def _runner(app: Object, command: list[str]) -> str:
     variables = {each["name"] for each in app.get("env") or []}
-    return runner_in_image(command[0], variables)
+    return runner_in_image((command or app["args"])[0], variables)
 
 
 def is_injected(pod: Object) -> bool:
@@ -91,7 +96,9 @@ def inject(pod: Object, injection: Injection) -> Object:
     before, ports = pod["spec"], {injection.agent_port, injection.metrics_port}
     check_pod(pod, ports)
     check_workload(pod, injection.spec.workload_ref, injection.adopted)
-    app, command = app_and_command(before, injection.spec)
+    app = find_app(before, injection.spec)
+    restart = _restart_of(pod, app["name"], injection.restart)
+    command = chosen_command(app, injection) or command_of_image(app, injection, restart)
     containers = [*before["containers"], *(before.get("initContainers") or [])]
     ready = default_probes.readiness(app, containers)
     alive = default_probes.liveness(app, containers)
@@ -106,7 +113,9 @@ def inject(pod: Object, injection: Injection) -> Object:
     after = copy.deepcopy(pod)
     spec = after["spec"]
     spec["containers"] = [
-        with_launcher(c, command, injection.spec) if c["name"] == app["name"] else c
+        with_launcher(c, command, with_stop_signal(app, injection))
+        if c["name"] == app["name"]
+        else c
         for c in spec["containers"]
     ]
     mounted = mounted_secrets(injection.spec, injection.boot)
@@ -135,6 +144,7 @@ def inject(pod: Object, injection: Injection) -> Object:
         image=app["image"],
         revision=injection.boot.revision,
         command=[] if app.get("command") else command,
+        command_of_image=not chosen_command(app, injection),
         handoff=drift.launcher_settings(injection.spec.handoff),
         health=ready.note,
         liveness=alive.note,
@@ -142,7 +152,7 @@ def inject(pod: Object, injection: Injection) -> Object:
         pod_resources=before["resources"] if raised else None,
         pull_secrets=secrets,
         secrets=list(mounted.values()),
-        restart=_restart_of(pod, app["name"], injection.restart),
+        restart=restart,
         restart_on=kinds,
     )
     annotations = service_mesh.exclude_ports(annotations_of(after), ports)

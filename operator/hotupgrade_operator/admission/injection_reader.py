@@ -19,9 +19,11 @@ from hotupgrade_operator.concurrency.shared_calls import SharedCalls
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.workload_reader import read_containers
+from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.validation.accepted_spec import spec_for_new_pod
+from hotupgrade_operator.validation.workload import APPS
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -84,10 +86,13 @@ class InjectionReader:
         """resource: None if it does not exist yet, as after `kubectl apply` of both, or cannot be
         read. Then the pod gets launcher and agent too, and the operator adopts it later."""
         spec, boot, uid, restart = UNREAD, BootConfig(), "", NO_RESTART
+        images = ImageView(enabled=self._settings.inspect_images)
         if resource is not None:
             status = resource.read_status()
             containers = read_containers(pod["spec"])
             spec = spec_for_new_pod(resource, status, containers)
+            has_template = spec.workload_ref.api_version == APPS
+            images = ImageView.stored(resource, status, images.enabled and has_template)
             uid, restart = resource.metadata.uid, status.restart
             boot = boot_config(spec, status, resource.metadata.generation, app_image(pod, spec))
         return Injection(
@@ -95,6 +100,7 @@ class InjectionReader:
             spec=spec,
             boot=boot,
             restart=restart,
+            images=images,
             ca_bundle=ca_bundle,
             image=self._settings.agent_image,
             pull_policy=self._settings.agent_pull_policy,

@@ -80,8 +80,11 @@ def _without_exec(command: list[str]) -> list[str]:
 
 
 def _with_own_command(container: Object, record: InjectionRecord) -> Object:
-    """Removes the command that came from the HotUpgrade, unless another webhook has changed it."""
-    ours = container["name"] == record.container and container.get("command") == record.command
+    """Removes the command of the HotUpgrade or the image, unless another webhook has changed it."""
+    is_app = container["name"] == record.container
+    if is_app and record.command_of_image and not (record.command or container.get("args")):
+        container = {**container, "command": [], "args": container.get("command")}  # no ENTRYPOINT
+    ours = is_app and container.get("command") == record.command
     return {key: value for key, value in container.items() if not (ours and key == "command")}
 
 

@@ -1,8 +1,12 @@
-"""The mutating webhook. It admits every pod: if it cannot inject one, it says why on the pod."""
+"""The mutating webhook. If it cannot inject a pod, it admits it, and says why on the pod.
+
+Only while the operator learns the command of a pod's image does its controller have to try again.
+"""
 
 import asyncio
 import logging
 import ssl
+import time
 from typing import Any
 
 import msgspec
@@ -18,14 +22,17 @@ from hotupgrade_operator.admission.admission_review import (
     Object,
     Request,
     allowed,
+    denied,
     read_request,
 )
+from hotupgrade_operator.admission.app_command import CommandUnknown
 from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
 from hotupgrade_operator.admission.rollout_webhook import RolloutWebhook
 from hotupgrade_operator.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.concurrency.precedence import Precedence
 from hotupgrade_operator.limits.http_server import HttpServer, Limits, start_server
 from hotupgrade_operator.settings import Settings
@@ -37,6 +44,10 @@ PATH, HOLD_PATH, CONTROLLERS_PATH = "/inject", "/hold", "/controllers"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
 MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
+COMMAND_SECONDS = 60.0  # how long new pods wait for their image's command
+WAITS_AGAIN_SECONDS = 3600.0
+MOST_WAITING = 2000  # images; any client can name some
+DENIAL_SECONDS = 1.5  # a controller doubles its pause with each denial, so it gets few
 SHUTDOWN_SECONDS = 5.0  # for requests that are being handled
 
 
@@ -63,6 +74,7 @@ class Webhook:
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_2
         self._ca_bundle = ""
+        self._waiting_since = Expiring[float](WAITS_AGAIN_SECONDS)
 
     def set_identity(self, identity: Identity) -> None:
         """Also while it serves: later connections get the new certificate."""
@@ -92,10 +104,15 @@ class Webhook:
     async def _review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming, _LabelledPod)
         operations, warning = list[dict[str, Any]](), ""
+        began = time.monotonic()
         try:
             after, warning = await self._injected(request)
             operations = inject.pod_patch(request.object, after)
             result = "refused" if warning else "injected" if operations else "unchanged"
+        except CommandUnknown as error:
+            await asyncio.sleep(began + DENIAL_SECONDS - time.monotonic())
+            why = f"hotupgrade reads the command of {error.record.image}: try again in some seconds"
+            return denied(request, why)
         except asyncio.CancelledError:
             log.warning("cannot inject a pod of %s in time: the caller has gone", request.namespace)
             metrics.INJECTIONS.labels("error").inc()
@@ -111,7 +128,8 @@ class Webhook:
         """The new pod, and why it was not injected, or an empty text.
 
         Writes nothing to the API server, because any client in the cluster can call the webhook.
-        The reconcile reads the pod's annotation, and writes status and Event.
+        The reconcile reads the pod's annotation, and writes status and Event. Raises
+        CommandUnknown if the pod is to wait.
         """
         pod = request.object
         name = pod["metadata"]["labels"][LABEL_NAME]
@@ -125,6 +143,8 @@ class Webhook:
             injection = await self._reader.read(request.namespace, name, pod, self._ca_bundle)
             after = inject.inject(pod, injection)
         except NotInjected as error:
+            if isinstance(error, CommandUnknown) and self._waits(request, name, error):
+                raise
             record = error.record
         except msgspec.DecodeError as error:
             record = InjectionRecord(refused=str(error))
@@ -133,3 +153,13 @@ class Webhook:
             return after, ""
         log.warning("%s, a pod of %s/%s", record.refused, request.namespace, name)
         return inject.not_injected(pod, record), record.refused
+
+    def _waits(self, request: Request, hot_upgrade: str, unknown: CommandUnknown) -> bool:
+        """Nobody would create a pod without an owner again."""
+        if not (unknown.is_awaited and request.object["metadata"].get("ownerReferences")):
+            return False
+        key = f"{request.namespace}/{hot_upgrade} {hash(unknown.record.image)}"
+        since, now = self._waiting_since.get(key), time.monotonic()
+        if since is None and self._waiting_since.count() < MOST_WAITING:
+            self._waiting_since.put(key, since := now)
+        return since is not None and now - since < COMMAND_SECONDS

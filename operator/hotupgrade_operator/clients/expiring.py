@@ -23,5 +23,9 @@ class Expiring(Generic[T]):
         value, until = self._values.get(key, (None, 0.0))
         return value if time.monotonic() < until else None
 
+    def count(self) -> int:
+        now = time.monotonic()
+        return sum(now < until for _, until in self._values.values())
+
     def forget(self, key: str) -> None:
         self._values.pop(key, None)

@@ -27,6 +27,7 @@ from hotupgrade_operator.model.actions import (
     StartUpgrade,
     TwinAction,
 )
+from hotupgrade_operator.model.image_process import stop_signal
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation
 
@@ -34,6 +35,7 @@ from hotupgrade_operator.model.observation import Observation
 def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
     target, early = action.target, seen.spec.strategy.early_start
     handoff = action.pod.termination.applied_to(seen.spec.handoff)
+    signal = stop_signal(seen, action.pod) or seen.spec.handoff.stop_signal
     return UpgradeCommand(
         pod_uid=action.pod.uid,
         hot_upgrade_uid=seen.uid,
@@ -41,7 +43,7 @@ def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
         id=action.id,
         artifact=target.artifact,
         version=target.version,
-        handoff=replace(handoff, rollback_window_seconds=seen.window_seconds),
+        handoff=replace(handoff, stop_signal=signal, rollback_window_seconds=seen.window_seconds),
         stop_delay_seconds=action.pod.termination.stop_delay(seen.spec.handoff),
         health=seen.spec.health,
         hold=action.hold,

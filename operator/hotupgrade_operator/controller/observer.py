@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.agent_messages import trust_digest
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.admission.inject import without_injection
 from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.certs.rotation import CertificateRotation
@@ -14,6 +14,7 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.agent_poller import AgentPoller
 from hotupgrade_operator.controller.autoscaler_observer import AutoscalerObserver
+from hotupgrade_operator.controller.image_inspector import ImageInspector
 from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
@@ -21,11 +22,12 @@ from hotupgrade_operator.kube.object_key import ObjectKey
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation, Refusal
 from hotupgrade_operator.traffic.controller import RouteController
 from hotupgrade_operator.validation.accepted_spec import accepted_spec, with_accepted_spec
 from hotupgrade_operator.validation.analysis_templates import template_names, with_templates
-from hotupgrade_operator.validation.image_source import with_resolved_image
+from hotupgrade_operator.validation.image_source import with_inspected_image, with_resolved_image
 from hotupgrade_operator.validation.spec import decode_problem
 from hotupgrade_operator.validation.workload import APPS
 
@@ -47,6 +49,7 @@ class Observer:
         self._queries = queries
         self._routes = routes
         self._autoscalers = AutoscalerObserver(cluster.autoscalers)
+        self.inspector: ImageInspector | None = None  # set if the operator may create pods
         self._pod_observers: dict[ObjectKey, PodObserver] = {}
         self._templates: dict[ObjectKey, tuple[str, PodTemplate | None]] = {}  # with a pod's UID
 
@@ -85,6 +88,7 @@ class Observer:
             prometheus_allowed=self._queries.measurer.prometheus.allowed,
             webhook_allowed=self._queries.measurer.webhooks.allowed,
             trust=self._trust_digest(),
+            images=ImageView.stored(resource, status, self.inspector is not None),
             can_follow=self._cluster.held_workloads.enabled,
             can_change_images=self._cluster.twins.enabled,
             can_hold_autoscalers=self._cluster.autoscalers.enabled,
@@ -93,15 +97,17 @@ class Observer:
         seen = with_templates(seen, templates)
         # The agents come last: whether a pod can be upgraded depends on the spec that is in force.
         seen = with_resolved_image(with_accepted_spec(await self._routes.observe(seen)))
+        if self.inspector is not None:
+            seen = with_inspected_image(await self.inspector.observe(seen))
         pods = self._pod_observers[resource.key]
-        seen = replace(seen, pods=await pods.with_agents(seen.spec))
+        seen = replace(seen, pods=await pods.with_agents(_as_chosen(seen)))
         return await self._autoscalers.observe(seen), pods.addresses()
 
     async def observe_agents(self, seen: Observation) -> Observation:
         """The same observation with the agents' new status. Does not call the API server."""
         key = (seen.namespace, seen.name)
         self._observe_pods(key, seen.spec.workload_ref, seen.workload)
-        pods = await self._pod_observers[key].with_agents(seen.spec)
+        pods = await self._pod_observers[key].with_agents(_as_chosen(seen))
         return replace(seen, pods=pods, trust=self._trust_digest())
 
     def forget(self, key: ObjectKey) -> None:
@@ -144,3 +150,10 @@ class Observer:
 
     def _trust_digest(self) -> str:
         return trust_digest(self._certificates.identity.bundle.decode())
+
+
+def _as_chosen(seen: Observation) -> HotUpgradeSpec:
+    """Without a command that only repeats an image's: a pod with another one is not outdated."""
+    if seen.images.own_command(seen.spec) == seen.spec.command:
+        return seen.spec
+    return msgspec.structs.replace(seen.spec, command=[])

@@ -91,6 +91,10 @@ class Reconciler:
         for query in plan.queries:
             self._queries.start(resource.key, query, now)
         watched = await self._act(seen, plan, addresses)
+        if seen.images.is_busy and self._observer.inspector is not None:
+            await self._observer.inspector.act(seen)
+            self._idle.reset(resource.key)
+            return CHANGING_SECONDS  # no watch reports those pods
         if nothing_to_do(seen, plan, status):
             self._idle.record(seen, plan)
             return self._idle.next_seconds(resource.key)

@@ -131,7 +131,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     "Lifecycle": {
         "postStart": Checked("post_start"),
         "preStop": _PARTS,
-        "stopSignal": Honoured("functional/test_launcher_drain.py"),
+        "stopSignal": Checked("stop_signal", "unit/test_image_process.py"),
     },
     "LifecycleHandler": {  # of preStop
         "sleep": Honoured("test_sleep_delays_the_stop_signal"),
@@ -155,8 +155,8 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     # https://github.com/opencontainers/image-spec/blob/main/config.md
     "ImageConfig": {
         "User Env WorkingDir Volumes": _COMPARED,
-        "Entrypoint Cmd": _COMPARED,
-        "StopSignal": Honoured("functional/test_launcher_drain.py"),
+        "Entrypoint Cmd": Checked("required_restart", "e2e/test_image_commands.py"),
+        "StopSignal": Checked("stop_signal", "e2e/test_image_commands.py"),
         "ExposedPorts Labels ArgsEscaped Healthcheck Memory MemorySwap CpuShares": NoConcern(
             "it has no effect on a Linux container in Kubernetes"
         ),

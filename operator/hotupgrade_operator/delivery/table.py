@@ -48,6 +48,7 @@ CHECKS = (
     Check(workload.readiness_gates, PreflightCheck.POD_START),
     Check(workload.fetched_volumes, PreflightCheck.POD_START),
     Check(workload.prepared_files, PreflightCheck.POD_START),
+    Check(workload.stop_signal, PreflightCheck.STOP_SIGNAL),
     Check(workload.ports, PreflightCheck.PORTS),
     Check(lifecycle.probes, PreflightCheck.PROBES),
     Check(lifecycle.termination, PreflightCheck.PRE_STOP_HOOKS),
@@ -90,7 +91,13 @@ def may_roll(spec: HotUpgradeSpec) -> bool:
 
 
 def facts_of(seen: Observation, *, restarts: bool = False) -> Facts:
-    return Facts(seen.spec, seen.workload, refused_image=seen.image.refused, restarts=restarts)
+    return Facts(
+        seen.spec,
+        seen.workload,
+        refused_image=seen.image.refused,
+        unknown_stop_signal=seen.images.unknown_stop_signal,
+        restarts=restarts,
+    )
 
 
 def delivery_of_next_release(seen: Observation) -> Delivery:

@@ -98,6 +98,11 @@ def other_configured_containers(facts: Facts) -> Iterator[Finding]:
         yield Finding("", why)
 
 
+def stop_signal(facts: Facts) -> Iterator[Finding]:
+    if facts.unknown_stop_signal:
+        yield Finding("", facts.unknown_stop_signal)
+
+
 def ports(facts: Facts) -> Iterator[Finding]:
     for port in facts.app.ports:
         if port.protocol not in HANDED_OVER and facts.spec.handoff.signal is None:

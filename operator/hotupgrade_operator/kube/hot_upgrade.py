@@ -6,6 +6,7 @@ status must say what is wrong.
 
 import msgspec
 
+from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -24,6 +25,11 @@ def check_spec_size(raw: bytes) -> None:
 
 class _Annotations(msgspec.Struct, frozen=True):
     request: str = msgspec.field(default="", name=ANNOTATION_REQUEST)
+    command_from: str = msgspec.field(default="", name=ANNOTATION_COMMAND_FROM)
+
+
+class _WrittenSpec(msgspec.Struct, frozen=True):
+    handoff: dict[str, msgspec.Raw] = {}
 
 
 class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
@@ -50,6 +56,20 @@ class HotUpgradeObject(msgspec.Struct, frozen=True):
         """Raises msgspec.DecodeError."""
         check_spec_size(bytes(self.spec))
         return decode(self.spec, HotUpgradeSpec)
+
+    def names_stop_signal(self) -> bool:
+        """No release's CRD has defaults, so a stored SIGTERM is the user's."""
+        try:
+            return "stopSignal" in decode(self.spec, _WrittenSpec).handoff
+        except msgspec.DecodeError:
+            return False
+
+    def read_command_from(self) -> ImageConfig | None:
+        """None if the annotation is missing or damaged."""
+        try:
+            return decode(self.metadata.annotations.command_from, ImageConfig)
+        except msgspec.DecodeError:
+            return None
 
     def read_authors(self) -> Authors:
         """Users can write managedFields, and a wrong one must not stop an upgrade."""

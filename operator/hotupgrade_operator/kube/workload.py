@@ -32,6 +32,7 @@ class Container:
     image: str = ""
     environment: Environment = field(default_factory=Environment)
     objects: tuple[str, ...] = ()  # the ConfigMaps and Secrets that it uses, as "Secret login"
+    stop_signal: str = ""  # of its lifecycle
 
 
 @dataclass(frozen=True)

@@ -34,6 +34,10 @@ class _TemplateMeta(msgspec.Struct):
     annotations: _TemplateAnnotations = msgspec.field(default_factory=_TemplateAnnotations)
 
 
+class _Lifecycle(msgspec.Struct, rename="camel"):
+    stop_signal: str = ""
+
+
 class _Container(msgspec.Struct, rename="camel"):
     name: str
     image: str = ""
@@ -41,10 +45,13 @@ class _Container(msgspec.Struct, rename="camel"):
     args: tuple[str, ...] | None = None
     env: tuple[Variable, ...] = ()
     env_from: tuple[Present, ...] = ()
+    lifecycle: _Lifecycle | None = None
 
     def read(self) -> Container:
         environment = Environment.read(self.env, self.env_from)
-        return Container(self.name, self.command or (), self.args or (), self.image, environment)
+        words = self.command or (), self.args or ()
+        signal = self.lifecycle.stop_signal if self.lifecycle else ""
+        return Container(self.name, *words, self.image, environment, stop_signal=signal)
 
 
 class _PodSpec(msgspec.Struct):

@@ -90,6 +90,11 @@ def name_to_pull(pinned: str, ref: str) -> str:
     return pinned if _repository(pinned) == _repository(ref) else ref
 
 
+def exact_name(ref: str, image_id: str) -> str:
+    """The name that gets the image which a node reports for ref, as far as one does."""
+    return name_to_pull(name_with_digest(ref, image_id) or ref, ref)
+
+
 def _repository(ref: str) -> str:
     """With Docker's defaults, which the kubelet applies."""
     name = TAG.sub("", ref.partition("@")[0])

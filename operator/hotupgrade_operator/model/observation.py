@@ -20,9 +20,10 @@ from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.kube.twin_pod import TwinPod
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model import autoscaler_view, traffic_view
+from hotupgrade_operator.model import autoscaler_view, image_view, traffic_view
 from hotupgrade_operator.model.autoscaler_view import AutoscalerView
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.memory_headroom import Headroom, headroom_of
 from hotupgrade_operator.model.traffic_view import TrafficView
 from hotupgrade_operator.outbound import allowed_hosts
@@ -66,6 +67,9 @@ class PodObservation(msgspec.Struct, frozen=True, dict=True):
     watches: tuple[str, ...] = ()  # the kinds of objects whose changes its agent reports
     first_image: str = ""  # that the app's container was created with
     image_digest: str = ""  # of that image, as the node reports it
+    image_id: str = ""  # of the app's container now, as the node reports it
+    command: tuple[str, ...] = ()  # that the webhook gave the app
+    command_of_image: bool = False  # it was left to the image; without a launcher: and not known
     revision_label: str = ""
     version_annotation: str = ""
     agent: AgentStatus | None = None
@@ -182,6 +186,7 @@ class Observation:
     workload: Workload = field(default_factory=Workload)
     refusal: Refusal | None = None
     image: ResolvedImage = UNRESOLVED  # the spec has its digest already
+    images: ImageView = image_view.NOTHING
     can_follow: bool = True  # whether the operator may hold rollouts
     can_change_images: bool = True  # whether it may change images of pods
     whole_image: bool = False  # the spec follows the image with scope Image

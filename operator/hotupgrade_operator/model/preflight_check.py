@@ -17,6 +17,7 @@ class PreflightCheck(StrEnum):
     STARTUP_PROBE = "StartupProbe"
     OWN_SERVERS = "OwnServers"
     LAUNCHER_SETTINGS = "LauncherSettings"
+    STOP_SIGNAL = "StopSignal"
     PROBES = "Probes"
     PRE_STOP_HOOKS = "PreStopHooks"
     SHARED_VOLUMES = "SharedVolumes"

@@ -80,7 +80,7 @@ def standing_of(pod: PodObservation, attempt: Attempt) -> Standing:
     if pod.is_ending or not (pod.started or pod.needs_replacement):
         return Standing.ABSENT
     if not pod.injected:
-        return Standing.NOT_INJECTED
+        return _without_launcher(pod, attempt)
     if agent is None or agent.launcher is None:
         in_flight = pod.uid in attempt.in_flight
         has_it = pod.committed_revision == revision and not in_flight
@@ -107,6 +107,15 @@ def standing_of(pod: PodObservation, attempt: Attempt) -> Standing:
     return Standing.WAITING
 
 
+def _without_launcher(pod: PodObservation, attempt: Attempt) -> Standing:
+    """A release has arrived in a pod that has its image, and lacks the launcher only because the
+    image's command was not known."""
+    is_own = pod.first_image == attempt.image or program_of(attempt.revision) == IMAGE_REVISION
+    if pod.command_of_image and is_own and has_restart(pod, attempt.revision):
+        return Standing.DONE if pod.ready else Standing.BOOTED
+    return Standing.NOT_INJECTED
+
+
 def runs_its_image(pod: PodObservation, image: str) -> bool:
     """Whether the pod has this image, and runs the program in it."""
     agent = pod.agent
@@ -130,6 +139,8 @@ def holds(pod: PodObservation) -> bool:
 def reported(pod: PodObservation, standing: Standing) -> Standing:
     """For status and metrics: a pod that is done but does not respond is reported unreachable."""
     unresponsive = not pod.responds and standing is Standing.DONE
+    if unresponsive and not pod.injected:
+        return Standing.NOT_INJECTED
     return Standing.UNREACHABLE if unresponsive else standing
 
 

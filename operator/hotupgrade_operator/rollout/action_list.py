@@ -26,6 +26,7 @@ from hotupgrade_operator.rollout import (
 )
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.desired_traffic import desired_traffic, has_third_revision
+from hotupgrade_operator.rollout.image_rollout import after_moved_tag
 from hotupgrade_operator.rollout.restarted_pods import with_readers
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
 from hotupgrade_operator.traffic import weights
@@ -46,6 +47,8 @@ def list_actions(
         actions += pod_commands.stop_other_upgrades(status, target, state.standings)
     if goal in (Goal.UPGRADE, Goal.ROLL_BACK) and fallback is not None and fallback.is_due:
         actions.append(StartRollingUpdate(fallback.token))
+    elif goal is not Goal.ROLL_BACK and fallback is None:
+        actions += after_moved_tag(seen)
     if goal is Goal.UPGRADE:
         commands = with_readers(_upgrade(seen, decision, state, now))
         actions += image_copies.with_copiers(seen, target, commands)

@@ -10,6 +10,7 @@ from hotupgrade_operator.kube.rollout_hold import FAILED, UPGRADING, WAITING
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import ReleaseWorkload, ReportHold
 from hotupgrade_operator.model.condition import ConditionType, Reason
+from hotupgrade_operator.model.image_process import process_change
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.model.standing import Standing, Standings
@@ -116,7 +117,8 @@ def _release(
         hold is not None and hold.image == hold.good_image and target.image in ("", hold.image)
     )
     if brought or (is_back and seen.refusal is not None and not is_new):
-        return ReleaseWorkload(upgraded=True)
+        # The node may report another stop signal when the pods have the image already.
+        return None if seen.images.open else ReleaseWorkload(upgraded=not process_change(seen))
     return None
 
 
@@ -128,4 +130,4 @@ def _none_can_be_upgraded(seen: Observation, standings: Standings) -> bool:
         return True
     if not may_roll(seen.spec) or any(pod.responds for pod, _ in started):
         return False
-    return any(where is Standing.NOT_INJECTED or pod.needs_replacement for pod, where in started)
+    return any(not pod.injected or pod.needs_replacement for pod, _ in started)

@@ -8,7 +8,10 @@ import msgspec
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.kube.timestamps import seconds_since
+from hotupgrade_operator.model.actions import StartRollingUpdate
+from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target, current_base, entry
 
@@ -30,6 +33,16 @@ def is_under_way(seen: Observation) -> bool:
 def comes_first(seen: Observation, status: HotUpgradeStatus, target: Target) -> bool:
     """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
     return status.update_revision != target.revision and is_under_way(seen)
+
+
+def after_moved_tag(seen: Observation) -> list[StartRollingUpdate]:
+    """Replaces pods that got the command of the tag's former image. The webhook could not know."""
+    workload, spec = seen.workload, seen.spec
+    stays = spec.paused or not may_roll(spec)
+    if stays or workload.held or workload.unrollable or seen.images.open:
+        return []
+    token = moved_tag(seen)
+    return [] if token in ("", workload.token) else [StartRollingUpdate(token)]
 
 
 def restart_upgrade(seen: Observation, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:

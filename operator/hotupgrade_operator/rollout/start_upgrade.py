@@ -4,6 +4,7 @@ from datetime import datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.actions import StartUpgrade
+from hotupgrade_operator.model.image_process import awaits_stop_signal
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing
@@ -32,7 +33,7 @@ def may_start(
 ) -> bool:
     """A pod tries again, after longer and longer pauses, if its launcher lacked resources, or if it
     failed to get the stable revision. Any other failure rejects the revision."""
-    if standing not in STARTABLE:
+    if standing not in STARTABLE or awaits_stop_signal(seen, pod):
         return False
     tries = attempt(seen, status, target).tries_of(pod)
     if standing is Standing.WAITING:

@@ -44,6 +44,7 @@ def conditions(
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not (complete or stuck)
     moving = (waits or changes_pods) and not is_scaled_to_zero(seen)
+    moving = moving or (after.inspecting and not stalled)
     progress = progress_text(seen, after, plan)
     return {
         ConditionType.READY: ready,

@@ -10,6 +10,7 @@ from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.delivery.table import delivery_of_next_release, facts_of
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_process import uses_signal_of_image
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.rollout.decision import Goal
@@ -29,6 +30,7 @@ def preflight(seen: Observation, plan: Plan) -> list[PreflightFinding]:
     findings = [*pod_findings(seen, plan), *_network(plan), *_routes(seen)]
     findings += _autoscalers(seen)
     findings += template_findings(facts_of(seen), delivery_of_next_release(seen))
+    findings += _stop_signal(seen)
     findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
     same_spec = seen.status.observed_generation == seen.generation
     old = seen.status.preflight if same_spec else []
@@ -75,6 +77,16 @@ def _routes(seen: Observation) -> Iterator[PreflightFinding]:
             yield route_finding(seen.refusal.message)
     elif seen.spec.traffic_routing is not None:
         yield route_finding("")
+
+
+def _stop_signal(seen: Observation) -> Iterator[PreflightFinding]:
+    """A chart that follows images also lets the operator inspect them."""
+    if not (seen.images.enabled or seen.can_follow) and uses_signal_of_image(seen):
+        text = (
+            "the old process gets SIGTERM, whatever the image's STOPSIGNAL is: set "
+            "spec.handoff.stopSignal, or install the chart with images.enabled: true"
+        )
+        yield PreflightFinding(check=PreflightCheck.STOP_SIGNAL, level=WARN.value, message=text)
 
 
 def _autoscalers(seen: Observation) -> list[PreflightFinding]:

@@ -7,6 +7,7 @@ from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.revisions import entry, is_rejected
@@ -41,7 +42,9 @@ def ready_condition(
     if arrived and plan.standings and not after.ready_pods and not replaces_pods(seen):
         return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
     if complete:
-        return true(_complete_reason(plan), progress + _brought(seen, plan))
+        return _waits_for_image(seen, progress) or true(
+            _complete_reason(plan), progress + _brought(seen, plan)
+        )
     if plan.fallback is not None and not plan.fallback.impossible:
         text = f"{progress}; a rolling update replaces the pods: {plan.fallback.message}"
         return false(Reason.ROLLING_OUT, text)
@@ -94,6 +97,14 @@ def _waits_for_first_pod(seen: Observation, plan: Plan) -> bool:
     """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
     waits for the check may be the one that would create the pods."""
     return plan.refusal is not None and plan.refusal.temporary and not seen.pods
+
+
+def _waits_for_image(seen: Observation, progress: str) -> ConditionContent | None:
+    if moved_tag(seen):
+        text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
+        return false(Reason.ROLLING_OUT, f"the tag of {seen.template_image} has moved: {text}")
+    text = f"{progress}; a pod reports the command and the stop signal of the image"
+    return false(Reason.RESOLVING_IMAGE, text) if seen.images.is_busy else None
 
 
 def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:

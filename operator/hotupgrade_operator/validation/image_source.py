@@ -16,6 +16,8 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.delivery.table import delivery_of_next_release, image_obstacle, may_roll
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_checks import checks_of
+from hotupgrade_operator.model.image_process import process_change
 from hotupgrade_operator.model.image_source import (
     image_source,
     is_resolved,
@@ -53,6 +55,24 @@ def with_resolved_image(seen: Observation) -> Observation:
         found = _with_checked_image(seen, _check(seen, source), source)
     name = version_of(seen.spec.artifact) or source.ref
     return replace(found, unresolved_name=name[:MOST_NAME_CHARACTERS]) if found.refusal else found
+
+
+def with_inspected_image(seen: Observation) -> Observation:
+    """Call it after `with_resolved_image`. A held image waits until its command is known, also for
+    a rolling update. Its stop signal is needed only before the hold ends."""
+    ref, status = seen.followed_image, seen.status
+    if not (ref and seen.workload.held) or seen.refusal is not None:
+        return seen
+    if is_rejected(status, wanted_revision(seen.spec.artifact, status), seen.generation):
+        return seen
+    if status.image.ref != ref and any(each.of_command for each in seen.images.open):
+        name = (version_of(seen.spec.artifact) or ref)[:MOST_NAME_CHARACTERS]
+        waits = _resolving(seen, f"{ref} and reports its command")
+        return _refused(replace(seen, unresolved_name=name), waits)
+    why = "" if seen.image.refused else process_change(seen)
+    if not why or any(c.cannot_start for pod in seen.pods for c in checks_of(pod, ref)[-1:]):
+        return seen  # an image that cannot start is rejected, not rolled out
+    return _resolved(seen, msgspec.structs.replace(seen.image, refused=why))
 
 
 def _rolled_out(seen: Observation) -> ResolvedImage:

@@ -79,6 +79,8 @@ def _config(image: Image) -> dict[str, Any]:
             "User": image.user,
             "Env": [f"{name}={value}" for name, value in image.environment.items()],
             **({"WorkingDir": image.work_dir} if image.work_dir else {}),
+            **({"Cmd": list(image.cmd)} if image.cmd else {}),
+            **({"StopSignal": image.stop_signal} if image.stop_signal else {}),
             **({"Volumes": {path: {} for path in image.volumes}} if image.volumes else {}),
         },
         "rootfs": {"type": "layers", "diff_ids": [f"sha256:{la.sha256}" for la in image.layers]},

@@ -21,3 +21,5 @@ class Image:
     environment: Mapping[str, str] = field(default_factory=lambda: ENVIRONMENT)
     work_dir: str = ""
     volumes: tuple[str, ...] = ()
+    cmd: tuple[str, ...] = ()
+    stop_signal: str = ""

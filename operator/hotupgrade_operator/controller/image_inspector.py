@@ -1,0 +1,122 @@
+"""Learns the commands and stop signals of images from the nodes. HotUpgrades share the results."""
+
+import logging
+import time
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import msgspec
+
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
+from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.clients.pod_cache import PodCache
+from hotupgrade_operator.kube.inspection import Question, failure
+from hotupgrade_operator.model import image_process, inspections
+from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.settings import Settings
+
+log = logging.getLogger("hotupgrade.operator")
+
+DIGEST_SECONDS, TAG_SECONDS = 3600.0, 10.0  # how long a result is shared
+TURN_SECONDS = 20.0  # others wait so long for the first that asks about an image
+REFUSED_SECONDS = 5.0  # a quota may have room again, and a new namespace its ServiceAccount
+MEMORY_SECONDS = 60.0
+
+
+class ImageInspector:
+    """What it keeps in memory only saves pods. The results that count are in the status."""
+
+    def __init__(self, cluster: Cluster, pods: PodCache, settings: Settings) -> None:
+        self._cluster = cluster
+        self._client = cluster.inspections
+        self._pods = pods
+        self._settings = settings
+        self._shared = Expiring[ImageConfig](DIGEST_SECONDS)
+        self._turns = Expiring[tuple[str, float]](MEMORY_SECONDS)  # whose, and since when
+        self._errors = Expiring[tuple[str, float]](MEMORY_SECONDS)  # which, and since when
+
+    async def observe(self, seen: Observation) -> Observation:
+        """Calls the API server only during an inspection. Raises ApiError."""
+        asked, now = image_process.questions(seen), datetime.now(UTC)
+        seen = inspections.with_results(seen, asked)
+        if seen.images.open or seen.status.inspecting:
+            # The status says so before the first pod is created.
+            has_pods = seen.status.inspecting
+            pods = await self._client.list(seen.namespace, seen.uid) if has_pods else ()
+            known = [found for each in seen.images.open if (found := self._known(seen, each))]
+            results = inspections.results_of(pods, now)
+            for each in results:
+                self._share(seen, each)
+            seen = inspections.with_results(seen, asked, [*known, *results])
+            seen = replace(seen, images=inspections.with_next_pods(seen.images, pods, now))
+        return seen
+
+    async def act(self, seen: Observation) -> None:
+        """Call it after the status is written. Raises nothing."""
+        for name in seen.images.to_delete:
+            try:
+                await self._client.delete(seen.namespace, name)
+            except ApiError as error:
+                log.warning("cannot delete the pod %s/%s: %s", seen.namespace, name, error)
+        for asked, program in seen.images.to_create:
+            if not (program or self._has_turn(seen, asked)):
+                continue
+            key = f"{seen.uid} {asked.ref}"
+            try:
+                around = await self._surroundings(seen, self._settings)
+                log.info("audit: %s/%s: inspect image %s", seen.namespace, seen.name, asked.ref)
+                pod = inspection_pod(seen, asked, program, around)
+                await self._client.create(seen.namespace, pod)
+                self._errors.forget(key)
+            except ApiError as error:
+                log.warning("%s/%s: cannot inspect an image: %s", seen.namespace, seen.name, error)
+                _, since = self._errors.get(key) or ("", time.monotonic())
+                self._errors.put(key, (f"cannot create a pod that inspects it: {error}", since))
+
+    def _known(self, seen: Observation, asked: Question) -> ImageConfig | None:
+        for key in (f"{seen.namespace} {asked.digest or asked.ref}", asked.digest):
+            found = self._shared.get(key)
+            if found is not None and inspections.answers(found, asked):
+                alias = found.alias if found.ref == asked.ref else ""
+                return msgspec.structs.replace(found, ref=asked.ref, alias=alias)
+        error = self._errors.get(key := f"{seen.uid} {asked.ref}")
+        if error is None or time.monotonic() - error[1] < REFUSED_SECONDS:
+            return None
+        self._errors.forget(key)
+        return failure(asked, error[0])
+
+    def _share(self, seen: Observation, config: ImageConfig) -> None:
+        """A namespace's users can forge a result. So other namespaces learn only that an image has
+        the usual stop signal."""
+        self._turns.forget(f"{seen.namespace} {config.ref}")
+        if not (config.stop_signal and config.digest):
+            return
+        self._shared.put(f"{seen.namespace} {config.digest}", config)
+        self._shared.put(f"{seen.namespace} {config.ref}", config, TAG_SECONDS)
+        if config.stop_signal == "SIGTERM":
+            usual = ImageConfig(ref="", digest=config.digest, stop_signal=config.stop_signal)
+            self._shared.put(config.digest, usual)
+
+    def _has_turn(self, seen: Observation, asked: Question) -> bool:
+        key, now = f"{seen.namespace} {asked.ref}", time.monotonic()
+        if (turn := self._turns.get(key)) is None:
+            self._turns.put(key, turn := (seen.uid, now))
+        return turn[0] == seen.uid or now - turn[1] > TURN_SECONDS
+
+    async def _surroundings(self, seen: Observation, settings: Settings) -> Surroundings:
+        """Only a pod has the pull secrets of its ServiceAccount."""
+        pod = self._pods.find(seen.namespace, seen.pods[-1].name) if seen.pods else None
+        template = running = await self._client.spec_of_pod(pod) if pod else {}
+        if seen.workload.containers:
+            template = await self._client.spec_of_template(seen.namespace, seen.spec.workload_ref)
+        secrets = [*template.get("imagePullSecrets", ()), *running.get("imagePullSecrets", ())]
+        return Surroundings(
+            template,
+            [*(each["name"] for each in secrets if each.get("name")), *settings.agent_pull_secrets],
+            settings.agent_image,
+            settings.agent_pull_policy,
+            await self._cluster.read_limit_ranges(seen.namespace),
+        )

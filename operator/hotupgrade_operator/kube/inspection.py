@@ -1,0 +1,180 @@
+"""Reads the pods in which a node reports an image's command and stop signal.
+
+admission/inspection_pod.py makes them, and says how they work.
+"""
+
+import re
+from dataclasses import dataclass
+from datetime import datetime
+from typing import get_args
+
+import msgspec
+
+from hotupgrade_api.handoff import StopSignalName
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.plain_text import one_line
+from hotupgrade_operator.kube.image_container import (
+    NOT_CREATED,
+    STARTING,
+    EphemeralStatus,
+    pull_problem,
+)
+from hotupgrade_operator.kube.timestamps import seconds_since
+
+LABEL = "hotupgrade.io/inspects-for"  # the UID of the HotUpgrade
+ANNOTATION_IMAGE, ANNOTATION_DIGEST = "hotupgrade.io/image", "hotupgrade.io/digest"
+PROGRAM, COMMAND, ENTRYPOINT, SIGNAL = "program", "command", "entrypoint", "signal"  # containers
+DEADLINE_SECONDS = 600  # for a large image
+STUCK_SECONDS = 15.0  # the kubelet repeats a failed pull after 10 s
+MAX_PROBLEM_CHARACTERS = 300
+# The errors of runc, and then those of crun. A name with escapes is not read.
+NAMES_PROGRAM = re.compile(
+    r'exec (/[^"\\\n]+): (?:argument list too long|permission denied)'
+    r'|exec: \\?"([^"\\]+)\\?": '
+    r"|(?:exec container process|executable file|the path) `([^`\\]+)`"
+)
+HAS_NO_PROGRAM = "no command specified"  # containerd and CRI-O
+DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
+# The launcher counts all real-time signals from the first, and Kubernetes half from the last.
+SIGNALS = {name: name for name in get_args(StopSignalName)} | {
+    f"SIGRTMIN+{30 - n}": f"SIGRTMAX-{n}" if n else "SIGRTMAX" for n in range(15)
+}
+
+
+@dataclass(frozen=True)
+class Question:
+    """digest: empty for what the tag names now. pull: the name that gets this image. of_command:
+    whether more than the stop signal is needed."""
+
+    ref: str
+    digest: str
+    pull: str
+    of_command: bool
+
+
+@dataclass(frozen=True)
+class Program:
+    """The first word of an image's command; empty if it has none."""
+
+    word: str
+    image_id: str
+    node: str
+
+
+class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
+    name: str
+    creation_timestamp: str = ""
+    deletion_timestamp: str = ""
+    annotations: dict[str, str] = {}
+
+
+class _Container(msgspec.Struct, frozen=True):
+    name: str = ""
+    image: str = ""
+
+
+class _Spec(msgspec.Struct, frozen=True, rename="camel"):
+    containers: tuple[_Container, ...]
+    node_name: str = ""
+
+
+class _Condition(msgspec.Struct, frozen=True):
+    type: str
+    message: str = ""
+
+
+class _Status(msgspec.Struct, frozen=True, rename="camel"):
+    phase: str = ""
+    message: str = ""
+    conditions: tuple[_Condition, ...] = ()
+    init_container_statuses: tuple[EphemeralStatus, ...] = ()
+    container_statuses: tuple[EphemeralStatus, ...] = ()
+
+
+class InspectionPod(msgspec.Struct, frozen=True):
+    metadata: _Metadata
+    spec: _Spec
+    status: _Status = _Status()
+
+    @property
+    def question(self) -> Question:
+        notes, first = self.metadata.annotations, self.spec.containers[0]
+        ref, digest = notes.get(ANNOTATION_IMAGE, ""), notes.get(ANNOTATION_DIGEST, "")
+        return Question(ref, digest, first.image, first.name != SIGNAL)
+
+    @property
+    def finds_program(self) -> bool:
+        return self.spec.containers[0].name == PROGRAM
+
+
+class _Report(msgspec.Struct, frozen=True, rename="camel"):
+    words: list[str]
+    stop_signal: str = ""
+
+
+def digest_of(image_id: str) -> str:
+    """Also of an image that no registry has."""
+    found = DIGEST.search(image_id)
+    return found.group() if found else ""
+
+
+def failure(asked: Question, why: str) -> ImageConfig:
+    problem = one_line(why)[:MAX_PROBLEM_CHARACTERS]
+    return ImageConfig(ref=asked.ref, digest=asked.digest, problem=problem)
+
+
+def outcome(pod: InspectionPod, now: datetime) -> ImageConfig | Program | None:
+    """None while the node works on it."""
+    if found := _program(pod) if pod.finds_program else _config(pod):
+        return found
+    why = _problem(pod, seconds_since(pod.metadata.creation_timestamp, now))
+    return failure(pod.question, why) if why else None
+
+
+def _program(pod: InspectionPod) -> Program | None:
+    for each in pod.status.container_statuses:
+        state = each.state.terminated or each.state.waiting
+        text = state.message if state else ""
+        if (found := NAMES_PROGRAM.search(text)) or HAS_NO_PROGRAM in text:
+            word = "".join(found.groups("")) if found else ""
+            return Program(word, each.image_id, pod.spec.node_name)
+    return None
+
+
+def _config(pod: InspectionPod) -> ImageConfig | None:
+    asked, statuses = pod.question, pod.status.container_statuses
+    ended = {each.name: each.state.terminated for each in statuses if each.state.terminated}
+    try:
+        reports = {c.name: decode(ended[c.name].message, _Report) for c in pod.spec.containers}
+    except (KeyError, msgspec.DecodeError):
+        return None
+    signal = next((each.stop_signal for each in reports.values() if each.stop_signal), "")
+    entrypoint = reports[ENTRYPOINT].words[:-1] if ENTRYPOINT in reports else None
+    return ImageConfig(
+        ref=asked.ref,
+        digest=asked.digest or digest_of(statuses[0].image_id),
+        entrypoint=entrypoint,
+        cmd=reports[COMMAND].words[len(entrypoint or ()) :] if COMMAND in reports else [],
+        stop_signal=SIGNALS.get(signal, ""),
+    )
+
+
+def _problem(pod: InspectionPod, age: float) -> str:
+    status = pod.status
+    states = [each.state for each in (*status.init_container_statuses, *status.container_statuses)]
+    if status.phase in ("Failed", "Succeeded"):
+        said = (each.terminated.message.strip() for each in states if each.terminated)
+        why = status.message or next(filter(None, said), "")
+        # The kubelet may read the end of the log before the runtime has written it.
+        return why or ("" if age < STUCK_SECONDS else "the container runtime reported nothing")
+    if age < STUCK_SECONDS:
+        return ""
+    for waiting in (each.waiting for each in states if each.waiting):
+        if waiting.reason in NOT_CREATED:
+            return waiting.message or waiting.reason
+        if waiting.reason not in (*STARTING, "PostStartHookError"):
+            return pull_problem(waiting.reason, waiting.message)
+    if why := next((c.message for c in status.conditions if c.type == "PodScheduled"), ""):
+        return f"no node takes a pod that inspects it: {why}"
+    return f"no node has reported within {DEADLINE_SECONDS} s" if age > DEADLINE_SECONDS else ""

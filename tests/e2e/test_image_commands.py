@@ -1,0 +1,106 @@
+"""Each image runs its own ENTRYPOINT and CMD, which a node reports with its STOPSIGNAL."""
+
+import json
+from dataclasses import replace
+
+import pytest
+
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_demo.object_store import merge
+from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
+from hotupgrade_operator.kube.inspection import LABEL, Question
+from tests.cluster.images.artifacts import artifact
+from tests.cluster.images.image import Image
+from tests.cluster.images.layer import layer_of, program, write_layer
+from tests.e2e import manifests
+from tests.e2e.manifests import GO, PORT, Options
+from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.registry import PULL_SECRET, pull_secret
+from tests.e2e.workload import response
+from tests.unit.world import world
+
+AS_OPERATOR = f"--as=system:serviceaccount:{OPERATOR_NAMESPACE}:hotupgrade-operator"
+LISTEN = f":{PORT}"
+
+
+def push(images, tag, version, entrypoint, cmd, file="server"):
+    layer = images.folder / "layer.tar"
+    write_layer(layer, [program(f"app/{file}", artifact(version).file)])
+    more = {"cmd": cmd, "work_dir": "/app", "stop_signal": "SIGINT"}
+    return images.push_image(tag, Image("web", (layer_of(layer),), entrypoint, **more))
+
+
+def deploy(namespace, image, scope, runtime=None, **spec):
+    options = Options(1, pull_secrets=(PULL_SECRET,), runtime_class=runtime)
+    deployment = manifests.deployment("web", replace(GO, image=image), options)
+    deployment["spec"]["template"]["spec"]["containers"][0] |= {"command": None, "args": None}
+    hot_upgrade = manifests.hot_upgrade("web", GO, options, None)
+    hot_upgrade["spec"] |= {"artifact": {"source": {"oci": {"scope": scope}}}, **spec}
+    del hot_upgrade["spec"]["handoff"]["stopSignal"]
+    namespace.apply(pull_secret(), hot_upgrade, deployment)
+    return arrived(namespace)
+
+
+def release(namespace, image, **more):
+    pods = {"spec": {"containers": [{"name": "web", "image": image, **more}]}}
+    namespace.kubectl("patch", "deployment/web", "-p", json.dumps({"spec": {"template": pods}}))
+    return arrived(namespace)
+
+
+def arrived(namespace):
+    namespace.kubectl("rollout", "status", "deployment/web", "--timeout=180s")
+    namespace.until_condition("web", "Ready", "Upgraded")
+    assert not namespace.cluster.list("pod", namespace.name, LABEL)
+    pod = namespace.ready_pod("web")
+    assert AGENT_CONTAINER in pod.containers
+    return pod
+
+
+def test_the_same_command_goes_hot_and_another_comes_with_new_pods(namespace, images):
+    first, second = (push(images, f"cmd-{v}", v, (GO.program,), (LISTEN,)) for v in ("v2", "v4"))
+    old = deploy(namespace, first, "Path", command=[GO.program, LISTEN])
+    pod = release(namespace, second)
+    assert (pod.uid, response(pod)) == (old.uid, "v4")
+    assert {each.stop_signal for each in namespace.status("web").image_configs} == {"SIGINT"}
+    renamed = push(images, "cmd-renamed", "v2", (), ("./renamed", LISTEN), "renamed")
+    not_held = {"env": [{"name": "MORE", "value": "1"}]}
+    assert response(release(namespace, renamed, **not_held)) == "v2"
+
+
+def test_a_whole_image_with_another_entrypoint_rolls(namespace, images):
+    namespace.cluster.apply(manifests.runtime_class("runc"))
+    first = push(images, "cmd-v2", "v2", (GO.program,), (LISTEN,))
+    old = deploy(namespace, first, "Image", "runc")
+    pod = release(namespace, push(images, "cmd-other", "v4", ("./other",), (LISTEN,), "other"))
+    assert pod.uid != old.uid
+    assert response(pod) == "v4"
+    assert "its ENTRYPOINT differs" in namespace.status("web").image.refused
+
+
+def test_the_operator_may_create_and_delete_no_other_pods(operator):
+    around = Surroundings({}, (), "agent", "Never")
+    pod = inspection_pod(world(None).seen, Question("app", "", "app", False), None, around)
+    (container,) = pod["spec"]["containers"]
+
+    def refusal(change):
+        text = json.dumps(merge(pod, change))
+        return default.dry_run(text, "create", AS_OPERATOR).stderr
+
+    default = Namespace(operator.cluster, "default")  # Pod Security refuses nothing there
+    assert not refusal({})
+    of_container = (
+        {"command": ["/app/server"]},
+        {"envFrom": [{"secretRef": {"name": "login"}}]},
+        {"securityContext": {"capabilities": {"add": ["CHOWN"]}}},
+    )
+    of_spec = (
+        {"hostNetwork": True},
+        {"automountServiceAccountToken": True},
+        {"activeDeadlineSeconds": None},
+        {"volumes": [{"name": "inspection", "secret": {"secretName": "login"}}]},
+        *({"containers": [merge(container, each)]} for each in of_container),
+    )
+    for change in ({"metadata": {"labels": {"app": "web"}}}, *({"spec": s} for s in of_spec)):
+        assert "a pod of the operator" in refusal(change), change
+    with pytest.raises(Exception, match="only pods that inspect an image"):
+        operator.kubectl("delete", "pods", "--all", "--dry-run=server", AS_OPERATOR)
