@@ -11,7 +11,7 @@ unexport PYTHONDONTWRITEBYTECODE
 # .ci/install-packages puts Go there if the machine has none that is new enough.
 export PATH := $(CURDIR)/.go/tools:$(PATH)
 
-.PHONY: demo demo-windows bench-windows packages-windows packages-test packages-e2e packages-kernels cluster-build test test-python test-go test-kernels test-jaeger test-releases race fuzz soak e2e conformance images-conformance cluster lint reference fmt bench bench-analysis bench-fleet bench-images bench-peers crd manifests dashboard screenshot dist images dockerfiles constraints
+.PHONY: demo demo-windows bench-windows packages-windows packages-test packages-e2e packages-kernels cluster-build test test-python test-go test-kernels test-jaeger test-releases race fuzz soak e2e conformance images-conformance programs-conformance cluster lint reference fmt bench bench-analysis bench-fleet bench-images bench-peers crd manifests dashboard screenshot dist images dockerfiles constraints
 
 INSTALL := pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
@@ -79,6 +79,7 @@ OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
 	mkdir -p build && $(BIN)/python -m tests.dockerfiles $(OPERATOR_ARCHIVE)
+	$(BIN)/python -m tests.programs redis nginx
 	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
 	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
 	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
@@ -90,6 +91,10 @@ conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in an hou
 images-conformance: cluster-build  ## sets ordinary images, and compares the pods with new ones; needs root. ONLY="python go" SCOPE=Image
 	$(BIN)/python -m tests.image_corpus --scope $(or $(SCOPE),Path) $(ONLY)
 	$(IN_CLUSTER) -m tests.image_corpus --scope $(or $(SCOPE),Path) $(ONLY)
+
+programs-conformance: cluster-build  ## gives real programs the same releases with and without hotupgrade; needs root. ONLY="redis nginx"
+	$(BIN)/python -m tests.programs $(ONLY)
+	$(IN_CLUSTER) -m tests.programs $(ONLY)
 
 cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
 	$(BIN)/python -m tests.cluster shell

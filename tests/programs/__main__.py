@@ -1,0 +1,80 @@
+"""`python -m tests.programs [PROGRAM...]`: compares the programs, and writes a report.
+
+Outside of the tests' cluster it only fetches them, because the cluster reaches no package registry.
+Exit status: 0 if hotupgrade is worse in no cell, else 1.
+"""
+
+import os
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, Layout
+from tests.conformance.pins import libraries
+from tests.e2e.cluster import Cluster
+from tests.e2e.daemon import running
+from tests.e2e.namespace import OPERATOR_NAMESPACE
+from tests.e2e.registry import registry
+from tests.e2e.release import install, is_ready
+from tests.functional.launcher_process import listens
+from tests.programs.catalogue import PROGRAMS, REDIS
+from tests.programs.clients import QUEUE_PORT
+from tests.programs.results import HEAD, problems, row
+from tests.programs.trial import compare
+from tests.reports import write_report
+
+AT_ONCE = 3  # a comparison mostly waits
+
+
+def main(names):
+    known = {each.name.lower(): each for each in PROGRAMS}
+    if unknown := [name for name in names if name.lower() not in known]:
+        print(f"cannot try {unknown[0]}: must be one of {', '.join(known)}", file=sys.stderr)
+        return 2
+    chosen = [known[name.lower()] for name in names] or PROGRAMS
+    if DATA_VARIABLE not in os.environ:
+        REDIS.get()
+        for program in chosen:
+            program.base()
+        return 0
+    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
+    if not is_ready(cluster):
+        cluster.create_namespace(OPERATOR_NAMESPACE, {})
+        install(cluster)
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        registry(Path(folder), Path(folder, "registry.log")) as images,
+        _queue(Path(folder, "queue.log")),
+        ThreadPoolExecutor(AT_ONCE) as pool,
+    ):
+        results = list(pool.map(lambda program: _try(program, cluster, images), chosen))
+    print(f"written to {write_report('programs', HEAD + ''.join(rows for rows, _ in results))}")
+    right = sum(not found for _, found in results)
+    print(f"{right} of {len(results)} programs ended as they must")
+    return 0 if right == len(results) else 1
+
+
+def _try(program, cluster, images):
+    """Its rows and its problems."""
+    try:
+        compared = compare(program, cluster, images)
+    except (AssertionError, OSError) as error:
+        rows, found = "", [f"{program.name}: {error}"]
+    else:
+        rows = "".join(row(*each) for each in compared)
+        found = [problem for each in compared for problem in problems(*each)]
+        print(*(f"{program.name}: {hot.said}" for *_, hot in compared), sep="\n")
+    print(rows, *found, sep="\n", flush=True)
+    return rows, found
+
+
+def _queue(log):
+    folder = REDIS.get()
+    command = ["env", *map("=".join, libraries(folder).items()), f"{folder}/usr/bin/redis-server"]
+    command += ["--bind", NODE_ADDRESS, "--port", str(QUEUE_PORT), "--protected-mode", "no"]
+    return running([*command, "--save", ""], log, lambda: listens(NODE_ADDRESS, QUEUE_PORT))
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,19 @@
+"""The settings of `rq worker`, and its job."""
+
+import time
+from pathlib import Path
+
+import store
+
+REDIS_URL = "redis://@QUEUE@"
+QUEUES = ["@STORE@"]
+
+if not store.WORKS:
+    time.sleep(600)
+Path("/tmp/ready").touch()
+
+
+def order(number):
+    time.sleep(0.5)
+    store.request("PUT", f"/{number}")
+    return store.VERSION

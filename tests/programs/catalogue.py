@@ -1,0 +1,184 @@
+"""The programs, their images, and the workloads that people write for them.
+
+The programs are unmodified. A release changes the configuration or the app's code in /app.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
+from enum import IntEnum
+from pathlib import Path
+
+from tests.cluster.cache import digest
+from tests.cluster.images import debian
+from tests.cluster.images.layer import Entry, Layer, cached_layer, tree, write_layer
+from tests.conformance.pins import Debian, Pip
+
+APPS = Path(__file__).parent / "apps"
+PORT = 8080
+SITE = "usr/local/lib/python3.11/dist-packages"
+
+
+class Release(IntEnum):
+    """The value is the version that its clients see."""
+
+    FIRST = 1
+    GOOD = 2
+    UNREADY = 3
+    CRASHING = 4
+
+
+@dataclass(frozen=True)
+class Program:
+    """unready, crashing: the text of the first file that such a release replaces, and with what.
+    data: how the workload keeps one writer on its claim; empty if it has none."""
+
+    name: str
+    client: str  # in clients.py
+    source: Debian | Pip | None  # None: Debian with nginx
+    command: str
+    files: tuple[str, ...]
+    probe: dict
+    unready: tuple[str, str]
+    crashing: tuple[str, str]
+    goes_hot: bool = False
+    data: str = ""
+    port: int = PORT
+    stop_signal: str = ""
+    variables: Mapping[str, str] = field(default_factory=dict)
+
+    def base(self) -> tuple[Layer, ...]:
+        if self.source is None:
+            return (debian.nginx(),)
+        key = digest(repr(self.source))
+        return debian.base(), cached_layer(f"program-{self.name}", key, self._pack)
+
+    def app(self, release: Release, addresses: Mapping[str, str]) -> list[Entry]:
+        texts = {name: (APPS / name).read_text() for name in self.files}
+        if change := {Release.UNREADY: self.unready, Release.CRASHING: self.crashing}.get(release):
+            assert change[0] in texts[self.files[0]]
+            texts[self.files[0]] = texts[self.files[0]].replace(*change)
+        for word, value in {"VERSION": release.value, **addresses}.items():
+            texts = {name: text.replace(f"@{word}@", str(value)) for name, text in texts.items()}
+        return [Entry(f"app/{name}", text.encode(), 0o755) for name, text in texts.items()]
+
+    def _pack(self, target: Path) -> None:
+        folder = self.source.get()
+        if isinstance(self.source, Pip):
+            write_layer(target, tree(folder, SITE))
+        else:  # /lib is a link in the base
+            files = [*tree(folder / "usr", "usr"), *tree(folder / "lib", "usr/lib")]
+            write_layer(target, (each for each in files if "/bitcode/" not in each.path))
+
+
+def _exec(script):
+    return {"exec": {"command": ["sh", "-c", script]}}
+
+
+def _debian(names):
+    return Debian(f"program-{names.split()[0]}", tuple(names.split()))
+
+
+HTTP = {"httpGet": {"path": "/", "port": PORT}}
+REDIS = _debian("redis-tools redis-server libatomic1 libjemalloc2 liblzf1")
+POSTGRESQL = _debian(
+    "postgresql-15 postgresql-client-15 libpq5 libicu72 libxml2 libxslt1.1 libldap-2.5-0 "
+    "libgnutls30 libp11-kit0 libidn2-0 libunistring2 libtasn1-6 libnettle8 libhogweed6 tzdata "
+    "libsasl2-2"
+)
+GRPC, RQ = ("grpcio==1.86.1",), ("rq==3.1.0", "redis==8.2.1")
+CLIENTS = Pip("program-clients", (*GRPC, *RQ, "pg8000==1.31.8", "paho-mqtt==2.2.0"))
+
+DJANGO = Program(
+    "Django",
+    "Http",
+    Pip("program-django", ("django==5.2.20", "gunicorn==27.0.1")),
+    f"python3 -m gunicorn --bind :{PORT} --threads 4 web",
+    ("store.py", "web.py"),
+    HTTP,
+    unready=("WORKS = True", "WORKS = False"),
+    crashing=("WORKS = True", "import forgotten"),
+    goes_hot=True,
+)
+PROGRAMS = (
+    Program(
+        "PostgreSQL",
+        "PostgreSql",
+        POSTGRESQL,
+        "./postgresql.sh",
+        ("postgresql.conf", "postgresql.sh"),
+        _exec("pg_isready --host 127.0.0.1 --username shop --dbname postgres"),
+        unready=("jit = off", "port = 5433"),
+        crashing=("jit = off", "jitt = off"),
+        data="StatefulSet",
+        port=5432,
+        stop_signal="SIGINT",
+        variables={"PATH": "/usr/lib/postgresql/15/bin:/usr/bin", "PGDATA": "/data/shop"},
+    ),
+    Program(
+        "Redis",
+        "Redis",
+        REDIS,
+        "redis-server redis.conf",
+        ("redis.conf",),
+        _exec("redis-cli ping | grep PONG"),
+        unready=("protected-mode no", "requirepass forgotten"),
+        crashing=("protected-mode", "protected-mood"),
+        data="StatefulSet",
+        port=6379,
+    ),
+    Program(
+        "Mosquitto",
+        "Mqtt",
+        _debian("mosquitto libcjson1 libdlt2 libwebsockets17 libwrap0"),
+        "mosquitto -c mosquitto.conf",
+        ("mosquitto.conf",),
+        {"tcpSocket": {"port": PORT}},
+        unready=("listener 8080", "listener 8080 127.0.0.1"),
+        crashing=("allow_anonymous", "allow_anybody"),
+        data="Recreate",
+    ),
+    Program(
+        "nginx",
+        "Http",
+        None,
+        "nginx -e stderr -p . -c nginx.conf",
+        ("nginx.conf",),
+        HTTP,
+        unready=("@STORE@", "127.0.0.1:1"),
+        crashing=("proxy_pass", "proxy_path"),
+        goes_hot=True,
+        stop_signal="SIGQUIT",
+    ),
+    Program(
+        "HAProxy",
+        "Http",
+        _debian("haproxy liblua5.3-0 libopentracing-c-wrapper0 libopentracing1"),
+        "haproxy -W -db -f haproxy.cfg",
+        ("haproxy.cfg",),
+        HTTP,
+        unready=("@STORE@", "127.0.0.1:1"),
+        crashing=("mode http", "mood http"),
+        goes_hot=True,
+        stop_signal="SIGUSR1",
+    ),
+    replace(
+        DJANGO,
+        name="grpcio",
+        client="Grpc",
+        source=Pip("program-grpcio", (*GRPC, "grpcio-health-checking==1.86.0")),
+        command="python3 rpc.py",
+        files=("store.py", "rpc.py"),
+        probe={"grpc": {"port": PORT}},
+    ),
+    DJANGO,
+    replace(
+        DJANGO,
+        name="RQ",
+        client="Jobs",
+        source=Pip("program-rq", RQ),
+        command="python3 -m rq.cli worker --config jobs",
+        files=("store.py", "jobs.py"),
+        probe=_exec("test -f /tmp/ready"),
+        goes_hot=False,
+    ),
+)

@@ -1,0 +1,243 @@
+"""Deploys a program twice, enables one of the two, and gives both the same releases under load."""
+
+import itertools
+import json
+import os
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing, contextmanager
+from pathlib import Path
+
+from tests.cluster.images.image import ENVIRONMENT, Image
+from tests.cluster.images.layer import layer_of, write_layer
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS
+from tests.e2e.namespace import Namespace
+from tests.e2e.registry import ADDRESS, LOGIN, PULL_SECRET, pull_secret
+from tests.programs import clients
+from tests.programs.catalogue import Release
+from tests.programs.results import Result
+
+NOBODY = 65534
+RELEASES = (Release.GOOD, Release.UNREADY, Release.CRASHING)
+GOOD_SECONDS, BAD_SECONDS = 240, 35  # the pipeline's timeouts
+SHORT_WAITS = {"handoff": {"rollbackWindowSeconds": 5, "readyTimeoutSeconds": 15}}
+PAUSE_SECONDS, MOST_ORDERS = 0.2, 3000  # of each client in each release
+PLUGIN = str(Path(sys.executable).with_name("kubectl-hotupgrade"))
+PUSHING = threading.Lock()  # a Registry packs one image at a time
+
+
+def compare(program, cluster, registry, releases=RELEASES):
+    """For each release: the program, the release, and the results without and with hotupgrade."""
+    with ExitStack() as stack, ThreadPoolExecutor(2) as pool:
+        shops = [stack.enter_context(_shop(program, cluster, registry, on)) for on in (False, True)]
+        list(pool.map(Shop.deploy, shops))
+        return [(program, each, *pool.map(Shop.release, shops, [each] * 2)) for each in releases]
+
+
+@contextmanager
+def _shop(program, cluster, registry, enabled):
+    name = f"{program.name.lower()}-{'hot' if enabled else 'plain'}-{uuid.uuid4().hex[:6]}"
+    cluster.create_namespace(name, {})
+    with clients.Store() as store:
+        threading.Thread(target=store.serve_forever).start()
+        try:
+            yield Shop(program, Namespace(cluster, name), registry, store, enabled)
+        finally:
+            store.shutdown()
+            cluster.delete_namespace(name)
+
+
+class Shop:
+    def __init__(self, program, namespace, registry, store, enabled):
+        self.program, self.namespace, self.store, self.enabled = program, namespace, store, enabled
+        self.kind = "StatefulSet" if program.data == "StatefulSet" else "Deployment"
+        self.workload, self.registry = f"{self.kind.lower()}/web", registry
+        self.images = {release: self._push(release) for release in Release}
+        self.numbers, self.acknowledged = itertools.count(), set()
+
+    def deploy(self):
+        self.namespace.apply(pull_secret(), *self._objects())
+        self.address = self.namespace.service_address("web")
+        self._succeed(self._rollout_status(GOOD_SECONDS))
+        if self.enabled:
+            self._succeed(self._run(PLUGIN, "enable", self.workload))
+            patch = json.dumps({"spec": SHORT_WAITS})
+            self.namespace.kubectl("patch", "hotupgrade/web", "--type=merge", "--patch", patch)
+            self._succeed(self._rollout_status(GOOD_SECONDS))
+        self._settle(Release.FIRST)
+
+    def release(self, release):
+        """A bad release is reverted after its pipeline has failed."""
+        before, is_good = self._uids(), release is Release.GOOD
+        with self._load() as orders:
+            self._set_image(release)
+            done = self._pipeline(GOOD_SECONDS if is_good else BAD_SECONDS)
+            if is_good and not done.returncode:
+                self._settle(release)
+            serves, same_pods = self._versions(), self._uids() == before
+            if not is_good:
+                self._revert(release)
+        with closing(self._client()) as client:
+            lost = self.acknowledged - client.orders()
+        self.acknowledged -= lost
+        times = sorted(at for at, failure in orders if not failure)
+        return Result(
+            lost=len(lost),
+            failures=tuple(failure for _, failure in orders if failure),
+            gap_seconds=max(later - earlier for earlier, later in itertools.pairwise(times)),
+            exit_status=done.returncode,
+            serves=serves,
+            same_pods=same_pods,
+            said=(done.stderr or done.stdout).strip().rpartition("\n")[2],
+        )
+
+    @contextmanager
+    def _load(self):
+        """One client keeps its connection, and one connects for each order."""
+        orders, stop = [], threading.Event()
+
+        def succeed():
+            begin = len(orders)
+            self.namespace.until("orders", lambda: sum(not why for _, why in orders[begin:]) > 10)
+
+        with ThreadPoolExecutor(2) as pool:
+            running = [pool.submit(self._order, keeps, orders, stop) for keeps in (True, False)]
+            try:
+                succeed()
+                yield orders
+                succeed()
+            finally:
+                stop.set()
+        for each in running:
+            each.result()
+
+    def _order(self, keeps, orders, stop):
+        client = None
+        for number in itertools.islice(self.numbers, MOST_ORDERS):
+            failure = ""
+            try:
+                client = client or self._client()
+                client.order(number)
+                self.acknowledged.add(number)
+            except Exception as error:  # noqa: BLE001  (each library has its own)
+                failure = repr(error)[:200]
+            orders.append((time.monotonic(), failure))
+            stops = stop.wait(PAUSE_SECONDS)
+            if client and (failure or stops or not keeps):
+                client = client.close()
+            if stops:
+                return
+
+    def _versions(self):
+        found = set()
+        for _ in range(6):
+            try:
+                with closing(self._client()) as client:
+                    found.add(client.order(next(self.numbers)))
+            except Exception:  # noqa: BLE001  (the load counts failures)
+                break
+        return frozenset(found)
+
+    def _client(self):
+        return getattr(clients, self.program.client)(self.address, self.program.port, self.store)
+
+    def _revert(self, bad):
+        """A StatefulSet does not replace a pod that has never been ready."""
+        self._set_image(Release.GOOD)
+        if self.kind == "StatefulSet" and self.images[bad] in json.dumps(self._pods()):
+            self.namespace.kubectl("delete", "pod/web-0", "--ignore-not-found", "--wait=false")
+        self._settle(Release.GOOD)
+
+    def _settle(self, release):
+        def has_settled():
+            ending = any("deletionTimestamp" in pod["metadata"] for pod in self._pods())
+            return not ending and self._versions() == {release}
+
+        self._succeed(self._pipeline(GOOD_SECONDS))
+        self.namespace.until(f"only version {release} runs", has_settled, GOOD_SECONDS)
+
+    def _pods(self):
+        return self.namespace.cluster.list("pod", self.namespace.name, "app=web")
+
+    def _uids(self):
+        return {pod.uid for pod in self.namespace.pods("web")}
+
+    def _set_image(self, release):
+        self.namespace.kubectl("set", "image", self.workload, f"web={self.images[release]}")
+
+    def _pipeline(self, seconds):
+        if self.enabled:
+            return self._run(PLUGIN, "status", "web", "--wait", f"--timeout={seconds}")
+        return self._rollout_status(seconds)
+
+    def _rollout_status(self, seconds):
+        return self._run("kubectl", "rollout", "status", self.workload, f"--timeout={seconds}s")
+
+    def _run(self, *words):
+        env = {**os.environ, "REGISTRY_AUTH_FILE": str(self._login())}
+        command = [*words, "--namespace", self.namespace.name]
+        return subprocess.run(command, env=env, capture_output=True, text=True, check=False)
+
+    def _login(self):
+        file = self.registry.folder / f"{self.namespace.name}.json"
+        file.write_text(json.dumps({"auths": {ADDRESS: {"auth": LOGIN.split()[1]}}}))
+        return file
+
+    def _succeed(self, done):
+        assert done.returncode == 0, f"{done.stdout}{done.stderr}\n{self.namespace.diagnostics()}"
+
+    def _push(self, release):
+        program, tag = self.program, f"{self.namespace.name}-{release}"
+        addresses = {"STORE": self.store.address, "QUEUE": f"{NODE_ADDRESS}:{clients.QUEUE_PORT}"}
+        write_layer(file := self.registry.folder / f"{tag}.tar", program.app(release, addresses))
+        image = Image(
+            "web",
+            (*program.base(), layer_of(file)),
+            tuple(program.command.split()),
+            user=f"{NOBODY}:{NOBODY}",
+            environment={**ENVIRONMENT, **program.variables},
+            work_dir="/app",
+            stop_signal=program.stop_signal,
+        )
+        with PUSHING:
+            return self.registry.push_image(tag, image)
+
+    def _objects(self):
+        """Tuned for a rolling update. The manifest has no command, as most have none."""
+        program, labels = self.program, {"app": "web"}
+        probe = {**program.probe, "periodSeconds": 2, "timeoutSeconds": 5}
+        app = {"name": "web", "image": self.images[Release.FIRST], "readinessProbe": probe}
+        pod = {"containers": [app], "imagePullSecrets": [{"name": PULL_SECRET}]}
+        template = {"metadata": {"labels": labels}, "spec": pod}
+        spec = {"selector": {"matchLabels": labels}, "template": template}
+        yield _object("v1", "Service", {"selector": labels, "ports": [{"port": program.port}]})
+        if program.data:
+            yield from self._volume()
+            app["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+            pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "web"}}]
+            spec |= {"strategy": {"type": "Recreate"}} if program.data == "Recreate" else {}
+        else:
+            app["lifecycle"] = {"preStop": {"sleep": {"seconds": 3}}}
+            spec |= {"replicas": 2, "strategy": {"rollingUpdate": {"maxUnavailable": 0}}}
+        yield _object("apps/v1", self.kind, spec)
+
+    def _volume(self):
+        folder, name = tempfile.mkdtemp(dir=os.environ[DATA_VARIABLE]), self.namespace.name
+        os.chown(folder, NOBODY, NOBODY)
+        kind, size = (
+            {"accessModes": ["ReadWriteOncePod"], "storageClassName": ""},
+            {"storage": "1G"},
+        )
+        disk = {**kind, "capacity": size, "hostPath": {"path": folder}}
+        yield _object("v1", "PersistentVolume", disk, name)
+        claim = {**kind, "volumeName": name, "resources": {"requests": size}}
+        yield _object("v1", "PersistentVolumeClaim", claim)
+
+
+def _object(version, kind, spec, name="web"):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": name}, "spec": spec}
