@@ -100,7 +100,9 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
     if workload is not None:
         # A rolling update that has replaced every pod at once may have brought a broken image.
         none_serves = found.status.pods > 0 and found.status.ready_pods == 0
-        done = done and not (workload.held or workload.rolling or none_serves)
+        # As for `kubectl rollout status`, a rolling update ends when its last pod is ready.
+        starts = found.status.image.refused and found.status.ready_pods < (workload.replicas or 0)
+        done = done and not (workload.held or workload.rolling or none_serves or starts)
         failed = failed and _is_final(workload, found, is_early)
     return _State(progress(found), is_known=True, done=done, failed=failed)
 
