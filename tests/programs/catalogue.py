@@ -129,7 +129,7 @@ PROGRAMS = (
     Program(
         "Mosquitto",
         "Mqtt",
-        _debian("mosquitto libcjson1 libdlt2 libwebsockets17 libwrap0"),
+        _debian("mosquitto libmosquitto1 libcjson1 libdlt2 libwebsockets17 libwrap0"),
         "mosquitto -c mosquitto.conf",
         ("mosquitto.conf",),
         {"tcpSocket": {"port": PORT}},
