@@ -71,7 +71,7 @@ async def test_held_rollout_goes_on_when_the_pods_no_longer_have_a_hot_upgrade()
         {"artifact": {"source": {"oci": {"ref": "web:2"}}}},
         {"artifact": FOLLOWS, "strategy": {"type": "RollingUpdate"}},
         {"artifact": FOLLOWS | {"requires": "Restart"}},
-        {"artifact": FOLLOWS, "handoff": {"overlap": "Never"}},
+        {"artifact": FOLLOWS, "handoff": {"overlap": "Never"}, "command": ["web"]},
         {"artifact": FOLLOWS, "container": "wbe"},
         {"artifact": FOLLOWS, "container": 7},
         {"artifact": FOLLOWS, "workloadRef": {"apiVersion": "apps/v1", "kind": "Job", "name": "w"}},
@@ -91,13 +91,18 @@ async def test_rollout_goes_on_as_usual_without_an_api_server() -> None:
 
 
 @pytest.mark.parametrize(
-    ("strategy", "is_held"),
-    [({}, False), ({"type": "HotOnly"}, True), ({"steps": [{"pause": {}}]}, True)],
+    ("spec", "is_held"),
+    [
+        ({}, False),
+        ({"strategy": {"type": "HotOnly"}}, True),
+        ({"strategy": {"steps": [{"pause": {}}]}}, True),
+        ({"command": []}, True),
+    ],
 )
-async def test_release_that_must_roll_is_held_only_if_the_spec_may_stop_it(strategy, is_held):
+async def test_release_that_must_roll_is_held_only_if_something_comes_first(spec, is_held):
     before, after = deployment("web:1"), deployment("web:2")
     for each in (before, after):
         each["spec"]["strategy"] = {"type": "Recreate"}
     async with webhook() as asked:
-        await put_hot_upgrade(asked.server, artifact=FOLLOWS, strategy=strategy)
+        await put_hot_upgrade(asked.server, artifact=FOLLOWS, **{"command": ["web"], **spec})
         assert bool(await changed(asked, before, after)) == is_held

@@ -157,7 +157,7 @@ def test_release_rolls_exactly_if_the_status_names_an_obstacle(case, named):
         w.settle(rounds=2)
         w.set_image("app:2")
     w.settle(rounds=10)
-    assert len(w.rolls) == bool(case.obstacle)
+    assert len(w.rolls) + w.releases.count(False) == bool(case.obstacle)
     assert (w.revisions() == {"image"}) == bool(case.obstacle)
     assert w.condition("Preflight")[0] == str(not case.obstacle)
     assert case.obstacle in w.message("Preflight")

@@ -9,6 +9,7 @@ import pytest
 from msgspec.structs import replace as changed
 
 from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource import Artifact, OciSource, Source
 from hotupgrade_operator.admission.app_command import CommandUnknown
@@ -234,3 +235,12 @@ def test_a_pull_may_fail_once():
     state = {"waiting": {"reason": "ErrImagePull", "message": "not found"}}
     assert reported("signal", state) is None
     assert "does not have the image" in reported("signal", state, 20).problem
+
+
+def test_a_single_process_serves_until_its_successor_can_be_created():
+    w = released(running(FIRST, handoff=Handoff(overlap=Overlap.NEVER)))
+    assert w.seen.workload.held
+    w.reports.append(SECOND)
+    w.settle(2)
+    assert (w.releases, w.rolls, w.added) == ([False], [], [])
+    assert "spec.handoff.overlap is Never" in w.seen.status.image.refused

@@ -25,9 +25,12 @@ from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.delivery.way import Facts, Way
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.field_names import changed_fields
+from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.rollout_hold import is_labelled
+from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.model.image_view import ImageView
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -81,9 +84,9 @@ class RolloutWebhook:
             return hold(before, workload, hot_upgrade="", container="")
         resource = await self._cluster.hot_upgrades.read((request.namespace, name))
         spec = resource.read_spec() if resource else None
-        if spec is None or not _follows(spec, workload):
+        if resource is None or spec is None or not _follows(spec, workload):
             return workload
-        if not is_labelled(before) and await self._rolls(request, before, spec):
+        if not is_labelled(before) and await self._rolls(request, before, spec, resource):
             return hold(before, workload, hot_upgrade="", container="")
         names = [container["name"] for container in template["spec"]["containers"]]
         container = app_container(names, spec.container)
@@ -95,7 +98,9 @@ class RolloutWebhook:
             else workload
         )
 
-    async def _rolls(self, request: Request, before: Object, spec: HotUpgradeSpec) -> bool:
+    async def _rolls(
+        self, request: Request, before: Object, spec: HotUpgradeSpec, resource: HotUpgradeObject
+    ) -> bool:
         """Whether the rollout is left to Kubernetes at once."""
         after = request.object
         if before["spec"]["template"] == after["spec"]["template"]:
@@ -103,10 +108,19 @@ class RolloutWebhook:
         workload = read_workload(msgspec.json.encode(after), after["kind"])
         workload = await self._cluster.claims.added_to(workload, request.namespace, spec)
         found = delivery(Facts(spec, workload, changed_fields(before, after)))
+        if not found.may_overlap and _awaits_command(workload, spec, resource):
+            return False  # the old pod serves until a new one can be created at once
         # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
         # the operator finds again.
         is_gated = bool(spec.strategy.steps) and all(each.check for each in found.obstacles)
         return found.way is Way.ROLLING and not is_gated
+
+
+def _awaits_command(workload: Workload, spec: HotUpgradeSpec, resource: HotUpgradeObject) -> bool:
+    """Whether new pods need the command of an image that no node has reported yet."""
+    view = ImageView.stored(resource, resource.read_status(), enabled=True)
+    app = workload.app(spec.container)
+    return not (app.command or view.own_command(spec) or view.find(app.image))
 
 
 def _follows(spec: HotUpgradeSpec, workload: Object) -> bool:

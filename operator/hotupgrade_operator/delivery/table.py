@@ -105,10 +105,6 @@ def delivery_of_next_release(seen: Observation) -> Delivery:
     return delivery(facts_of(seen), Way.TWIN if seen.whole_image else Way.SIDE_BY_SIDE)
 
 
-def may_overlap(seen: Observation) -> bool:
-    return all(each.cause is not Cause.NO_OVERLAP for each in delivery(facts_of(seen)).obstacles)
-
-
 def image_obstacle(seen: Observation) -> str:
     """Why a pod cannot get the followed image; empty if each may. The agents are not needed."""
     check = IMAGE_CHECKS[_hot_way(seen.spec)]

@@ -6,7 +6,6 @@ from hotupgrade_api.resource import ArtifactRequires, StrategyType
 from hotupgrade_operator.delivery.fields import FIELDS
 from hotupgrade_operator.delivery.overlap import allocated_devices
 from hotupgrade_operator.delivery.way import Facts, Finding
-from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.pod_template import POD_SPEC
 
 HANDED_OVER = ("TCP", "UDP")
@@ -91,7 +90,7 @@ def other_configured_containers(facts: Facts) -> Iterator[Finding]:
     workload = facts.workload
     others = workload.init_containers
     if workload.new_settings and workload.new_settings.annotations:  # they may mean any container
-        app = app_container([each.name for each in workload.containers], facts.spec.container)
+        app = workload.app(facts.spec.container).name
         others += tuple(each for each in workload.containers if each.name != app and each.objects)
     for each in others if facts.restarts else ():
         why = f"container {each.name} uses {each.objects[0]}, and would not start again"

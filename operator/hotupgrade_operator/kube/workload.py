@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 import msgspec
 
 from hotupgrade_api.upgrade_record import Author
+from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.env_expansion import Environment
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.rollout_hold import Hold
@@ -72,3 +73,8 @@ class Workload:
     fields: frozenset[str] = frozenset()  # see field_names.py
     # The access modes of the claims that the app writes to. None: they were not looked up.
     claims: Mapping[str, tuple[str, ...]] | None = None
+
+    def app(self, container: str) -> Container:
+        """Without a name if it is not known. container: spec.container."""
+        name = app_container([each.name for each in self.containers], container)
+        return next((each for each in self.containers if each.name == name), Container(""))

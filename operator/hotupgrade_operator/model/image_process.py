@@ -9,7 +9,6 @@ import shlex
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_operator.kube.inspection import SIGNALS, Question, digest_of
-from hotupgrade_operator.kube.workload import Container
 from hotupgrade_operator.model.image_source import exact_name, name_to_pull, with_image_digest
 from hotupgrade_operator.model.observation import Observation, PodObservation
 
@@ -19,7 +18,7 @@ SET_COMMAND = "set the container's command"
 
 def questions(seen: Observation) -> list[Question]:
     """All that must be known. Of two images with one tag, the newer comes last."""
-    app = _app(seen)
+    app = seen.app
     of_command = bool(app.name) and not app.command
     if not seen.images.enabled or not (of_command or uses_signal_of_image(seen)):
         return []
@@ -46,7 +45,7 @@ def questions(seen: Observation) -> list[Question]:
 
 def image_command(seen: Observation) -> list[str]:
     """For the status: spec.command, if it is or was the command of the pods' image."""
-    app, view = _app(seen), seen.images
+    app, view = seen.app, seen.images
     if app.command or not view.own_command(seen.spec):
         return view.image_command if app.command else seen.spec.command
     images = {_first_image(pod) for pod in seen.pods} or {(app.image, "")}
@@ -55,7 +54,7 @@ def image_command(seen: Observation) -> list[str]:
 
 
 def uses_command_of_image(seen: Observation) -> bool:
-    app = _app(seen)
+    app = seen.app
     is_set = app.command or seen.images.own_command(seen.spec)
     return seen.images.enabled and bool(app.name) and not is_set
 
@@ -151,18 +150,12 @@ def _no_signal(config: ImageConfig) -> str:
 
 
 def _chosen_signal(seen: Observation) -> str:
-    return seen.images.own_stop_signal(seen.spec) or _app(seen).stop_signal
+    return seen.images.own_stop_signal(seen.spec) or seen.app.stop_signal
 
 
 def _command(seen: Observation, config: ImageConfig | None) -> list[str] | None:
-    return config.command(bool(_app(seen).arguments)) if config else None
+    return config.command(bool(seen.app.arguments)) if config else None
 
 
 def _first_image(pod: PodObservation) -> tuple[str, str]:
     return pod.first_image, pod.image_digest or digest_of(pod.image_id)
-
-
-def _app(seen: Observation) -> Container:
-    """Without a name if the pod template is not known."""
-    name = seen.template_container
-    return next((each for each in seen.workload.containers if each.name == name), Container(""))

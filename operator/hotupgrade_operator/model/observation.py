@@ -14,12 +14,11 @@ from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource, W
 from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
 from hotupgrade_operator.analysis.metric_status import Measurement
 from hotupgrade_operator.kube import managed_fields
-from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.kube.twin_pod import TwinPod
-from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.model import autoscaler_view, image_view, traffic_view
 from hotupgrade_operator.model.autoscaler_view import AutoscalerView
 from hotupgrade_operator.model.condition import Reason
@@ -145,6 +144,7 @@ class Refusal:
     message: str  # what is wrong, where, and what it must be
     temporary: bool = False  # it ends by itself
     unwatched: bool = False  # a change of an object without a watch may end it
+    ends_hold: bool = False  # the held image is left to the workload's own rollout
 
 
 @dataclass(frozen=True)
@@ -206,15 +206,17 @@ class Observation:
     authors: managed_fields.Authors = managed_fields.UNKNOWN
 
     @property
+    def app(self) -> Container:
+        """The app's container in the pod template."""
+        return self.workload.app(self.spec.container)
+
+    @property
     def template_container(self) -> str:
-        """The name of the app's container in the pod template; empty if it is not known."""
-        names = [each.name for each in self.workload.containers]
-        return app_container(names, self.spec.container)
+        return self.app.name
 
     @property
     def template_image(self) -> str:
-        name = self.template_container
-        return next((each.image for each in self.workload.containers if each.name == name), "")
+        return self.app.image
 
     @property
     def min_ready_seconds(self) -> int:

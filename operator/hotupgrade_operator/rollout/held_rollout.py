@@ -99,7 +99,8 @@ def _release(
     if not seen.pods or not (seen.followed_image or restarts) or seen.workload.is_edited:
         return ReleaseWorkload(upgraded=False)
     is_new = seen.refusal is not None and seen.refusal.temporary  # no pod has checked the image yet
-    if is_new and _none_can_be_upgraded(seen, standings):
+    is_left = seen.refusal is not None and seen.refusal.ends_hold and not seen.images.open
+    if is_left or (is_new and _none_can_be_upgraded(seen, standings)):
         return ReleaseWorkload(upgraded=False)
     target, restart = decision.target, seen.status.restart
     present = [standing for _, standing in standings if standing is not Standing.ABSENT]

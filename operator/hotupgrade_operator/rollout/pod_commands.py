@@ -5,7 +5,7 @@ from datetime import datetime
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.metric_kinds import scraped
-from hotupgrade_operator.delivery.table import may_overlap, pod_obstacles
+from hotupgrade_operator.delivery.table import delivery, facts_of, pod_obstacles
 from hotupgrade_operator.kube.timestamps import EPOCH
 from hotupgrade_operator.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -53,7 +53,7 @@ def upgrade(
         elif not may_start(seen, status, pod, standing, target, now):
             continue
         elif standing is Standing.FAILED:  # a retry, which needs no free place
-            if may_overlap(seen):
+            if delivery(facts_of(seen)).may_overlap:
                 actions += start_with_room(seen, status, pod, target, stage.held)
         elif free > 0 and pod.name not in obstacles:
             free -= 1
@@ -68,7 +68,7 @@ def roll_back(
     nothing to lose, and a StatefulSet would wait for it before it replaces others. That does
     not apply where a second process could damage data."""
     obstacles = pod_obstacles(seen, standings)
-    alone = not may_overlap(seen)
+    alone = not delivery(facts_of(seen)).may_overlap
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(status, pod)

@@ -13,7 +13,6 @@ from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.admission.watched_objects import watched_kinds
 from hotupgrade_operator.delivery.table import delivery, facts_of
 from hotupgrade_operator.kube.image_container import PREFIX
-from hotupgrade_operator.kube.workload import Container
 from hotupgrade_operator.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -42,18 +41,13 @@ def mark(seen: Observation) -> Observation:
     if not restarts:
         return seen
     obstacle = delivery(facts_of(seen, restarts=True)).why_not_hot
-    used = {name.partition(" ")[0] for name in app_of(seen).objects}
+    used = {name.partition(" ")[0] for name in seen.app.objects}
     kinds = used.intersection(watched_kinds(seen.spec.restart_on))
     pods = (
         _marked(pod, restarts, wanted, obstacle or ("" if kinds <= {*pod.watches} else UNWATCHED))
         for pod in seen.pods
     )
     return replace(seen, pods=tuple(pods))
-
-
-def app_of(seen: Observation) -> Container:
-    name = seen.template_container
-    return next((each for each in seen.workload.containers if each.name == name), Container(""))
 
 
 def configuration(
@@ -63,7 +57,7 @@ def configuration(
     restart, revision = status.restart, target.revision
     if not restart.number or not _is_configurable(pod.agent):
         return None
-    app, hold = app_of(seen), seen.workload.hold
+    app, hold = seen.app, seen.workload.hold
     today = {name: app.environment.values.get(name) for name in restart.variables}
     variables = {name: value for name, value in today.items() if value is not None}
     written = hold.good_settings.env if hold and hold.good_settings else {}

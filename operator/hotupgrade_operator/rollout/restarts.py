@@ -146,7 +146,7 @@ def _cause(seen: Observation, now: datetime) -> str:
             + " in the pod template"
         )
     if _verb(seen) is Verb.RESTART and status.observed_generation:
-        objects = restarted_pods.app_of(seen).objects
+        objects = seen.app.objects
         cause = f"a request, with {_listed(list(objects))}" if objects else "a request"
     elif changed := _changed_objects(seen, now):
         cause = f"a change of {_listed(changed)}"

@@ -16,7 +16,6 @@ from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.version_name import version_name
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.rollout.restarted_pods import app_of
 from hotupgrade_operator.status.completion import replaces_pods, stall
 from hotupgrade_operator.status.condition_content import ConditionContent, false, true
 from hotupgrade_operator.status.preflight import most_serious
@@ -144,7 +143,7 @@ def _configuration_stays(seen: Observation, after: HotUpgradeStatus) -> str:
     text = f"; the restart was for {after.restart.cause}" if after.restart.cause else ""
     if seen.workload.held:
         text += "; the workload's rollout is held, and new pods get the template from before it"
-    if app_of(seen).objects:
+    if seen.app.objects:
         text += (
             "; the old processes serve on, but their mounted files are the new ones, and a new pod "
             "or a restarted container starts with the new ConfigMaps and Secrets: mend or "

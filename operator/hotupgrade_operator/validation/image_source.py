@@ -14,6 +14,7 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.delivery.table import delivery_of_next_release, image_obstacle, may_roll
+from hotupgrade_operator.delivery.way import Way
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_checks import checks_of
@@ -99,8 +100,12 @@ def _with_compared_image(seen: Observation, source: OciSource) -> Observation:
             return known  # no obstacle may lead to a rolling update with this image
     check = _check(seen, source)
     is_new = seen.workload.held and not is_resolved(source, seen.status.image)
-    if is_new and may_roll(seen.spec) and (why := delivery_of_next_release(seen).why_not_hot):
-        return _for_new_pods(seen, check, why)
+    if is_new and (planned := delivery_of_next_release(seen)).way is Way.ROLLING:
+        if planned.may_overlap or seen.spec.strategy.steps:
+            return _for_new_pods(seen, check, planned.why_not_hot)
+        # It gets no revision, so nothing rolls it back: it may have changed the data.
+        waits = _resolving(seen, f"{source.ref} and reports its command")
+        return _refused(seen, replace(waits, ends_hold=True))
     if seen.whole_image:
         return _with_whole_image(seen, source, check)
     compared = compare(seen, source)
