@@ -76,6 +76,11 @@ class Health(Wire, frozen=True, kw_only=True):
         return next((name for name, probe in probes if probe is not None), "")
 
     @property
+    def stands_in(self) -> bool:
+        """Whether it takes the place of the container's probes. An open port never does."""
+        return bool(self.kind) and self.tcp_socket is None
+
+    @property
     def port(self) -> int | None:
         probe = self.http_get or self.tcp_socket or self.grpc
         return probe.port if probe else None

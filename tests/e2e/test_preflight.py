@@ -14,7 +14,7 @@ def test_pods_without_memory_for_two_processes_wait_until_the_check_is_disabled(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
     workload = Workload(namespace, "web", GO, OPTIONS)
-    namespace.until_condition("web", "Preflight", "Passed")
+    assert "(emptyDir)" in namespace.until_condition("web", "Preflight", "Warnings").message
     (pod,) = workload.pods()
     assert response(pod, "/hold") == "held"
     wanted = workload.hot_upgrade(artifacts.spec("v2", "v2"), type="HotOnly")

@@ -126,7 +126,9 @@ def test_the_log_of_a_failed_version_is_that_of_the_twin(namespace, images):
 def test_a_pod_that_cannot_have_a_twin_is_rolled_and_preflight_says_why(namespace, images):
     hook = {"lifecycle": {"preStop": {"httpGet": {"path": "/", "port": "http"}}}}
     pod = deployed(namespace, release(images, "0", "v2"), app=hook)
-    (finding,) = (each for each in namespace.status("web").preflight if each.check == "Twin")
+    (finding,) = (
+        each for each in namespace.status("web").preflight if each.check == "Twin" and each.pod
+    )
     assert (finding.level, "preStop" in finding.message) == ("Block", True), finding
     set_image(namespace, release(images, "1", "v4"))
     until_upgraded(namespace)

@@ -57,7 +57,7 @@ def listening(*addresses: str) -> LauncherStatus:
 ALIVE = Health(http_get=HttpGet(port=8080, path="/live"))
 
 
-@pytest.mark.parametrize("wanted", [Health(), Health(tcp_socket=TCP)])
+@pytest.mark.parametrize("wanted", [Health(), ALIVE])
 def test_liveness_is_asked_beside_whatever_the_upgrade_asks(wanted: Health) -> None:
     default = HealthDefault(health=Health(http_get=GET), liveness=ALIVE)
     own, alive = checks(wanted, default, listening("[::]:8080", "[::]:80"))
@@ -70,25 +70,26 @@ def test_liveness_on_a_port_that_is_not_handed_over_needs_spec_health(address: s
     default = HealthDefault(liveness=ALIVE)
     with pytest.raises(Failed, match=r"livenessProbe\.httpGet cannot tell"):
         checks(Health(), default, listening(address))
-    assert len(checks(Health(tcp_socket=TCP), default, listening(address))) == 1
+    assert len(checks(ALIVE, default, listening(address))) == 1
 
 
-def test_open_port_in_the_spec_does_not_stand_in_for_a_grpc_probe() -> None:
-    default = HealthDefault(health=Health(grpc=Grpc(port=81)))
+@pytest.mark.parametrize("probe", [Health(grpc=Grpc(port=81)), Health(http_get=HttpGet(port=81))])
+def test_open_port_in_the_spec_does_not_stand_in_for_a_probe(probe) -> None:
+    default = HealthDefault(health=probe)
     found = checks(Health(tcp_socket=TCP), default, listening("[::]:81"))
-    assert [check.health.kind for check in found] == ["tcpSocket", "grpc"]
+    assert [check.health.kind for check in found] == ["tcpSocket", probe.kind]
 
 
 def test_probes_that_cannot_be_read_fail_what_relies_on_them() -> None:
     default, status = HealthDefault(error="no JSON"), listening()
     with pytest.raises(Failed, match=r"no JSON; set spec\.health"):
         checks(Health(), default, status)
-    assert len(checks(Health(tcp_socket=TCP), default, status)) == 1
+    assert len(checks(ALIVE, default, status)) == 1
 
 
 def test_readiness_probe_of_a_port_that_no_version_has_is_not_blamed_on_the_new_one() -> None:
     default, status = HealthDefault(health=Health(http_get=GET)), listening("[::]:8080")
     with pytest.raises(Failed, match=r"calls port 80, .*; set spec\.health"):
         checks(Health(), default, status)
-    assert len(checks(Health(tcp_socket=TCP), default, status)) == 1
+    assert len(checks(ALIVE, default, status)) == 1
     assert len(checks(Health(), default, listening())) == 1  # the old process may have crashed

@@ -140,6 +140,7 @@ CASES = {
     "gate of a load balancer": Case("", pod={"readinessGates": LOAD_BALANCER}),
     "init container": volume("", EMPTY, pod=init()),
     "configured init container": volume("initContainers", EMPTY, pod=init(envFrom=CONFIGURED)),
+    "shared /tmp": volume("", EMPTY, {"mountPath": "/tmp"}, pod=init(envFrom=CONFIGURED)),
     "later field": Case("", {"checkpoint": {}}),
 }
 each_case = pytest.mark.parametrize("case", CASES.values(), ids=CASES)
@@ -253,6 +254,18 @@ def test_rollback_starts_no_second_process_in_an_unready_pod():
         w.wait(400)
     assert w.seen.status.rejected_revision
     assert len(w.rolls) == 2
+
+
+def test_pods_leave_a_rejected_image_that_came_hot_before_its_obstacle_was_known():
+    w = Case("").world()
+    w.settle(rounds=2)
+    w.set_image("app:2")
+    w.settle(rounds=2)
+    assert len(w.revisions()) == 2
+    w.change_workload(template=Case("", POST_START).facts().template)
+    w.request("abort/1")
+    w.settle(rounds=6)
+    assert (w.revisions(), w.rolls) == ({"image"}, [])
 
 
 def test_command_in_the_message_rolls_a_version_that_did_not_start():

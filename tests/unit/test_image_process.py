@@ -16,6 +16,7 @@ from hotupgrade_operator.admission.app_command import CommandUnknown
 from hotupgrade_operator.admission.inject import inject, without_injection
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.controller.agent_commands import upgrade_command
+from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import InspectionPod, outcome
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.kube.workload import Container
@@ -244,3 +245,21 @@ def test_a_single_process_serves_until_its_successor_can_be_created():
     w.settle(2)
     assert (w.releases, w.rolls, w.added) == ([False], [], [])
     assert "spec.handoff.overlap is Never" in w.seen.status.image.refused
+
+
+@pytest.mark.parametrize("overlap", list(Overlap))
+def test_a_new_pod_waits_for_its_command_only_while_an_old_one_can_serve(overlap):
+    status = running(FIRST, handoff=Handoff(overlap=overlap)).seen.status
+    metadata = {"name": "web", "namespace": "default", "uid": "u", "resourceVersion": "1"}
+    raw = json.dumps({"metadata": metadata, "spec": {}})
+    view = ImageView.stored(msgspec.json.decode(raw, type=HotUpgradeObject), status, enabled=True)
+    assert view.pods_may_wait == (overlap is not Overlap.NEVER)
+
+
+def test_pods_without_a_launcher_serve_until_new_ones_can_get_one():
+    w = running(FIRST)
+    w.change_pods(injected=False, agent=None)
+    assert released(w).releases == []
+    w.reports.append(SECOND)
+    w.settle(2)
+    assert w.releases == [False]

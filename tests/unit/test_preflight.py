@@ -7,6 +7,7 @@ import pytest
 
 from hotupgrade_api.agent_messages import AgentStatus, FailureReason, PodState
 from hotupgrade_api.handoff import Handoff, HandoffResources
+from hotupgrade_api.health import HttpGet
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     Mode,
@@ -18,7 +19,6 @@ from hotupgrade_api.resource import (
     Health,
     Strategy,
     StrategyType,
-    TcpSocket,
 )
 from hotupgrade_api.resource_status import PreflightFinding
 from hotupgrade_api.revision import revision_of
@@ -240,7 +240,7 @@ def test_unusable_readiness_probe_is_a_warning_unless_health_is_set() -> None:
     told = found(w, "DarkProbe")
     assert told is not None
     assert (told.level, told.pod) == ("Warn", "web-2")
-    w.apply(spec(GOOD, health=Health(tcp_socket=TcpSocket(port=80))))
+    w.apply(spec(GOOD, health=Health(http_get=HttpGet(port=80))))
     w.reconcile()
     assert found(w, "DarkProbe") is None
 
@@ -291,7 +291,7 @@ def test_unusable_startup_probe_is_a_warning() -> None:
 
 
 def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:
-    w = world(GOOD, health=Health(tcp_socket=TcpSocket(port=80)))
+    w = world(GOOD, health=Health(http_get=HttpGet(port=80)))
     w.reconcile()
     assert levels(w, "LivenessProbe") == ["Pass"]
     w.put(msgspec.structs.replace(w.find("web-2"), liveness_note="a liveness probe of kind exec"))

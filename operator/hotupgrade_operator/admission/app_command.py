@@ -53,7 +53,9 @@ def command_of_image(app: Object, injection: Injection, restart: int) -> list[st
         why = unknown_command(config)
     else:
         why = f"ENTRYPOINT and CMD of {image} were not known yet when the pod was created"
-        raise CommandUnknown(why, app, restart, is_awaited=bool(injection.uid))
+        raise CommandUnknown(
+            why, app, restart, is_awaited=bool(injection.uid) and view.pods_may_wait
+        )
     raise CommandUnknown(why, app, restart, is_awaited=False)
 
 

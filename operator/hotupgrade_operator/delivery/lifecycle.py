@@ -15,7 +15,7 @@ from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.model.observation import PodObservation
 
 CANNOT_ASK = "cannot ask the new process"
-SET_HEALTH = "set spec.health to stand in for it"
+SET_HEALTH = "set spec.health with httpGet, grpc or exec to stand in for it"
 SET_IGNORE = "set spec.handoff.podTermination to Ignore if the old process can do without it"
 SAME_SOCKETS = f"{CANNOT_ASK}: in mode Signal, both accept from the same sockets"
 
@@ -24,7 +24,7 @@ def probes(facts: Facts) -> Iterator[Finding]:
     app, health, by_signal = facts.app, facts.spec.health, facts.spec.handoff.signal is not None
     if by_signal and health.exec is not None:
         yield Finding("spec.health.exec", SAME_SOCKETS, "use httpGet")
-    if health.kind:
+    if health.stands_in:
         return
     notes = facts.workload.unusable_probes.get(app.name, {})
     for name, probe in (
@@ -57,7 +57,7 @@ def unhonoured_in_pod(spec: HotUpgradeSpec, pod: PodObservation) -> str:
     notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
     if field := _unknown_to_agent(spec, pod, notes):
         return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
-    if spec.health.kind or not notes:
+    if spec.health.stands_in or not notes:
         return ""
     name, note = next(iter(notes.items()))
     return f"{pod.name}: {name} {CANNOT_ASK}: {note}; {SET_HEALTH}"

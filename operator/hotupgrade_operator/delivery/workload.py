@@ -8,6 +8,7 @@ from hotupgrade_operator.delivery.overlap import allocated_devices
 from hotupgrade_operator.delivery.way import Facts, Finding
 from hotupgrade_operator.kube.pod_template import POD_SPEC
 
+TEMPORARY = ("/tmp", "/var/tmp")  # noqa: S108  (containers share these as scratch space)
 HANDED_OVER = ("TCP", "UDP")
 # These gates wait until a load balancer knows the pod's address, or belong to OpenKruise. They say
 # nothing about a version.
@@ -74,7 +75,8 @@ def fetched_volumes(facts: Facts) -> Iterator[Finding]:
 
 def prepared_files(facts: Facts) -> Iterator[Finding]:
     """An init container that writes the app's files from configuration, which may have changed."""
-    template, read = facts.template, {mount.name for mount in facts.app.volume_mounts}
+    template = facts.template
+    read = {each.name for each in facts.app.volume_mounts if each.mount_path not in TEMPORARY}
     used = {each.name: each.objects for each in facts.workload.init_containers}
     for init in template.template.spec.init_containers:
         mounts = template.writable_mounts(init)

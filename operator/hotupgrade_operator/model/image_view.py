@@ -5,9 +5,10 @@ from typing import Self
 
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import Program, Question
+from hotupgrade_operator.model.preflight_check import PreflightCheck
 
 
 @dataclass(frozen=True)
@@ -18,13 +19,17 @@ class ImageView:
     image_command: list[str] = field(default_factory=list)  # see the status
     names_stop_signal: bool = False  # the spec does, be it the default
     unknown_stop_signal: str = ""  # why an old process would not get its own
+    pods_may_wait: bool = True  # for a command; not if their predecessor stops first
     open: tuple[Question, ...] = ()
     to_create: tuple[tuple[Question, Program | None], ...] = ()  # pods
     to_delete: tuple[str, ...] = ()
 
     @classmethod
     def stored(cls, resource: HotUpgradeObject, status: HotUpgradeStatus, enabled: bool) -> Self:
+        blocking = {each.check for each in status.preflight if each.level == PreflightLevel.BLOCK}
+        stops_first = blocking & {PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES}
         return cls(
+            pods_may_wait=not (stops_first and status.stable_images),
             enabled=enabled,
             configs=tuple(status.image_configs),
             of_enable=resource.read_command_from(),

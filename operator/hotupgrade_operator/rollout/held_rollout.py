@@ -99,9 +99,15 @@ def _release(
     if not seen.pods or not (seen.followed_image or restarts) or seen.workload.is_edited:
         return ReleaseWorkload(upgraded=False)
     is_new = seen.refusal is not None and seen.refusal.temporary  # no pod has checked the image yet
-    is_left = seen.refusal is not None and seen.refusal.ends_hold and not seen.images.open
+    is_left = seen.refusal is not None and seen.refusal.ends_hold
     if is_left or (is_new and _none_can_be_upgraded(seen, standings)):
-        return ReleaseWorkload(upgraded=False)
+        # New pods need the image's command to get a launcher.
+        waits = any(each.of_command for each in seen.images.open)
+        return (
+            None
+            if waits and (is_left or seen.status.ready_pods)
+            else ReleaseWorkload(upgraded=False)
+        )
     target, restart = decision.target, seen.status.restart
     present = [standing for _, standing in standings if standing is not Standing.ABSENT]
     done = bool(present) and all(standing is Standing.DONE for standing in present)

@@ -6,6 +6,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.metric_kinds import scraped
 from hotupgrade_operator.delivery.table import delivery, facts_of, pod_obstacles
+from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.kube.timestamps import EPOCH
 from hotupgrade_operator.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -20,6 +21,8 @@ from hotupgrade_operator.rollout.start_upgrade import may_start
 from hotupgrade_operator.rollout.steps import window_is_over
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
+# An earlier operator went hot in spite of most obstacles with these causes.
+OF_RELEASES = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
 # These pods run the revision, or are on their way to it.
 STARTED = (Standing.RUNNING, Standing.HELD, Standing.BOOTED, Standing.DONE)
 
@@ -69,6 +72,8 @@ def roll_back(
     not apply where a second process could damage data."""
     obstacles = pod_obstacles(seen, standings)
     alone = not delivery(facts_of(seen)).may_overlap
+    if seen.workload.held and not alone:  # no rolling update can take the rejected image away
+        obstacles = {name: o for name, o in obstacles.items() if o.cause not in OF_RELEASES}
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(status, pod)

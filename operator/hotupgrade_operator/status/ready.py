@@ -128,7 +128,9 @@ def _rolled_back(
     if rejected.reason in NOT_STARTED and may_roll(seen.spec):
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
         command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
-        text += f"; if it only fails beside the old process, replace the pods: {command}"
+        text += (
+            f"; if it only fails beside the old process, roll this and later releases: {command}"
+        )
     if plan.refusal is not None:
         now = "waits" if plan.refusal.temporary else "is refused"
         text += f"; the current spec {now}: {plan.refusal.message}"

@@ -3,7 +3,6 @@
 from collections.abc import Sequence
 
 from hotupgrade_api.resource import Artifact, HotUpgradeSpec, WorkloadRef
-from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.validation.folder import may_be_folder
@@ -46,8 +45,8 @@ def workload_problem(spec: HotUpgradeSpec, workload: Workload) -> str:
         )
     if len(names) > 1 and not spec.container:
         return ""  # the launcher checks the command when an upgrade starts
-    app = _app(spec, workload)
-    if app is None:
+    app = workload.app(spec.container)
+    if not app.name:
         return ""
     words = _command(spec, app)
     return _replaces_problem(spec, app, words) or _restart_epoch_problem(spec, app, words)
@@ -57,21 +56,16 @@ def replaced_path(spec: HotUpgradeSpec, workload: Workload) -> str:
     """The word of the command that the artifact replaces; empty if the template does not tell."""
     if spec.artifact is not None and spec.artifact.replaces:
         return spec.artifact.replaces
-    app = _app(spec, workload)
-    words = _command(spec, app) if app else None
+    app = workload.app(spec.container)
+    words = _command(spec, app) if app.name else None
     return words[0] if words else ""
 
 
 def runner(spec: HotUpgradeSpec, workload: Workload) -> str:
     """The program that runs the container's folder, as `runner_in_image` says."""
-    app = _app(spec, workload)
-    words = _command(spec, app) if app else None
-    return runner_in_image(words[0], app.environment.values) if app and words else ""
-
-
-def _app(spec: HotUpgradeSpec, workload: Workload) -> Container | None:
-    name = app_container([each.name for each in workload.containers], spec.container)
-    return next((each for each in workload.containers if each.name == name), None)
+    app = workload.app(spec.container)
+    words = _command(spec, app) if app.name else None
+    return runner_in_image(words[0], app.environment.values) if words else ""
 
 
 def _command(spec: HotUpgradeSpec, app: Container) -> list[str] | None:

@@ -7,7 +7,7 @@ import msgspec
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
-from hotupgrade_api.health import LATER_KINDS, Health, Startup
+from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
 
 
@@ -39,7 +39,7 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
     a failure would restart the container with both processes. Raises Failed if a probe is needed,
     also the startup probe, and cannot ask the new process.
     """
-    if default.error and not wanted.kind:
+    if default.error and not wanted.stands_in:
         why = f"cannot use the template's readiness probe: {default.error}; set spec.health"
         raise Failed(FailureReason.NOT_HOT_CAPABLE, why)
     startup_check(wanted, default.startup, status)
@@ -49,8 +49,7 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
         found.append(Check(wanted))
         if wanted.exec and (why := _obstacle(wanted, status)):
             raise Check(wanted).cannot_ask(why)
-    # For earlier releases, tcpSocket was the only way to describe such a server in spec.health.
-    if ready and (not wanted.kind or (wanted.tcp_socket and ready.kind in LATER_KINDS)):
+    if ready and not wanted.stands_in and not (wanted.tcp_socket and ready.tcp_socket):
         paced = resolved(msgspec.structs.replace(wanted, tcp_socket=None), ready)
         found.append(_of_container("readiness", paced, wanted, status))
     found.append(_of_container("liveness", default.liveness, wanted, status))
@@ -83,7 +82,7 @@ def _of_container(
 ) -> Check | None:
     if probe is None:
         return None
-    check, why = Check(probe, name, optional=bool(wanted.kind)), _obstacle(probe, status)
+    check, why = Check(probe, name, optional=wanted.stands_in), _obstacle(probe, status)
     if check.optional:
         return None if why or _has_other_port(probe, status) else check
     if why:

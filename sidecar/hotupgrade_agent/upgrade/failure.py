@@ -65,7 +65,7 @@ def conflict(progress: Progress, status: LauncherStatus, shares_memory: bool) ->
     upgrade, limit = status.upgrade, status.memory_limit_bytes
     if upgrade is None or upgrade.id != progress.id:
         return ""
-    if progress.reason in (*NOT_STARTED, FailureReason.PROBE_FAILED):
+    if progress.reason in NOT_STARTED:
         return upgrade.conflict
     old = sum(each.rss_bytes for each in status.generations if each.number == upgrade.replaces)
     is_large = shares_memory and old >= limit * LEAST_SHARE_OF_OLD_PROCESS > 0

@@ -75,7 +75,15 @@ def test_failure_beside_the_old_process_is_not_the_versions(tmp_path, old, new, 
     assert evidence in progress["message"]
 
 
-@pytest.mark.parametrize("new", [BROKEN, f"open(pid_file).read(); {WRITES_PID}; {BROKEN}"])
-def test_broken_version_is_not_excused_by_files_that_did_not_stop_it(tmp_path, new):
-    progress, _ = upgraded(tmp_path, f"{FLOCK}; {WRITES_PID}", new, overlap="Allow")
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        (f"{FLOCK}; {WRITES_PID}", "pass"),
+        (WRITES_PID, f"open(pid_file).read(); {WRITES_PID}"),
+        (SQLITE, SQLITE),
+    ],
+    ids=["not opened", "replaced", "shared lock"],
+)
+def test_broken_version_is_not_excused_by_files_that_did_not_stop_it(tmp_path, old, new):
+    progress, _ = upgraded(tmp_path, old, f"{new}; {BROKEN}", overlap="Allow")
     assert progress["reason"] == "ProcessExited", progress

@@ -45,7 +45,7 @@ func LastingLockInVolume(pids []int) string {
 	}
 	time.Sleep(briefLock)
 	for _, f := range FindLocks(pids) {
-		if slices.Contains(first, f) {
+		if slices.ContainsFunc(first, func(before procfs.LockedFile) bool { return before.Path == f.Path }) {
 			return f.Path
 		}
 	}
@@ -78,6 +78,7 @@ type Watch struct {
 
 // WatchFiles returns nil if there is nothing to watch, if inotify is not available, or if a file system hangs.
 func WatchFiles(locks []procfs.LockedFile, pidFiles []PIDFile) *Watch {
+	locks = slices.DeleteFunc(locks, func(f procfs.LockedFile) bool { return !f.Exclusive }) // SQLite's stop no process
 	if len(locks)+len(pidFiles) == 0 {
 		return nil
 	}

@@ -12,8 +12,9 @@ import (
 
 // A LockedFile is a file or folder on which a process holds a lock of flock(2) or fcntl(2).
 type LockedFile struct {
-	Path  string
-	Mount uint64 // as of MountOf
+	Path      string
+	Mount     uint64 // as of MountOf
+	Exclusive bool
 }
 
 // LockedFiles returns what a process has locked. It leaves out deleted files, which no other process can open, and shared
@@ -25,8 +26,8 @@ func LockedFiles(pid int) (found []LockedFile) {
 				return
 			}
 			info, _ := kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%s", pid, fd))
-			if mount, locked := readLock(string(info)); locked {
-				found = append(found, LockedFile{target, mount})
+			if f, locked := readLock(target, string(info)); locked {
+				found = append(found, f)
 			}
 		})
 	})
@@ -34,17 +35,19 @@ func LockedFiles(pid int) (found []LockedFile) {
 }
 
 // readLock parses proc_pid_fdinfo(5), where the flags come before the locks.
-func readLock(info string) (mount uint64, locked bool) {
+func readLock(path, info string) (f LockedFile, locked bool) {
+	f.Path = path
 	var flags uint64
 	for line := range strings.Lines(info) {
 		switch name, value, _ := strings.Cut(strings.TrimSpace(line), ":\t"); name {
 		case "flags":
 			flags, _ = strconv.ParseUint(value, 8, 64)
 		case "mnt_id":
-			mount, _ = strconv.ParseUint(value, 10, 64)
+			f.Mount, _ = strconv.ParseUint(value, 10, 64)
 		case "lock":
-			locked = locked || strings.Contains(value, " WRITE ") || flags&unix.O_ACCMODE != unix.O_RDONLY
+			f.Exclusive = f.Exclusive || strings.Contains(value, " WRITE ")
+			locked = f.Exclusive || flags&unix.O_ACCMODE != unix.O_RDONLY
 		}
 	}
-	return mount, locked
+	return f, locked
 }
