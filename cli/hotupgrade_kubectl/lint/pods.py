@@ -74,7 +74,7 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     warnings = [f"no release goes hot: {each.message}" for each in planned.obstacles if each.check]
     if record.no_twin and not warnings:
         warnings.append(f"no release goes hot, because the pods get no twin: {record.no_twin}")
-    warnings += [each.message for each in planned.warnings]
+    warnings = warnings or [each.message for each in planned.warnings]
     found += [workload.finding(CONTAINERS, each, severity=Severity.WARNING) for each in warnings]
     return [*found, *_probes(workload, record, spec)]
 
