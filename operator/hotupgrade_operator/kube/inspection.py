@@ -37,7 +37,7 @@ NAMES_PROGRAM = re.compile(
 HAS_NO_PROGRAM = "no command specified"  # containerd and CRI-O
 DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
 # The launcher counts all real-time signals from the first, and Kubernetes half from the last.
-SIGNALS = {name: name for name in get_args(StopSignalName)} | {
+SIGNALS: dict[str, str] = {name: name for name in get_args(StopSignalName)} | {
     f"SIGRTMIN+{30 - n}": f"SIGRTMAX-{n}" if n else "SIGRTMAX" for n in range(15)
 }
 
