@@ -15,6 +15,7 @@ def test_database_loses_no_write_and_proxy_fails_no_request(operator, images):
         trials = pool.map(lambda p: compare(p, operator.cluster, images, RELEASES[p.name]), chosen)
         rows = [row for trial in trials for row in trial]
     assert [problem for row in rows for problem in problems(*row)] == []
-    redis = rows[0][-1]
+    redis, _, crashed = (hot for *_, hot in rows)
+    assert 'unknown directive "proxy_path"' in crashed.said
     assert (redis.lost, redis.same_pods) == (0, False)
     assert "spec.handoff.overlap" in redis.said

@@ -24,8 +24,8 @@ from tests.programs.results import Result
 
 NOBODY = 65534
 RELEASES = (Release.GOOD, Release.UNREADY, Release.CRASHING)
-GOOD_SECONDS, BAD_SECONDS = 240, 35  # the pipeline's timeouts
-SHORT_WAITS = {"handoff": {"rollbackWindowSeconds": 5, "readyTimeoutSeconds": 15}}
+GOOD_SECONDS, BAD_SECONDS = 300, 10  # the pipeline's timeouts
+SHORT_WAITS = {"handoff": {"rollbackWindowSeconds": 5, "readyTimeoutSeconds": 20}}
 PAUSE_SECONDS, MOST_ORDERS = 0.2, 3000  # of each client in each release
 PLUGIN = str(Path(sys.executable).with_name("kubectl-hotupgrade"))
 PUSHING = threading.Lock()  # a Registry packs one image at a time
@@ -76,6 +76,8 @@ class Shop:
         before, is_good = self._uids(), release is Release.GOOD
         with self._load() as orders:
             self._set_image(release)
+            if not is_good:  # its short timeout must not end before the version was tried
+                self.namespace.until("it starts", lambda: self._has_started(release), GOOD_SECONDS)
             done = self._pipeline(GOOD_SECONDS if is_good else BAD_SECONDS)
             if is_good and not done.returncode:
                 self._settle(release)
@@ -145,6 +147,16 @@ class Shop:
 
     def _client(self):
         return getattr(clients, self.program.client)(self.address, self.program.port, self.store)
+
+    def _has_started(self, release):
+        """Whether a new pod runs it, or it has failed beside an old process."""
+        pods = (
+            p for p in self._pods() if p["spec"]["containers"][0]["image"] == self.images[release]
+        )
+        if any(pod["status"]["phase"] == "Running" for pod in pods):
+            return True
+        status = self.namespace.status("web")
+        return bool(status.rejected_revision) and status.image.ref == self.images[release]
 
     def _revert(self, bad):
         """A StatefulSet does not replace a pod that has never been ready."""

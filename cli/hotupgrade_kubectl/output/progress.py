@@ -19,4 +19,6 @@ def progress(hot_upgrade: HotUpgrade) -> str:
     ready = next((c for c in status.conditions if c.type == "Ready"), None)
     if ready is not None and ready.status != "True":
         parts.append(f"{ready.reason}: {ready.message}" if ready.message else ready.reason)
+    elif status.image.refused:
+        parts.append(f"the pods were replaced: {status.image.refused}")
     return without_secrets("; ".join(parts))
