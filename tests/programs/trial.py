@@ -160,9 +160,18 @@ class Shop:
 
     def _revert(self, bad):
         """A StatefulSet does not replace a pod that has never been ready."""
+
+        def is_replaced():
+            pods = self._pods()
+            if self.images[bad] not in json.dumps(pods):
+                return pods
+            if "deletionTimestamp" not in pods[0]["metadata"]:
+                self.namespace.kubectl("delete", "pod/web-0", "--ignore-not-found", "--wait=false")
+            return None
+
         self._set_image(Release.GOOD)
-        if self.kind == "StatefulSet" and self.images[bad] in json.dumps(self._pods()):
-            self.namespace.kubectl("delete", "pod/web-0", "--ignore-not-found", "--wait=false")
+        if self.kind == "StatefulSet":
+            self.namespace.until("the bad pod is replaced", is_replaced, GOOD_SECONDS)
         self._settle(Release.GOOD)
 
     def _settle(self, release):
