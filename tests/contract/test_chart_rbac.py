@@ -76,6 +76,7 @@ def test_images_need_rights_that_come_only_with_their_values() -> None:
     follows = operators_rules("images.enabled=true", "images.follow=true")
     assert verbs(follows, "deployments") == {"get", "list", "watch", "patch"}
     assert verbs(follows, "replicasets") == {"get", "list", "create", "update"}
+    assert (verbs(copies, "nodes"), verbs(follows, "nodes")) == (set(), {"get"})
 
 
 def test_autoscalers_are_the_operators_only_where_the_chart_is_told_so() -> None:

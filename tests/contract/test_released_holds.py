@@ -8,12 +8,15 @@ import pytest
 
 from hotupgrade_agent.fetch.recorded_program import recorded_program
 from hotupgrade_agent.store import Store
+from hotupgrade_api.revision import restart_of
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.enlargement import ANNOTATION, Memory
 from hotupgrade_operator.kube.horizontal_pod_autoscaler import HorizontalPodAutoscaler
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, UPGRADING
 from hotupgrade_operator.kube.scaled_object import ScaledObject
+from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.kube.workload_reader import read_workload
 from tests.contract.test_released import RELEASED, forgotten
 
@@ -36,7 +39,8 @@ def test_held_rollout_is_known_with_its_image_and_containers(release, kind):
     image = stored.read_status().image
     assert image.ref == workload.containers[0].image
     pod = msgspec.json.decode((folder / "Pod.json").read_bytes(), type=Pod)
-    assert {(each.image, each.problem) for each in pod.image_containers} == {(image.image, "")}
+    others = [each for each in pod.image_containers if "-list-" not in each.name]
+    assert {(each.image, each.problem) for each in others} == {(image.image, "")}
 
 
 @pytest.mark.parametrize("kind", [HorizontalPodAutoscaler, ScaledObject])
@@ -65,3 +69,49 @@ def test_stored_folder_is_found_intact(release, tmp_path):
     record = store.revision(store.current())
     assert record.program.file.startswith("folders/")
     assert recorded_program(record.artifact, store) == record.program
+
+
+def with_each(pattern):
+    found = [path for each in RELEASED if each.name != "5c3b093" for path in each.glob(pattern)]
+    return pytest.mark.parametrize("path", sorted(found), ids=lambda p: "/".join(p.parts[-3:]))
+
+
+def annotation(file, name):
+    return json.loads(json.loads(file.read_bytes())["metadata"]["annotations"][name])
+
+
+@with_each("held/*/")
+def test_record_of_a_hold_is_read_whole_and_fits_its_template(path):
+    file = path / f"{path.name}.json"
+    workload = read_workload(file.read_bytes(), path.name)
+    assert forgotten(annotation(file, ANNOTATION_HOLD), msgspec.to_builtins(workload.hold)) == []
+    assert (workload.hold_state, workload.is_edited) == (UPGRADING, False)
+
+
+@with_each("restart")
+def test_restart_is_known_with_its_settings(path, tmp_path):
+    workload = read_workload((path / "Deployment.json").read_bytes(), "Deployment")
+    stored = msgspec.json.decode((path / "HotUpgrade.json").read_bytes(), type=HotUpgradeObject)
+    status = stored.read_status()
+    assert (workload.hold.good_settings.env, workload.is_edited) == ({"COLOUR": "red"}, False)
+    assert workload.new_settings.digest == status.restart.template
+    assert restart_of(status.update_revision) == status.restart.number
+    store = Store(shutil.copytree(path / "store", tmp_path / "store"), 1 << 30)
+    (read,) = path.glob("store/images/*.settings")
+    assert store.settings.values(status.update_revision)["LEVEL"] == "one"
+    assert store.settings.read(read.stem) and store.settings.versions()
+    assert store.revision(status.update_revision)
+
+
+@with_each("twin/Pod.json")
+def test_twin_is_known_with_its_versions_and_changes(path):
+    record = annotation(path, "hotupgrade.io/injected")
+    pod = msgspec.json.decode(path.read_bytes(), type=Pod)
+    found = read_twin_pod(pod, record["container"], record["twin"])
+    for name, read in (
+        ("app-version", found.app.version),
+        ("twin-version", found.twin.version),
+        ("image-changes", found.changes),
+    ):
+        assert forgotten(annotation(path, f"hotupgrade.io/{name}"), msgspec.to_builtins(read)) == []
+    assert found.crashes == 0

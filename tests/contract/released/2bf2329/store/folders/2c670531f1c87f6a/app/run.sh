@@ -1,0 +1,1 @@
+VERSION=2 exec /bin/server :8080
