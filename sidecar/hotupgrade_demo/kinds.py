@@ -19,6 +19,7 @@ KINDS = (
     Kind("v1", "pods", "Pod", status=True, short=("po",)),
     Kind("v1", "events", "Event", short=("ev",)),
     Kind("v1", "limitranges", "LimitRange", short=("limits",)),
+    Kind("v1", "persistentvolumeclaims", "PersistentVolumeClaim", short=("pvc",)),
     Kind("v1", "secrets", "Secret"),
     Kind("v1", "namespaces", "Namespace", namespaced=False, short=("ns",)),
     Kind("apps/v1", "deployments", "Deployment", status=True, short=("deploy",)),

@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
+from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.admission.webhook import HOLD_PATH
 from tests.functional.test_admission import Asked, put_hot_upgrade, values, webhook
 
@@ -105,4 +106,19 @@ async def test_release_that_must_roll_is_held_only_if_something_comes_first(spec
         each["spec"]["strategy"] = {"type": "Recreate"}
     async with webhook() as asked:
         await put_hot_upgrade(asked.server, artifact=FOLLOWS, **{"command": ["web"], **spec})
+        assert bool(await changed(asked, before, after)) == is_held
+
+
+@pytest.mark.parametrize(
+    ("mode", "is_held"), [("ReadWriteMany", True), ("ReadWriteOncePod", False)]
+)
+async def test_access_mode_of_a_claim_decides(mode, is_held):
+    before, after = deployment("web:1"), deployment("web:2")
+    for pod in (each["spec"]["template"]["spec"] for each in (before, after)):
+        pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": "uploads"}}]
+        pod["containers"][1]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    async with webhook() as asked:
+        claim = {"metadata": {"name": "uploads"}, "spec": {"accessModes": [mode]}}
+        await asked.server.put(kind_of("persistentvolumeclaims"), "default", claim)
+        await put_hot_upgrade(asked.server, artifact=FOLLOWS, command=["web"])
         assert bool(await changed(asked, before, after)) == is_held

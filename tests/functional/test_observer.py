@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.token_review import TokenReviews
 from hotupgrade_operator.controller.observer import Observer
+from hotupgrade_operator.delivery.table import delivery_of_next_release
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.traffic.controller import RouteController
@@ -139,3 +140,11 @@ async def test_agent_is_asked_where_its_pod_says_that_it_listens() -> None:
     old = pod("old", initContainers=[{"name": "hotupgrade-agent", "ports": ports}])
     (found,) = (await observed({**old, "status": RUNNING})).pods
     assert f"cannot reach the agent at 127.0.0.1:{port}" in found.agent_error
+
+
+async def test_pod_shows_what_a_custom_workload_asks_for():
+    app = {"name": "web", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
+    volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data-web-a"}}]
+    ref = {"apiVersion": "apps.kruise.io/v1alpha1", "kind": "CloneSet", "name": "web"}
+    seen = await observed(pod("web-a", containers=[app], volumes=volumes), workloadRef=ref)
+    assert "keeps data in /data" in delivery_of_next_release(seen).why_not_hot

@@ -233,3 +233,14 @@ def test_workload_needs_its_kind(workload, capsys):
     with pytest.raises(SystemExit):
         parser().parse_args(["enable", workload])
     assert "must be deployment/NAME" in capsys.readouterr().err
+
+
+async def test_stateful_set_gets_no_second_process_until_the_user_allows_it(plugin, images):
+    await deploy(plugin, app(images.open))
+    spec = plugin.server.get("deployments", "shop", "shop")["spec"]
+    body = {"metadata": {"name": "shop"}, "spec": spec}
+    await plugin.server.put(kind_of("statefulsets"), "shop", body)
+    for options, overlap in (((), "Never"), (("--overlap", "allow"), "Allow")):
+        done = await plugin.run("enable", "sts/shop", *DRY[2:], *options)
+        assert next(yaml.safe_load_all(done.output))["spec"]["handoff"]["overlap"] == overlap
+        assert ("--overlap Allow" in done.output) == (overlap == "Never")

@@ -142,6 +142,7 @@ def test_way_is_hot_or_says_why_not():
     ("check", "strategy", "text"),
     [
         ("MemoryHeadroom", "HotIfPossible", "Replaces pods"),
+        ("Overlap", "HotIfPossible", "Replaces pods"),
         ("MemoryHeadroom", "HotOnly", "Cannot go hot"),
         ("NetworkPolicies", "HotIfPossible", "Cannot go hot"),
     ],
