@@ -11,7 +11,6 @@ from hotupgrade_api.resource import StrategyType
 from hotupgrade_kubectl.client.api_request import Busy, CannotReach, Forbidden, NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands.last_line import with_last_line
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
@@ -48,7 +47,7 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
             async for state in states:
                 why = state.text
                 if state.failed:
-                    raise NotDone(f"{name}: {await with_last_line(cluster, name, state.text)}")
+                    break
                 if state.is_known and state.text != last:
                     show_line(console, f"{name}: {state.text}")
                     last = state.text
@@ -56,6 +55,13 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
                     return
     except TimeoutError:
         raise NotDone(f"{name}: not done within {seconds:g} s: {why}") from None
+    raise await _failure(cluster, name, why)
+
+
+async def _failure(cluster: Cluster, name: str, text: str) -> NotDone:
+    from hotupgrade_kubectl.commands import last_line  # noqa: PLC0415  (loads slowly)
+
+    return NotDone(f"{name}: {await last_line.with_last_line(cluster, name, text)}")
 
 
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:

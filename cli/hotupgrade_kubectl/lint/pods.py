@@ -23,6 +23,7 @@ from hotupgrade_kubectl.lint.template import Object, pod_of, without_nulls
 from hotupgrade_operator.admission.eligibility import NotInjected, port_conflict
 from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.admission.injection import Injection
+from hotupgrade_operator.delivery.overlap import scratch_volumes
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.delivery.way import Facts
 from hotupgrade_operator.kube.default_probes import NO_PROBE
@@ -70,11 +71,13 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
     found += _replaces(hot_upgrade, template, record.container, spec)
-    planned = delivery(Facts(spec, workload_of(workload, spec, rest)))
+    facts = Facts(spec, workload_of(workload, spec, rest))
+    planned = delivery(facts)
     warnings = [f"no release goes hot: {each.message}" for each in planned.obstacles if each.check]
     if record.no_twin and not warnings:
         warnings.append(f"no release goes hot, because the pods get no twin: {record.no_twin}")
-    warnings = warnings or [each.message for each in planned.warnings]
+    usual = set(scratch_volumes(facts))  # no fault of a manifest; `enable` and Preflight name them
+    warnings = warnings or [each.message for each in planned.warnings if each.finding not in usual]
     found += [workload.finding(CONTAINERS, each, severity=Severity.WARNING) for each in warnings]
     return [*found, *_probes(workload, record, spec)]
 

@@ -192,9 +192,9 @@ async def test_wait_does_not_take_the_status_from_before_a_request(
     assert (await waiting).code == 0
 
 
-@pytest.mark.parametrize(("ready", "code"), [(1, 1), (2, 0)])
+@pytest.mark.parametrize(("ready", "code"), [(2, 1), (3, 0)])
 async def test_wait_for_a_rolled_image_ends_when_its_last_pod_is_ready(plugin, ready, code):
-    await follow(plugin, "Ready", "web:2", pods=2, readyPods=ready)
+    await follow(plugin, "Ready", "web:2", pods=3, readyPods=ready)
     found = plugin.server.get("hotupgrades", "default", "web")
     found["status"]["image"]["refused"] = "spec.handoff.overlap is Never"
     await plugin.server.put(kind_of("hotupgrades"), "default", found)
