@@ -225,6 +225,24 @@ def test_status_names_the_field_for_an_image_that_was_not_held():
     assert "app:2 could not come hot: spec.strategy.type is Recreate" in w.message("Ready")
 
 
+def test_rolled_image_is_not_stable_before_a_pod_is_ready():
+    w = CASES["Recreate"].world()
+    w.settle(rounds=2)
+    w.roll_out("app:2")
+    w.reconcile()
+    while w.roll_one():
+        pass
+    for ready, stable in ((False, "1"), (True, "2")):
+        for pod in w.seen.pods:
+            w.put(msgspec.structs.replace(pod, ready=ready))
+        w.settle(rounds=2)
+        status = w.seen.status
+        assert (status.stable_name, status.stable_version) == (stable, stable)
+        assert status.stable_images[-1].ref == f"app:{stable}"
+        assert (status.upgrades[-1].result == "Stable") == ready
+        assert w.condition("Ready")[0] == str(ready)
+
+
 NEVER = Handoff(overlap=Overlap.NEVER)
 
 

@@ -126,6 +126,8 @@ def _stable_name(status: HotUpgradeStatus) -> str:
         return status.stable_version or program
     known = running(status.upgrades)  # while pods have two images
     before = known.version if known and program_of(known.revision) == IMAGE_REVISION else ""
+    if before and known and known.image and not status.ready_pods:
+        return before  # all pods may have got a broken image at once
     return status.image_version or before or IMAGE_REVISION
 
 

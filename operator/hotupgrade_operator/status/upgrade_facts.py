@@ -92,7 +92,7 @@ def has_arrived(seen: Observation, plan: Plan, status: HotUpgradeStatus, complet
         return False
     if not seen.follows_workload:
         return True
-    if plan.goal is Goal.ROLL_BACK:
+    if plan.goal is Goal.ROLL_BACK or (status.pods and not status.ready_pods):
         return False
     # With OnDelete or a partition, pods keep the old image although no rollout is under way.
     replaced = not seen.workload.unrollable or status.image_version != ""
