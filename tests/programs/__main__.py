@@ -1,7 +1,7 @@
 """`python -m tests.programs [PROGRAM...]`: compares the programs, and writes a report.
 
 Outside of the tests' cluster it only fetches them, because the cluster reaches no package registry.
-Exit status: 0 if hotupgrade is worse in no cell, else 1.
+Exit status: 0 if results.py finds no problem, else 1.
 """
 
 import os
