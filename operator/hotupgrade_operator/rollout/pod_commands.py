@@ -45,6 +45,7 @@ def upgrade(
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
     wave = dark if promotes else waves.next_flips(seen, status, standings, dark, now)
     flips = {pod.name for pod in wave}
+    may_overlap = delivery(facts_of(seen)).may_overlap
     actions: list[PodAction] = []
     for pod, standing in standings:
         if standing is Standing.HELD or pod.name in flips:
@@ -56,7 +57,7 @@ def upgrade(
         elif not may_start(seen, status, pod, standing, target, now):
             continue
         elif standing is Standing.FAILED:  # a retry, which needs no free place
-            if delivery(facts_of(seen)).may_overlap:
+            if may_overlap:
                 actions += start_with_room(seen, status, pod, target, stage.held)
         elif free > 0 and pod.name not in obstacles:
             free -= 1
