@@ -3,9 +3,7 @@
 import json
 from dataclasses import dataclass
 
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
-
-OPERATOR_USER = f"system:serviceaccount:{OPERATOR_NAMESPACE}:hotupgrade-operator"
+from tests.e2e.namespace import OPERATOR_USER, Namespace
 
 
 @dataclass(frozen=True)

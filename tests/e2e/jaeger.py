@@ -16,9 +16,9 @@ from tests.e2e import release
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.daemon import running
+from tests.e2e.leader import kill_leader
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import OPERATOR_SELECTOR, Namespace
-from tests.e2e.test_operator_killed import kill_leader
 from tests.e2e.workload import Workload
 
 COLLECTOR, QUERY = f"{NODE_ADDRESS}:4318", "http://127.0.0.1:16686"

@@ -19,6 +19,9 @@ T = TypeVar("T")
 
 OPERATOR_NAMESPACE = "hotupgrade-system"
 OPERATOR_SELECTOR = "app.kubernetes.io/component=operator"
+OPERATOR_USER = f"system:serviceaccount:{OPERATOR_NAMESPACE}:hotupgrade-operator"
+# RBAC allows this group everything, so that only admission policies refuse.
+AS_OPERATOR = (f"--as={OPERATOR_USER}", "--as-group=system:masters")
 LOG_LINES = "40"
 
 
@@ -31,6 +34,11 @@ class Namespace:
     def apply(self, *objects: Object) -> None:
         placed = [{**o, "metadata": {**o["metadata"], "namespace": self.name}} for o in objects]
         self.cluster.apply(*placed)
+
+    def put(self, kind: str, name: str, **data: str) -> None:
+        """Applies a ConfigMap or a Secret."""
+        field = "stringData" if kind == "Secret" else "data"
+        self.apply({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, field: data})
 
     def refusal(self, manifest: Object, *options: str) -> str:
         """Why the API server refuses the manifest, or empty. Changes nothing."""

@@ -25,6 +25,10 @@ from tests.protected_prometheus import Protection, protect
 
 ADDRESS = f"{NODE_ADDRESS}:9090"  # pods reach it, too
 SCRAPED = "scraped"  # not every app: a scrape is a kept connection, which changes an upgrade
+TWO_PROCESSES = (
+    'hotupgrade_agent_process_generations{namespace="$(namespace)", pod=~"$(pods)"} == 2'
+)
+UPGRADED_PODS: Object = {"name": "processes", "query": f"count({TWO_PROCESSES})"}
 
 
 @dataclass(frozen=True)
@@ -54,6 +58,14 @@ class Prometheus:
         query = urllib.parse.urlencode(parameters)
         with urllib.request.urlopen(f"{self.url}/api/v1/{what}?{query}", timeout=10) as answer:
             return json.load(answer)["data"]
+
+
+def analysed(upgrade: Object, prometheus: Prometheus, measured: Object, success: str) -> Object:
+    """Adds an analysis with one metric."""
+    metric = {**measured, "success": success, "intervalSeconds": 5}
+    provider = {"prometheus": {"address": prometheus.url}}
+    analysis = {"provider": provider, "metrics": [metric]}
+    return {**upgrade, "spec": {**upgrade["spec"], "analysis": analysis}}
 
 
 @contextmanager

@@ -9,7 +9,7 @@ from tests.e2e.cluster import Object
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.test_steps import share_at, until_step
+from tests.e2e.steps import share_at, until_step
 from tests.e2e.workload import Workload
 
 

@@ -16,29 +16,24 @@ from tests.e2e.kept_load import KeptLoad
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.prometheus import SCRAPED, Prometheus, protected_prometheus
+from tests.e2e.prometheus import (
+    SCRAPED,
+    TWO_PROCESSES,
+    UPGRADED_PODS,
+    Prometheus,
+    analysed,
+    protected_prometheus,
+)
 from tests.e2e.release import GATE_PORT
 from tests.e2e.workload import Workload, response
 from tests.protected_prometheus import PASSWORD
 
-TWO_PROCESSES = (
-    'hotupgrade_agent_process_generations{namespace="$(namespace)", pod=~"$(pods)"} == 2'
-)
-UPGRADED_PODS: Object = {"name": "processes", "query": f"count({TWO_PROCESSES})"}
 REQUESTS = 'http_requests_total{namespace="$(namespace)", pod=~"$(pods)"'
 ERROR_RATE: Object = {
     "name": "error-rate",
     "query": f'sum(rate({REQUESTS}, code=~"5.."}}[5s])) / sum(rate({REQUESTS}}}[5s]))',
     "count": 3,
 }
-
-
-def analysed(upgrade: Object, prometheus: Prometheus, measured: Object, success: str) -> Object:
-    """Adds an analysis with one metric."""
-    metric = {**measured, "success": success, "intervalSeconds": 5}
-    provider = {"prometheus": {"address": prometheus.url}}
-    analysis = {"provider": provider, "metrics": [metric]}
-    return {**upgrade, "spec": {**upgrade["spec"], "analysis": analysis}}
 
 
 def test_successful_analysis_finishes_the_upgrade(

@@ -9,10 +9,10 @@ from hotupgrade_operator.kube.scaled_object import PAUSED
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.external_metric import NAME, ExternalMetric, external_metric
+from tests.e2e.leader import kill_leader
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_killed import kill_leader
-from tests.e2e.test_steps import PAUSE, until_step
+from tests.e2e.steps import PAUSE, until_step
 from tests.e2e.workload import Workload
 
 HORIZONTAL, SCALED = "horizontalpodautoscaler", "scaledobject"

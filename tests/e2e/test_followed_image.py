@@ -5,40 +5,23 @@ from dataclasses import replace
 
 import pytest
 
-from hotupgrade_api.resource import LABEL_HELD
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
+from tests.e2e.followed_image import (
+    FOLLOWS,
+    app,
+    followed,
+    is_held,
+    raw,
+    rolled_out,
+    set_image,
+    versions,
+)
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, MOVE, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
-from tests.e2e.workload import Workload, response
-
-FOLLOWS: Object = {"source": {"oci": {}}}
-
-
-def followed(namespace: Namespace, image: str, **handoff: object) -> Workload:
-    namespace.apply(pull_secret())
-    options = Options(replicas=2, max_concurrent=2, handoff=handoff, pull_secrets=(PULL_SECRET,))
-    workload = Workload(namespace, "web", replace(GO, image=image), options)
-    workload.upgrade(FOLLOWS)
-    return workload
-
-
-def set_image(namespace: Namespace, image: str) -> None:
-    """Waits as a pipeline does."""
-    namespace.kubectl("set", "image", "deployment/web", f"web={image}")
-    rolled_out(namespace)
-
-
-def rolled_out(namespace: Namespace, kind: str = "Deployment") -> None:
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
-    assert not is_held(namespace, kind)
-
-
-def is_held(namespace: Namespace, kind: str = "Deployment") -> bool:
-    found = json.loads(namespace.kubectl("get", kind, "web", "--output=json"))
-    return LABEL_HELD in found["metadata"].get("labels", {})
+from tests.e2e.workload import response
 
 
 def test_set_image_and_undo_keep_the_pods_and_fail_no_request(
@@ -127,10 +110,6 @@ def test_sets_keep_their_pods_and_fail_no_request(
     assert versions(namespace) == {"v4"}
 
 
-def versions(namespace: Namespace) -> set[str]:
-    return {response(pod) for pod in namespace.pods("web")}
-
-
 def test_a_held_rollout_goes_on_when_its_hot_upgrade_is_deleted(
     namespace: Namespace, images: Registry
 ) -> None:
@@ -148,11 +127,3 @@ def test_a_held_rollout_goes_on_when_its_hot_upgrade_is_deleted(
     namespace.kubectl("set", "image", "deployment/web", f"web={second}")
     rolled_out(namespace)
     assert {response(pod) for pod in workload.pods()} == {"v4"}
-
-
-def raw(namespace: Namespace) -> list[Object]:
-    return namespace.cluster.list("pod", namespace.name, "app=web")
-
-
-def app(pod: Object) -> list[Object]:
-    return [container for container in pod["spec"]["containers"] if container["name"] == "web"]

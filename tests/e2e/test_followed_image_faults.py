@@ -12,14 +12,9 @@ from tests.cluster.images.artifacts import NGINX_PATH, artifact, other_version
 from tests.cluster.images.layer import Entry, program
 from tests.e2e import manifests
 from tests.e2e.agent import generations
+from tests.e2e.app_images import WITH_LOGIN, from_image
 from tests.e2e.cluster import Cluster
-from tests.e2e.load import Load
-from tests.e2e.manifests import GO, NGINX, Options
-from tests.e2e.namespace import Namespace
-from tests.e2e.prometheus import Prometheus
-from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
-from tests.e2e.test_analysis import UPGRADED_PODS, analysed
-from tests.e2e.test_followed_image import (
+from tests.e2e.followed_image import (
     FOLLOWS,
     followed,
     is_held,
@@ -28,8 +23,12 @@ from tests.e2e.test_followed_image import (
     set_image,
     versions,
 )
-from tests.e2e.test_images import WITH_LOGIN, from_image
-from tests.e2e.test_operator_killed import kill_leader
+from tests.e2e.leader import kill_leader
+from tests.e2e.load import Load
+from tests.e2e.manifests import GO, NGINX, Options
+from tests.e2e.namespace import Namespace
+from tests.e2e.prometheus import UPGRADED_PODS, Prometheus, analysed
+from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.workload import Workload, response
 
 LIBRARY = "libz.so.1"

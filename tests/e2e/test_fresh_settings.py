@@ -2,20 +2,19 @@
 
 import json
 import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import Entry, program
 from tests.e2e import manifests
+from tests.e2e.followed_image import FOLLOWS, set_image
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
-from tests.e2e.test_followed_image import FOLLOWS, set_image
 from tests.e2e.workload import response
+from tests.functional.kubectl.plugin import PLUGIN
 
 VERSION = "app.kubernetes.io/version"
-PLUGIN = Path(sys.executable).with_name("kubectl-hotupgrade")
 
 
 def push(images, version):
@@ -25,11 +24,6 @@ def push(images, version):
         Entry("app/version", version.encode(), 0o644),
     ]
     return images.push_files(f"settings-{version}", files)
-
-
-def put(namespace, kind, name, **data):
-    field = "stringData" if kind == "Secret" else "data"
-    namespace.apply({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, field: data})
 
 
 def deployment(image, version):
@@ -55,9 +49,9 @@ def in_serving_version(namespace, *words):
 
 def test_values_labels_and_probes_are_new_and_a_changed_sub_path_rolls(namespace, images):
     first, second = push(images, "v2"), push(images, "v4")
-    put(namespace, "ConfigMap", "settings", LEVEL="old")
-    put(namespace, "ConfigMap", "file", conf="old")
-    put(namespace, "Secret", "login", t="old")
+    namespace.put("ConfigMap", "settings", LEVEL="old")
+    namespace.put("ConfigMap", "file", conf="old")
+    namespace.put("Secret", "login", t="old")
     hot_upgrade = manifests.hot_upgrade("web", GO, Options(), FOLLOWS)
     del hot_upgrade["spec"]["artifact"]["replaces"]
     namespace.apply(pull_secret(), hot_upgrade, deployment(first, "1"))
@@ -65,8 +59,8 @@ def test_values_labels_and_probes_are_new_and_a_changed_sub_path_rolls(namespace
     namespace.until_condition("web", "Ready", "Upgraded")
     (before,) = namespace.pods("web")
 
-    put(namespace, "ConfigMap", "settings", LEVEL="new")
-    put(namespace, "Secret", "login", t="new $(LEVEL)")
+    namespace.put("ConfigMap", "settings", LEVEL="new")
+    namespace.put("Secret", "login", t="new $(LEVEL)")
     namespace.apply(deployment(second, "2"))
     namespace.kubectl("rollout", "status", "deployment/web", "--timeout=180s")
     (pod,) = namespace.pods("web")
@@ -79,7 +73,7 @@ def test_values_labels_and_probes_are_new_and_a_changed_sub_path_rolls(namespace
     assert in_serving_version(namespace, "cat", "version", "/tmp/probed") == "v4v4"
     assert "$(LEVEL)" not in json.dumps(namespace.cluster.get("hotupgrade", namespace.name, "web"))
 
-    put(namespace, "ConfigMap", "file", conf="new")
+    namespace.put("ConfigMap", "file", conf="new")
     set_image(namespace, first)
     namespace.until("the pod is replaced", lambda: namespace.ready_pod("web").uid != pod.uid)
     assert in_serving_version(namespace, "cat", "version", "/etc/app.conf") == "v2new"

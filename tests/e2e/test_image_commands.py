@@ -14,12 +14,11 @@ from tests.cluster.images.image import Image
 from tests.cluster.images.layer import layer_of, program, write_layer
 from tests.e2e import manifests
 from tests.e2e.manifests import GO, PORT, Options
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.namespace import OPERATOR_USER, Namespace
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.workload import response
 from tests.unit.world import world
 
-AS_OPERATOR = f"--as=system:serviceaccount:{OPERATOR_NAMESPACE}:hotupgrade-operator"
 LISTEN = f":{PORT}"
 
 
@@ -84,7 +83,7 @@ def test_the_operator_may_create_and_delete_no_other_pods(operator):
 
     def refusal(change):
         text = json.dumps(merge(pod, change))
-        return default.dry_run(text, "create", AS_OPERATOR).stderr
+        return default.dry_run(text, "create", f"--as={OPERATOR_USER}").stderr
 
     default = Namespace(operator.cluster, "default")  # Pod Security refuses nothing there
     assert not refusal({})
@@ -103,4 +102,4 @@ def test_the_operator_may_create_and_delete_no_other_pods(operator):
     for change in ({"metadata": {"labels": {"app": "web"}}}, *({"spec": s} for s in of_spec)):
         assert "a pod of the operator" in refusal(change), change
     with pytest.raises(Exception, match="only pods that inspect an image"):
-        operator.kubectl("delete", "pods", "--all", "--dry-run=server", AS_OPERATOR)
+        operator.kubectl("delete", "pods", "--all", "--dry-run=server", f"--as={OPERATOR_USER}")

@@ -10,8 +10,7 @@ from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
 from tests.cluster.images import names
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options, single_pod
-from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 from tests.e2e.workload import Workload
 
 OWN = image_container("hotupgrade-image-1", names.APP_V5, "/app/server", "0" * 16, 65532, "node")

@@ -2,18 +2,12 @@
 
 from dataclasses import replace
 
-from tests.e2e.cluster import Object
+from tests.e2e.app_images import WITH_LOGIN, from_image
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, MOVE, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
+from tests.e2e.registry import Registry, pull_secret
 from tests.e2e.workload import Workload, response
-
-WITH_LOGIN = Options(replicas=2, max_concurrent=1, pull_secrets=(PULL_SECRET,))
-
-
-def from_image(ref: str) -> Object:
-    return {"source": {"oci": {"ref": ref}}}
 
 
 def test_every_pod_gets_the_image_that_the_tag_named_first(

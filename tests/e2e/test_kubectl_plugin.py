@@ -1,30 +1,16 @@
 """A user follows and controls an upgrade with `kubectl hotupgrade`."""
 
 import json
-import os
 import subprocess
 import sys
 from pathlib import Path
 
 from tests.e2e import manifests
 from tests.e2e.artifacts import Artifacts
+from tests.e2e.commands import plugin
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
-
-
-def plugin(namespace: Namespace, *arguments: str, code: int = 0) -> str:
-    """Runs the plugin that is installed with this Python, and returns its output."""
-    path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
-    done = subprocess.run(
-        ["kubectl", "hotupgrade", *arguments, "--namespace", namespace.name],
-        env={**os.environ, "PATH": path},
-        capture_output=True,
-        text=True,
-        check=False,
-    )
-    assert done.returncode == code, done.stdout + done.stderr
-    return done.stdout + done.stderr
 
 
 def lint(file: Path) -> None:

@@ -14,10 +14,10 @@ from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.connection import connects
+from tests.e2e.leader import kill_leader
 from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
-from tests.e2e.test_operator_killed import kill_leader
 from tests.e2e.workload import Workload, response
 
 ISOLATED = "isolated"  # the user's own policy

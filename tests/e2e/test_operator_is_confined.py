@@ -1,8 +1,4 @@
-"""Admission policies restrict which parts of objects the operator may change.
-
-The tests impersonate the operator's service account, in the group of cluster administrators: RBAC
-then allows everything, so that only admission policies refuse.
-"""
+"""Admission policies restrict which parts of objects the operator may change."""
 
 import json
 
@@ -19,10 +15,8 @@ from tests.contract import test_operators_secret_is_confined as secrets
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import single_pod
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 
-OPERATOR = f"system:serviceaccount:{OPERATOR_NAMESPACE}:hotupgrade-operator"
-AS_OPERATOR = (f"--as={OPERATOR}", "--as-group=system:masters")
 METADATA = "the operator may change only"
 REFUSED: dict[str, tuple[Object, str]] = {
     "another label": ({"metadata": {"labels": {"app": "other"}}}, METADATA),

@@ -7,34 +7,14 @@ from hotupgrade_api.resource_status import Phase
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
+from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
-from tests.e2e.node import processes_of
-from tests.e2e.pod import Pod
+from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
-LEASE = "hotupgrade-operator"
-PROGRAM = "hotupgrade-operator"
 KILLS = 10
 UPGRADE_SECONDS = 8.0  # about the time of one upgrade
-
-
-def leader(cluster: Cluster) -> Pod | None:
-    """The pod that holds the Lease, if it exists."""
-    lease = cluster.get("lease", OPERATOR_NAMESPACE, LEASE) or {}
-    name = lease.get("spec", {}).get("holderIdentity") or ""
-    raw = cluster.get("pod", OPERATOR_NAMESPACE, name) if name else None
-    return Pod.of(raw) if raw else None
-
-
-def kill_leader(cluster: Cluster) -> int:
-    """Kills the leader. Returns how many processes it had."""
-    found = leader(cluster)
-    killed = processes_of(found.uid, PROGRAM) if found else []
-    for process in killed:
-        process.kill()
-    return len(killed)
 
 
 def test_upgrade_succeeds_exactly_once_in_every_pod_if_the_leader_is_killed(

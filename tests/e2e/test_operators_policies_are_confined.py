@@ -1,7 +1,4 @@
-"""An admission policy restricts the operator to its own NetworkPolicies.
-
-See test_operator_is_confined for the impersonation.
-"""
+"""An admission policy restricts the operator to its own NetworkPolicies."""
 
 import json
 
@@ -10,8 +7,7 @@ import pytest
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.networkpolicy.own_policies import MANAGED_BY, MANAGER
 from tests.e2e.cluster import Object
-from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 
 USERS = "users"
 OWNER = {

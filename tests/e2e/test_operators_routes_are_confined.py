@@ -1,6 +1,6 @@
 """Admission policies restrict which parts of routes and Services the operator may change.
 
-See test_operator_is_confined for the impersonation. All changes are dry runs.
+All changes are dry runs.
 """
 
 import json
@@ -10,8 +10,7 @@ import pytest
 from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
 from hotupgrade_operator.traffic.original_weights import ANNOTATION
 from tests.e2e.cluster import Object
-from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 
 NOTE, REVISION = ANNOTATION.replace("/", "~1"), LABEL_REVISION.replace("/", "~1")
 ISTIO, GATEWAY = "networking.istio.io/v1", "gateway.networking.k8s.io/v1"

@@ -1,15 +1,11 @@
-"""An admission policy restricts which part of its webhook configuration the operator may change.
-
-See test_operator_is_confined for the impersonation.
-"""
+"""An admission policy restricts which part of its webhook configuration the operator may change."""
 
 import json
 from typing import Any
 
 import pytest
 
-from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 
 CLIENT = "/webhooks/0/clientConfig"
 ONLY_THE_BUNDLE = "may change only the caBundle"

@@ -1,24 +1,17 @@
 """Deploy tools wait for a held rollout, fail after a rollback, and can always go back."""
 
 import json
-import subprocess
 from dataclasses import replace
 
 import pytest
 
 from hotupgrade_api.resource import LABEL_HELD
 from tests.e2e import manifests
+from tests.e2e.commands import run
+from tests.e2e.followed_image import FOLLOWS, app, identities, is_held, raw, rolled_out, versions
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.release import stopped_operator
-from tests.e2e.test_followed_image import (
-    FOLLOWS,
-    app,
-    is_held,
-    raw,
-    rolled_out,
-    versions,
-)
 from tests.go_tools import binary
 
 OPTIONS = Options(replicas=1, pull_secrets=(PULL_SECRET,))
@@ -32,15 +25,6 @@ def objects(image, kind="Deployment", **spec):
     if spec.get("strategy") == {"type": "Recreate"}:  # otherwise nothing is held
         resource["spec"]["handoff"]["overlap"] = "Allow"
     return resource, workload
-
-
-def run(namespace, *command):
-    command = [*map(str, command), "--namespace", namespace.name]
-    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=300)
-
-
-def identities(namespace):
-    return [pod.identity for pod in namespace.pods("web")]
 
 
 @pytest.mark.parametrize(

@@ -1,24 +1,18 @@
 """Notifications, history and the log of a failed process, for a followed image."""
 
 import json
-import subprocess
 from collections.abc import Iterator
 
 import pytest
 
-from tests.cluster.images.layer import program
 from tests.cluster.layout import NODE_ADDRESS
+from tests.e2e.app_images import panicking_image
+from tests.e2e.commands import plugin
+from tests.e2e.followed_image import FOLLOWS, followed, set_image
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
 from tests.e2e.registry import Registry
 from tests.e2e.release import DEPLOYMENT_NAME, RECEIVER_PORT
-from tests.e2e.test_followed_image import FOLLOWS, followed, set_image
-from tests.e2e.test_kubectl_plugin import plugin
 from tests.receiver import SIGNING_SECRET, Receiver, receiver
-
-PANICS = """
-#include <stdio.h>
-int main(void) { puts("reading the key"); fflush(stdout); fputs("no key\\n", stderr); return 3; }
-"""
 
 
 @pytest.fixture
@@ -33,13 +27,6 @@ def hook(namespace: Namespace) -> Iterator[Receiver]:
         account = f"--serviceaccount={OPERATOR_NAMESPACE}:{DEPLOYMENT_NAME}"
         namespace.kubectl("create", "rolebinding", "hook", "--role=hook", account)
         yield running
-
-
-def panicking_image(images: Registry) -> str:
-    binary = images.folder / "panics"
-    command = ["cc", "-static", "-x", "c", "-o", str(binary), "-"]
-    subprocess.run(command, input=PANICS, text=True, check=True)
-    return images.push_files("told-3", [program("app/server", binary)])
 
 
 def test_a_team_is_told_and_can_look_back(

@@ -12,9 +12,8 @@ from tests.cluster.images import names
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object, until
 from tests.e2e.manifests import GO, Options, single_pod
-from tests.e2e.namespace import Namespace
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 from tests.e2e.pod import Pod
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
 from tests.e2e.workload import Workload, response
 
 AMOUNTS = {"cpu": "200m", "memory": "96Mi"}

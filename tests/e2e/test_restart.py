@@ -6,12 +6,11 @@ from dataclasses import replace
 
 from hotupgrade_api.revision import restart_of
 from tests.e2e import manifests
+from tests.e2e.commands import plugin, run
+from tests.e2e.followed_image import FOLLOWS, identities, rolled_out
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
-from tests.e2e.test_followed_image import FOLLOWS, rolled_out
-from tests.e2e.test_fresh_settings import PLUGIN, put
-from tests.e2e.test_pipelines import identities, run
 from tests.e2e.workload import response
 from tests.go_tools import binary
 
@@ -33,11 +32,6 @@ def answers(namespace, *paths):
     return {tuple(response(pod, path) for path in paths) for pod in namespace.pods("web")}
 
 
-def plugin(namespace, *words):
-    done = run(namespace, PLUGIN, *words)
-    assert done.returncode == 0, done.stderr + namespace.diagnostics()
-
-
 def until_restart_ends(namespace, last, reason):
     """last: the number of the restart before. A kubelet updates the volumes of a changed pod at
     once, and else after a minute."""
@@ -56,9 +50,9 @@ def until_restart_ends(namespace, last, reason):
 
 def test_a_request_and_changed_objects_restart_the_same_pods(namespace):
     options = Options(replicas=2, handoff=QUICK)
-    put(namespace, "ConfigMap", "file", conf="one")
-    put(namespace, "ConfigMap", "settings", LEVEL="one")
-    put(namespace, "Secret", "login", t="one")
+    namespace.put("ConfigMap", "file", conf="one")
+    namespace.put("ConfigMap", "settings", LEVEL="one")
+    namespace.put("Secret", "login", t="one")
     resource = manifests.hot_upgrade("web", GO, options, None)
     resource["spec"]["restartOn"] = ["Secret"]
     workload = manifests.deployment("web", GO, options)
@@ -76,21 +70,21 @@ def test_a_request_and_changed_objects_restart_the_same_pods(namespace):
     before, paths = identities(namespace), ("/config", "/env?LEVEL", "/env?TOKEN")
     load = Load(namespace, "web")
 
-    put(namespace, "ConfigMap", "file", conf="two")
-    put(namespace, "ConfigMap", "settings", LEVEL="two")
+    namespace.put("ConfigMap", "file", conf="two")
+    namespace.put("ConfigMap", "settings", LEVEL="two")
     plugin(namespace, "restart", "web")
     plugin(namespace, "status", "web", "--wait", "--timeout=120")
     assert answers(namespace, *paths) == {("two", "two", "one")}
 
     last = namespace.status("web").restart.number
-    put(namespace, "Secret", "no", LEVEL="broken")
+    namespace.put("Secret", "no", LEVEL="broken")
     failed = until_restart_ends(namespace, last, "ProcessExited")
     assert "a change of Secret no" in failed.message
     assert answers(namespace, *paths) == {("two", "two", "one")}
 
     last = namespace.status("web").restart.number
-    put(namespace, "Secret", "login", t="secret three")
-    put(namespace, "Secret", "no", LEVEL="three")
+    namespace.put("Secret", "login", t="secret three")
+    namespace.put("Secret", "no", LEVEL="three")
     until_restart_ends(namespace, last, "Upgraded")
     assert answers(namespace, *paths) == {("two", "three", "secret three")}
     report = load.stop()
@@ -142,7 +136,7 @@ def test_helm_brings_an_image_a_checksum_and_a_value_and_takes_a_bad_one_back(
     assert upgraded.returncode == 0, upgraded.stderr + namespace.diagnostics()
     assert answers(namespace, *paths) == {("v4", "two", "$5")}
 
-    put(namespace, "ConfigMap", "file", conf="three")
+    namespace.put("ConfigMap", "file", conf="three")
     namespace.kubectl("rollout", "restart", "deployment/web")
     rolled_out(namespace)
     assert answers(namespace, *paths) == {("v4", "three", "$5")}

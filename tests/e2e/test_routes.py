@@ -8,11 +8,11 @@ from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
 from tests.e2e.gateway_routed import STABLE, GatewayRouted
 from tests.e2e.istio_routed import IstioRouted
+from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.mesh import Mesh
 from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_killed import kill_leader
-from tests.e2e.test_steps import PAUSE, near, weight
+from tests.e2e.steps import PAUSE, near, weight
 from tests.e2e.workload import response
 
 Kind = type[IstioRouted] | type[GatewayRouted]

@@ -9,23 +9,12 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
-from tests.e2e.daemon import PREFERRED
+from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, MOVE, PORT, Options
 from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_killed import kill_leader
+from tests.e2e.steps import PAUSE, near, share_at, until_step, weight
 from tests.e2e.workload import Workload, response
-from tests.functional import launcher_process
-
-SAMPLES = 1000  # requests to one pod, to measure its share
-DEVIATIONS = 5
-
-
-def weight(value: int) -> Object:
-    return {"setWeight": value}
-
-
-PAUSE: Object = {"pause": {}}
 
 
 def stepwise(
@@ -35,31 +24,9 @@ def stepwise(
     return Workload(namespace, "web", GO, options)
 
 
-def until_step(namespace: Namespace, index: int, percent: int) -> None:
-    def reached() -> bool:
-        status = namespace.status("web")
-        return status.current_step_index == index and status.weights.update == percent
-
-    namespace.until(f"step {index} at {percent} %", reached, 120)
-
-
 def shares(workload: Workload) -> list[float]:
     """The new version's share of each pod's responses, in percent."""
     return [share_at(f"http://{pod.address}:{PORT}/") for pod in workload.pods()]
-
-
-def share_at(url: str) -> float:
-    """The new version's share of the responses, in percent. No request may fail."""
-    options = ("-light", "-requests", str(SAMPLES))
-    report = launcher_process.Load(url, *options, seconds=100, under=PREFERRED).finish()
-    old, new = (int(report["versions"].get(version, 0)) for version in ("v1", "v2"))
-    assert old + new == SAMPLES, report["errors"]
-    return 100 * new / SAMPLES
-
-
-def near(share: float, percent: int) -> bool:
-    deviation = (percent * (100 - percent) / SAMPLES) ** 0.5
-    return bool(abs(share - percent) <= DEVIATIONS * deviation)
 
 
 def test_weights_are_measured_in_each_pod_and_promote_ends_each_pause(

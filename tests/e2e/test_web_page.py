@@ -6,8 +6,8 @@ from pathlib import Path
 
 from playwright.sync_api import expect
 
+from tests.e2e.commands import plugin
 from tests.e2e.manifests import GO, Options
-from tests.e2e.test_kubectl_plugin import plugin
 from tests.e2e.web_page import web_page
 from tests.e2e.workload import Workload, response
 from tests.functional.kubectl.plugin import PLUGIN

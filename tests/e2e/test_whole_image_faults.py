@@ -2,13 +2,12 @@
 
 from functools import partial
 
+from tests.e2e.app_images import panicking_image
+from tests.e2e.commands import plugin
+from tests.e2e.followed_image import is_held
+from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.node import processes_of
-from tests.e2e.test_followed_image import is_held
-from tests.e2e.test_fresh_settings import put
-from tests.e2e.test_operator_killed import kill_leader
-from tests.e2e.test_reporting import panicking_image
-from tests.e2e.test_restart import plugin
 from tests.e2e.whole_image import (
     SECONDS,
     assert_same_and_always_ready,
@@ -98,12 +97,12 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
 
 
 def test_new_configuration_comes_without_the_twin_and_stays_with_the_next_image(namespace, images):
-    put(namespace, "ConfigMap", "level", LEVEL="one")
+    namespace.put("ConfigMap", "level", LEVEL="one")
     reads = {"envFrom": [{"configMapRef": {"name": "level"}}]}
     pod = deployed(namespace, release(images, "0", "v2"), app=reads)
     set_image(namespace, release(images, "1", "v4"))
     until_upgraded(namespace)
-    put(namespace, "ConfigMap", "level", LEVEL="two")
+    namespace.put("ConfigMap", "level", LEVEL="two")
     plugin(namespace, "restart", "web")
     plugin(namespace, "status", "web", "--wait")
     assert (response(pod), response(pod, "/env?LEVEL")) == ("v4", "two")

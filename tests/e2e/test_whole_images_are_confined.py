@@ -11,8 +11,7 @@ from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options
-from tests.e2e.namespace import Namespace
-from tests.e2e.test_operator_is_confined import AS_OPERATOR
+from tests.e2e.namespace import AS_OPERATOR, Namespace
 
 KINDS = ("Deployment", "StatefulSet", "DaemonSet")
 ONE, TWO = (f"@sha256:{digit * 64}" for digit in "12")

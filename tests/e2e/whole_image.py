@@ -6,9 +6,9 @@ from dataclasses import replace
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import Entry, program
 from tests.e2e import manifests
+from tests.e2e.followed_image import is_held, raw
 from tests.e2e.manifests import GO, MOVE, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
-from tests.e2e.test_followed_image import is_held, raw
 
 WHOLE = {"source": {"oci": {"scope": "Image"}}}
 SECONDS = 180.0  # of one upgrade, on a busy machine
