@@ -13,7 +13,7 @@ from hotupgrade_operator.analysis.evaluation import STABLE, UPDATE
 from hotupgrade_operator.analysis.queries import VARIABLES
 from hotupgrade_operator.validation.spec import spec_problem
 from tests.unit.kubectl.linted import of_text
-from tests.unit.world import GOOD, spec
+from tests.worlds.world import GOOD, spec
 
 PAGE = (Path(__file__).resolve().parents[2] / "docs/analysis.md").read_text()
 

@@ -8,7 +8,7 @@ from hotupgrade_operator.kube.scaled_object import PAUSED
 from tests.admission import Policy
 from tests.chart import Object
 from tests.contract.test_operators_rollouts_are_confined import policy, refusals
-from tests.unit.autoscaled_world import decoded, horizontal, patched, scaled
+from tests.worlds.autoscaled_world import decoded, horizontal, patched, scaled
 
 MIN = {"scaleUp": {"selectPolicy": "Min"}}
 OBJECTS = {

@@ -10,7 +10,7 @@ from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.replica_set_templates import changed_replica_sets
 from tests.admission import Policy, Request
 from tests.chart import NAMESPACE, Object, objects
-from tests.unit.test_hold import changed, deployment, held_by_field, replica_set
+from tests.worlds.held_workloads import changed, deployment, held_by_field, replica_set
 
 OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
 HOT = {LABEL_NAME: "web"}

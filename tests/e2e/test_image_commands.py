@@ -17,7 +17,7 @@ from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import OPERATOR_USER, Namespace
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.workload import response
-from tests.unit.world import world
+from tests.worlds.world import world
 
 LISTEN = f":{PORT}"
 

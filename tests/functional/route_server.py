@@ -9,7 +9,7 @@ from aiohttp import web
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.resource import Resource
 from tests.functional.launcher_process import free_port
-from tests.unit.routed_world import Object, apply
+from tests.worlds.routed_world import Object, apply
 
 CORE = "/api/v1/namespaces/{namespace}/services"
 CUSTOM = "/apis/{group}/v1/namespaces/{namespace}/{plural}"

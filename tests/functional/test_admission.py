@@ -30,7 +30,7 @@ from hotupgrade_operator.kube.quantity import parse_quantity
 from hotupgrade_operator.validation.accepted_spec import encode_spec
 from tests.functional.launcher_process import launcher_binary
 from tests.functional.operator_parts import embedded_api, settings, until
-from tests.unit.world import spec
+from tests.worlds.world import spec
 
 NAME = "hotupgrade-operator.system.svc"
 

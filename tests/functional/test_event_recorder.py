@@ -5,7 +5,7 @@ import pytest
 from hotupgrade_operator.clients.event_recorder import EventRecorder
 from hotupgrade_operator.kube.event import Event
 from tests.functional.operator_parts import Trouble, embedded_api
-from tests.unit.world import NOW
+from tests.worlds.world import NOW
 
 
 @pytest.mark.parametrize("trouble", [Trouble(silent={"events"}), Trouble(denied={"events"})])

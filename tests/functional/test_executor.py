@@ -22,7 +22,7 @@ from hotupgrade_operator.model.actions import PublishRevision, RollBack
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.traffic.controller import RouteController
 from tests.functional.operator_parts import embedded_api, settings, until
-from tests.unit.world import pod, world
+from tests.worlds.world import pod, world
 
 KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
 

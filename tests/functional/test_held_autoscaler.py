@@ -8,7 +8,7 @@ from hotupgrade_demo.manifests import NAME, hot_upgrade
 from hotupgrade_demo.pods import NAMESPACE
 from hotupgrade_demo.scenario import Scenario
 from tests.functional.test_operator_killed import quiet
-from tests.unit.autoscaled_world import Object, scaled, scales
+from tests.worlds.autoscaled_world import Object, scaled, scales
 
 SETTINGS = {"AUTOSCALING": "true"}
 

@@ -13,7 +13,7 @@ from hotupgrade_demo.deployment_controller import DeploymentController
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.held_rollout import HeldRollout
 from tests.functional.operator_parts import embedded_api
-from tests.unit.test_hold import deployment, held_by_field, images, replica_set
+from tests.worlds.held_workloads import deployment, held_by_field, images, replica_set
 
 Object = dict[str, Any]
 

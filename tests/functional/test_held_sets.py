@@ -6,7 +6,7 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.revision_label_writer import RevisionLabelWriter
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH
 from tests.functional.operator_parts import embedded_api
-from tests.unit.test_hold import HELD, changed, revision
+from tests.worlds.held_workloads import HELD, changed, revision
 
 OWNED = {"labels": {"app": "web"}, "ownerReferences": [{"uid": "u"}]}
 

@@ -26,7 +26,7 @@ from hotupgrade_operator.traffic.controller import RouteController
 from hotupgrade_operator.validation.accepted_spec import encode_spec
 from tests.functional.launcher_process import free_port
 from tests.functional.operator_parts import embedded_api, query_runner, settings, until
-from tests.unit.world import spec
+from tests.worlds.world import spec
 
 HASH = "5d4f8c7b9d"
 RUNNING = {"phase": "Running", "podIP": "127.0.0.1"}

@@ -19,9 +19,9 @@ from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.orphans import OrphanCleanup
 from hotupgrade_operator.kube.enlargement import ANNOTATION, Enlargement, enlarge
 from tests.functional.operator_parts import embedded_api, until
-from tests.unit.resized_world import container
-from tests.unit.twin_world import launchers
-from tests.unit.world import NOW, pod
+from tests.worlds.resized_world import container
+from tests.worlds.twin_world import launchers
+from tests.worlds.world import NOW, pod
 
 NEW = "0123456789abcdef"
 TWIN_NOTES = {

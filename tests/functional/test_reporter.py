@@ -22,7 +22,7 @@ from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.status.render import render
 from tests.functional.operator_parts import embedded_api, new_reporter, until
 from tests.receiver import SIGNING_SECRET, receiver
-from tests.unit.world import BAD, GOOD, World, spec, world
+from tests.worlds.world import BAD, GOOD, World, spec, world
 
 WAITS = Strategy(steps=[Step(set_pods=1), Step(pause=Pause())])
 

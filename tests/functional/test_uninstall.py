@@ -14,10 +14,10 @@ from hotupgrade_demo.manifests import KUBECONFIG, OPERATOR
 from hotupgrade_operator.kube.enlargement import ANNOTATION, enlarge
 from tests.functional.launcher_process import free_port
 from tests.functional.test_admission import put_hot_upgrade
-from tests.unit.autoscaled_world import horizontal
-from tests.unit.resized_world import container
-from tests.unit.test_hold import deployment
-from tests.unit.world import NOW
+from tests.worlds.autoscaled_world import horizontal
+from tests.worlds.held_workloads import deployment
+from tests.worlds.resized_world import container
+from tests.worlds.world import NOW
 
 
 async def asked(

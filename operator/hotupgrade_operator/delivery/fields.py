@@ -38,14 +38,14 @@ _SAME_CONTAINER = NoConcern("the new process inherits it from the container")
 _CONTROLLER = NoConcern("the workload's controller goes on creating and deleting pods by it")
 _AVAILABLE = NoConcern("no pod becomes unavailable")
 _SURGE = NoConcern("no pod is added; the HotUpgrade's strategy limits the second processes")
-_NOT_HELD = Honoured("unit/test_hold.py")
+_NOT_HELD = Honoured("unit/operator/admission/test_hold.py")
 _NOT_INJECTED = Checked("no_launcher")
 _LASTING = Checked("lasting_volumes")
 _SETTINGS = Honoured("e2e/test_fresh_settings.py")
 _COMPARED = Checked("required_restart", "e2e/test_image_contents.py")
-_PROBED = Honoured("unit/test_default_probes.py")
+_PROBED = Honoured("unit/operator/kube/test_default_probes.py")
 _ASKED = Checked("probes", "functional/agent/test_grpc_and_exec_probes.py")
-_STOPPED = Checked("termination", "unit/test_termination.py")
+_STOPPED = Checked("termination", "unit/operator/delivery/test_termination.py")
 _WORKLOAD: Mapping[str, Verdict] = {
     "template": _PARTS,
     "selector": _CONTROLLER,
@@ -88,7 +88,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "resourceClaims": Checked("devices"),
         "hostNetwork os restartPolicy": _NOT_INJECTED,
         "runtimeClassName": Checked("not_capable"),
-        "resources": Checked("no_memory", "unit/test_pod_memory.py"),
+        "resources": Checked("no_memory", "unit/operator/clients/test_pod_memory.py"),
         "imagePullSecrets": Honoured("e2e/test_images.py"),
         "terminationGracePeriodSeconds": _STOPPED,
         "activeDeadlineSeconds ephemeralContainers": NoConcern("a template may not have it"),
@@ -131,7 +131,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     "Lifecycle": {
         "postStart": Checked("post_start"),
         "preStop": _PARTS,
-        "stopSignal": Checked("stop_signal", "unit/test_image_process.py"),
+        "stopSignal": Checked("stop_signal", "unit/operator/delivery/test_image_process.py"),
     },
     "LifecycleHandler": {  # of preStop
         "sleep": Honoured("test_sleep_delays_the_stop_signal"),

@@ -9,7 +9,7 @@ import pytest
 
 from hotupgrade_demo.kinds import kind_of
 from tests.functional.kubectl.web_page import Guarded, put_pods, put_state, served
-from tests.unit.analysed_upgrade import NEW
+from tests.worlds.analysed_upgrade import NEW
 
 LIST, WEB = "/api/hotupgrades", "/api/hotupgrades/shop/web"
 

@@ -9,7 +9,7 @@ from playwright.async_api import async_playwright, expect
 from hotupgrade_demo.kinds import kind_of
 from tests import chromium
 from tests.functional.kubectl.web_page import Guarded, put_pods, put_state, served
-from tests.unit.analysed_upgrade import NEW
+from tests.worlds.analysed_upgrade import NEW
 
 MARKUP = '<img src="/x" onerror="document.title=1"><b>bold</b>'
 # The texts whose contrast is below 4.5:1: https://www.w3.org/TR/WCAG22/#contrast-minimum

@@ -12,7 +12,7 @@ from hotupgrade_demo.kinds import kind_of
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Object, Plugin, linted
 from tests.functional.operator_parts import until
 from tests.manifest_texts import WHOLE
-from tests.unit import gateway_world
+from tests.worlds import gateway_world
 
 
 @pytest.mark.parametrize(

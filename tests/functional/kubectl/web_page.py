@@ -19,9 +19,9 @@ from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.commands.dashboard_options import Dashboard
 from hotupgrade_kubectl.dashboard.server import serving
 from tests.functional.kubectl.plugin import Front, Plugin
-from tests.unit.analysed_upgrade import NEW
 from tests.unit.kubectl import seen
 from tests.unit.kubectl.states import STATES, stored
+from tests.worlds.analysed_upgrade import NEW
 
 
 @dataclass

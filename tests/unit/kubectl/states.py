@@ -9,9 +9,9 @@ import msgspec
 from hotupgrade_api.resource import Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.analysis.evaluation import Outcome
-from tests.unit.analysed_upgrade import MEASURE, watched
-from tests.unit.restart_world import restart_world
-from tests.unit.world import BAD, GOOD, World, spec, world
+from tests.worlds.analysed_upgrade import MEASURE, watched
+from tests.worlds.restart_world import restart_world
+from tests.worlds.world import BAD, GOOD, World, spec, world
 
 
 def stored(w: World, name: str = "web") -> dict[str, Any]:

@@ -1,0 +1,157 @@
+"""The script that we ship for Argo CD, run on statuses that the operator writes."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+
+from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy
+from hotupgrade_operator.kube.workload import Container, Workload
+from tests.unit.deploy.argocd import ROOT, run, shipped
+from tests.worlds.followed_image import rejected
+from tests.worlds.image_world import from_image, image_world
+from tests.worlds.world import BAD, GOOD, World, spec, world
+
+RECORDED = ROOT / "tests/contract/released/8e48dcb/documents/HotUpgrade.json"
+
+
+def health(resource: object) -> tuple[str, str]:
+    found = run(shipped("health"), resource)
+    return found.status, found.message
+
+
+def of(w: World) -> tuple[str, str]:
+    return health({"metadata": {"generation": w.seen.generation}, "status": w.stored})
+
+
+def test_nothing_is_known_before_the_operator_has_looked() -> None:
+    unseen = ("Progressing", "the operator has not seen the spec as it is now")
+    assert health({"metadata": {"generation": 1}}) == unseen
+    w = world(None)
+    w.settle()
+    assert of(w)[0] == "Healthy"
+    w.apply(spec(GOOD))
+    assert of(w) == unseen
+
+
+def test_upgrade_progresses_until_every_pod_has_it() -> None:
+    w = world(GOOD)
+    w.reconcile()
+    w.reconcile()
+    assert of(w) == ("Progressing", "Upgrading: 0 of 4 pods run 2")
+    w.settle()
+    assert of(w) == ("Healthy", "Upgraded: 4 of 4 pods run 2")
+
+
+def test_upgrade_that_waits_for_a_person_is_suspended() -> None:
+    w = world(None)
+    w.apply(spec(GOOD, strategy=Strategy(steps=[Step(set_pods=1), Step(pause=Pause())])))
+    w.settle()
+    status, message = of(w)
+    assert status == "Suspended"
+    assert message.startswith("Paused: 1 of 4 pods run 2; step 2 of 2")
+    w = world(None)
+    w.apply(spec(GOOD, paused=True))
+    w.settle()
+    assert of(w)[0] == "Suspended"
+
+
+def test_version_that_was_taken_back_is_degraded_and_says_why() -> None:
+    w = world(BAD)
+    w.settle()
+    status, message = of(w)
+    assert status == "Degraded"
+    assert message.startswith("ProbeFailed: ")
+    assert "status is 'DOWN'" in message
+
+
+def test_spec_that_is_refused_is_degraded() -> None:
+    """Also where there are no pods yet: no later wave mends it."""
+    no_such_metric = Step(analysis=StepAnalysis(metrics=["errors"]))
+    for pods in (0, 4):
+        w = world(None, pods=pods)
+        w.apply(spec(GOOD, strategy=Strategy(steps=[no_such_metric])))
+        w.settle()
+        status, message = of(w)
+        assert status == "Degraded"
+        assert message.startswith("InvalidSpec: ")
+
+
+@pytest.mark.parametrize(
+    "workload", [Workload(found=False), Workload(replicas=0), Workload()], ids=str
+)
+def test_what_comes_in_a_later_wave_is_not_waited_for(workload: Workload) -> None:
+    """The HotUpgrade is applied first: a sync that waited for its pods would never make them."""
+    w = world(GOOD, pods=0)
+    w.seen = replace(w.seen, workload=workload)
+    w.settle()
+    assert of(w)[0] == "Healthy"
+
+
+@pytest.mark.parametrize(("replicas", "reason"), [(3, "NoPods"), (0, "ScaledToZero")])
+@pytest.mark.parametrize("command", [(), ("server",), ("/app/server",)], ids=str)
+def test_image_is_checked_by_the_pods_of_a_later_wave(
+    replicas: int, reason: str, command: tuple[str, ...]
+) -> None:
+    w = image_world(from_image(path=""))
+    later = w.seen
+    before = Workload(replicas=replicas, containers=(Container("web", command=command),))
+    w.seen = replace(later, pods=(), workload=before)
+    w.settle()
+    assert of(w)[0] == "Healthy"
+    assert w.condition("Ready") == ("False", reason)
+    assert w.condition("Reconciling")[0] == str(replicas > 0)
+    assert not w.seen.status.accepted_spec, "nothing has checked the image"
+    assert not w.seen.status.fallback_revision, "so no pod boots it"
+    w.seen = replace(w.seen, pods=later.pods, workload=later.workload)
+    w.reconcile()
+    assert w.condition("Ready") == ("False", "ResolvingImage")
+    assert of(w)[0] == "Progressing"
+    w.settle()
+    assert of(w)[1].startswith("Upgraded: ")
+
+
+def test_version_that_was_taken_back_does_not_keep_the_next_image_from_its_pods() -> None:
+    w = world(BAD)
+    w.settle()
+    w.seen = replace(w.seen, pods=(), workload=Workload(replicas=0))
+    w.apply(spec(from_image()))
+    w.settle()
+    assert of(w)[0] == "Healthy"
+    assert w.condition("Stalled")[0] == "False"
+
+
+@pytest.mark.parametrize(
+    "artifact",
+    [from_image(path="server"), msgspec.structs.replace(from_image(path=""), replaces="server")],
+)
+def test_path_that_no_later_wave_mends_is_degraded(artifact: Artifact) -> None:
+    w = world(artifact, pods=0)
+    w.settle()
+    assert of(w)[0] == "Degraded"
+
+
+def test_image_does_not_hide_that_pods_cannot_be_created() -> None:
+    w = world(from_image(), pods=0)
+    w.seen = replace(w.seen, workload=Workload(creation_failure="exceeded quota"))
+    w.settle()
+    assert w.condition("Ready") == ("False", "PodCreationFailed")
+
+
+def test_status_of_a_release_is_understood() -> None:
+    assert health(msgspec.json.decode(RECORDED.read_bytes()))[0] == "Healthy"
+
+
+@pytest.mark.parametrize(
+    ("kind", "annotations", "expected"),
+    [
+        ("Deployment", {}, "Healthy"),
+        ("StatefulSet", {"argocd.argoproj.io/sync-wave": "-1"}, "Healthy"),
+        ("StatefulSet", {}, "Degraded"),
+    ],
+)
+def test_a_rejected_image_does_not_keep_the_next_one_from_a_later_wave(kind, annotations, expected):
+    w = rejected()
+    metadata = {"generation": w.seen.generation, "annotations": annotations}
+    follows = {"workloadRef": {"kind": kind}, "artifact": {"source": {"oci": {}}}}
+    assert health({"metadata": metadata, "spec": follows, "status": w.stored})[0] == expected

@@ -1,0 +1,340 @@
+"""One table of workloads: the plan, the status, lint and enable agree on each."""
+
+import json
+from dataclasses import dataclass, field, replace
+
+import msgspec
+import pytest
+import yaml
+
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.handoff import Handoff, Overlap
+from hotupgrade_api.health import Grpc, Health
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
+from hotupgrade_kubectl.lint import enabling, pods
+from hotupgrade_kubectl.lint.pod_fields import Template
+from hotupgrade_operator.controller.agent_commands import upgrade_command
+from hotupgrade_operator.delivery.table import delivery
+from hotupgrade_operator.delivery.way import Facts, Way
+from hotupgrade_operator.kube.field_names import changed_fields
+from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.model.actions import Promote, SetWeight, StartUpgrade
+from tests.unit.kubectl.linted import of_text
+from tests.worlds.image_world import image_world
+from tests.worlds.world import BAD, GOOD, spec, world
+
+
+@dataclass(frozen=True)
+class Case:
+    """obstacle: the field that makes it roll; empty if it goes hot."""
+
+    obstacle: str
+    app: dict = field(default_factory=dict)
+    pod: dict = field(default_factory=dict)
+    top: dict = field(default_factory=dict)
+    kind: str = "Deployment"
+    handoff: dict = field(default_factory=dict)
+    mode: str = "ReadWriteOnce"  # of the claim
+
+    def manifest(self):
+        app = {"name": "web", "image": "app:1", "command": ["/app/server"], **self.app}
+        labels = {LABEL_NAME: "web"}
+        template = {"metadata": {"labels": labels}, "spec": {"containers": [app], **self.pod}}
+        whole = {"selector": {"matchLabels": labels}, "template": template, **self.top}
+        return kubernetes_object("apps/v1", self.kind, whole)
+
+    def written_spec(self):
+        return {**enabling.new_spec(self.kind, "web"), "handoff": self.handoff, "strategy": {}}
+
+    def facts(self):
+        workload = read_workload(json.dumps(self.manifest()).encode(), self.kind)
+        wanted = msgspec.convert(self.written_spec(), HotUpgradeSpec)
+        return Facts(wanted, replace(workload, claims={"web": (self.mode,)}))
+
+    def world(self, artifact=None):
+        facts = self.facts()
+        w = image_world(facts.spec.artifact)
+        wanted = msgspec.structs.replace(facts.spec, artifact=artifact or facts.spec.artifact)
+        w.seen = replace(w.seen, spec=wanted, workload=facts.workload)
+        return w
+
+
+def kubernetes_object(version, kind, whole):
+    return {"apiVersion": version, "kind": kind, "metadata": {"name": "web"}, "spec": whole}
+
+
+def volume(obstacle, source, mount=None, **more):
+    mounts = {"volumeMounts": [{"name": "data", "mountPath": "/data", **(mount or {})}]}
+    pod = {"volumes": [{"name": "data", **source}], **more.pop("pod", {})}
+    return Case(obstacle, mounts | more.pop("app", {}), pod, **more)
+
+
+def init(**more):
+    mounts = [{"name": "data", "mountPath": "/out"}]
+    return {"initContainers": [{"name": "init", "image": "tools", "volumeMounts": mounts, **more}]}
+
+
+DATA = "volumeMounts[name=data]"
+CLAIM = {"persistentVolumeClaim": {"claimName": "web"}}
+HOST, EMPTY, NFS = {"hostPath": {"path": "/srv"}}, {"emptyDir": {}}, {"nfs": {"path": "/"}}
+RECREATE = {"strategy": {"type": "Recreate"}}
+NO_SURGE = {"strategy": {"rollingUpdate": {"maxSurge": "0%"}}}
+SURGE = {"updateStrategy": {"rollingUpdate": {"maxSurge": 1}}}
+TEMPLATES = {"volumeClaimTemplates": [{"metadata": {"name": "data"}}], "replicas": 3}
+GPU = {"resources": {"limits": {"nvidia.com/gpu": 1}}}
+ALLOW, NGINX = {"overlap": "Allow"}, {"mode": "Signal", "signal": {"profile": "Nginx"}}
+POST_START = {"lifecycle": {"postStart": {"exec": {"command": ["./prepare"]}}}}
+CONFIGURED = [{"configMapRef": {"name": "settings"}}]
+LOAD_BALANCER = [{"conditionType": "target-health.elbv2.k8s.aws/web"}]
+PING = {"readinessProbe": {"exec": {"command": ["redis-cli", "ping"]}}}
+PRE_STOP = {"lifecycle": {"preStop": {"exec": {"command": ["nginx", "-s", "quit"]}}}}
+CASES = {
+    "plain": Case(""),
+    "no surge": Case("", top=NO_SURGE),
+    "set without a volume": Case("", kind="StatefulSet"),
+    "Never": Case("spec.handoff.overlap", handoff={"overlap": "Never"}),
+    "Recreate": Case("spec.strategy.type", top=RECREATE),
+    "Recreate, Allow": Case("", top=RECREATE, handoff=ALLOW),
+    "Recreate, own hand-over": Case("", top=RECREATE, handoff=NGINX),
+    "claim of one pod": volume(DATA, CLAIM, mode="ReadWriteOncePod", top={"replicas": 2}),
+    "claim of one node": volume(DATA, CLAIM),
+    "claim of one node, Allow": volume("", CLAIM, handoff=ALLOW),
+    "claim that replicas share": volume("", CLAIM, top={"replicas": 2}),
+    "claim of many": volume("", CLAIM, mode="ReadWriteMany"),
+    "claim of many, no surge": volume(DATA, CLAIM, mode="ReadWriteMany", top=NO_SURGE),
+    "claim of many, in a set": volume(DATA, CLAIM, mode="ReadWriteMany", kind="StatefulSet"),
+    "folder of each pod": volume(DATA, NFS, {"subPathExpr": "$(POD)"}),
+    "read-only mount": volume("", CLAIM, {"readOnly": True}),
+    "read-only source": volume("", {"csi": {"driver": "secrets", "readOnly": True}}),
+    "claim of a sidecar": Case("", pod={"volumes": [{"name": "data", **CLAIM}]}),
+    "claim template": volume(DATA, EMPTY, kind="StatefulSet", top=TEMPLATES),
+    "NFS": volume("", NFS),
+    "disk": volume(DATA, {"iscsi": {"lun": 0}}),
+    "hostPath": volume(DATA, HOST, kind="DaemonSet"),
+    "hostPath, surge": volume("", HOST, kind="DaemonSet", top=SURGE),
+    "hostPath, hostPort": volume(DATA, HOST, app={"ports": [{"containerPort": 1, "hostPort": 1}]}),
+    "socket of the node": volume("", {"hostPath": {"type": "Socket"}}, kind="DaemonSet"),
+    "device of the node": volume(DATA, {"hostPath": {"type": "CharDevice"}}),
+    "emptyDir": volume("", EMPTY),
+    "ConfigMap": volume("", {"configMap": {"name": "settings"}}, kind="StatefulSet"),
+    "gitRepo": volume("gitRepo", {"gitRepo": {"repository": "web"}}),
+    "pulled image": volume("image.pullPolicy", {"image": {"pullPolicy": "Always"}}),
+    "grpc probe": Case("", {"readinessProbe": {"grpc": {"port": 80}}}),
+    "client as probe": Case("", PING),
+    "client as probe, own hand-over": Case("readinessProbe.exec", PING, handoff=NGINX),
+    "file as probe": Case("startupProbe", {"startupProbe": {"exec": {"command": ["cat", "/up"]}}}),
+    "other host": Case("livenessProbe", {"livenessProbe": {"tcpSocket": {"port": 1, "host": "a"}}}),
+    "preStop": Case("lifecycle.preStop.exec", PRE_STOP),
+    "preStop, Ignore": Case("", PRE_STOP, handoff={"podTermination": "Ignore"}),
+    "preStop sleep": Case("", {"lifecycle": {"preStop": {"sleep": {"seconds": 5}}}}),
+    "grace period": Case("", pod={"terminationGracePeriodSeconds": 300}),
+    "days of grace": Case("GracePeriod", pod={"terminationGracePeriodSeconds": 200_000}),
+    "GPU": Case("nvidia.com/gpu", GPU),
+    "GPU, Allow": Case("", GPU, handoff=ALLOW),
+    "claimed device": Case("resources.claims", {"resources": {"claims": [{"name": "gpu"}]}}),
+    "block device": Case("volumeDevices", {"volumeDevices": [{"name": "disk"}]}),
+    "postStart, Allow": Case("lifecycle.postStart.exec", POST_START, handoff=ALLOW),
+    "SCTP": Case("containerPort=9", {"ports": [{"containerPort": 9, "protocol": "SCTP"}]}),
+    "gate": Case("readinessGates", pod={"readinessGates": [{"conditionType": "smoke-test"}]}),
+    "gate of a load balancer": Case("", pod={"readinessGates": LOAD_BALANCER}),
+    "init container": volume("", EMPTY, pod=init()),
+    "configured init container": volume("initContainers", EMPTY, pod=init(envFrom=CONFIGURED)),
+    "shared /tmp": volume("", EMPTY, {"mountPath": "/tmp"}, pod=init(envFrom=CONFIGURED)),
+    "later field": Case("", {"checkpoint": {}}),
+}
+each_case = pytest.mark.parametrize("case", CASES.values(), ids=CASES)
+
+
+def starts(w):
+    return [each for each in w.reconcile().actions if isinstance(each, StartUpgrade)]
+
+
+@each_case
+@pytest.mark.parametrize("named", [True, False], ids=["named", "followed"])
+def test_release_rolls_exactly_if_the_status_names_an_obstacle(case, named):
+    w = case.world(GOOD if named else None)
+    if not named:
+        w.settle(rounds=2)
+        w.set_image("app:2")
+    w.settle(rounds=10)
+    assert len(w.rolls) + w.releases.count(False) == bool(case.obstacle)
+    assert (w.revisions() == {"image"}) == bool(case.obstacle)
+    assert w.condition("Preflight")[0] == str(not case.obstacle)
+    assert case.obstacle in w.message("Preflight")
+    assert case.obstacle in w.seen.status.upgrades[-1].message
+
+
+@each_case
+def test_lint_and_enable_say_the_same(case):
+    objects = [
+        case.manifest(),
+        kubernetes_object("hotupgrade.io/v1alpha1", "HotUpgrade", case.written_spec()),
+        kubernetes_object("v1", "PersistentVolumeClaim", {"accessModes": [case.mode]}),
+    ]
+    linted = [each.message for each in of_text(yaml.safe_dump_all(json.loads(json.dumps(objects))))]
+    facts, template = case.facts(), msgspec.convert(objects[0]["spec"]["template"], Template)
+    record = pods.injection_record(template, facts.spec)
+    told = enabling.what_goes_hot(template, facts.spec, record, delivery(facts))
+    for lines, words in ((linted, "no release goes hot"), (told, "every image gets a rolling")):
+        found = [case.obstacle in line for line in lines if words in line]
+        assert found == ([True] if case.obstacle else [])
+    assert any("Goes hot" in line for line in told) == (not case.obstacle)
+
+
+@pytest.mark.parametrize(
+    ("name", "words"), [("emptyDir", "/data (emptyDir)"), ("later field", "Container.checkpoint")]
+)
+def test_preflight_warns(name, words):
+    w = CASES[name].world()
+    w.settle(rounds=2)
+    assert w.condition("Preflight") == ("True", "Warnings")
+    assert words in w.message("Preflight")
+
+
+@pytest.mark.parametrize(("name", "way"), [("later", Way.ROLLING), ("replicas", Way.SIDE_BY_SIDE)])
+def test_change_of_an_unknown_field_rolls(name, way):
+    before, after = (Case("", top={name: value}) for value in (1, 2))
+    changed = changed_fields(before.manifest(), after.manifest())
+    assert delivery(replace(after.facts(), changed=changed)).way is way
+
+
+def test_template_that_cannot_be_read_rolls():
+    assert "spec.template" in delivery(volume("", {"later": True}).facts()).why_not_hot
+
+
+def test_claim_that_was_not_looked_up_is_a_warning_and_a_missing_one_an_obstacle():
+    facts = CASES["claim of many"].facts()
+    unread, missing = (
+        delivery(replace(facts, workload=replace(facts.workload, claims=claims)))
+        for claims in (None, {})
+    )
+    assert "claim web" in unread.warnings[0].message
+    assert missing.way is Way.ROLLING
+
+
+def test_status_names_the_field_for_an_image_that_was_not_held():
+    w = CASES["Recreate"].world()
+    w.settle(rounds=2)
+    w.roll_out("app:2")
+    w.reconcile()
+    while w.roll_one():
+        w.reconcile()
+    w.settle(rounds=2)
+    assert (w.condition("Ready"), w.rolls) == (("True", "Upgraded"), [])
+    assert "app:2 could not come hot: spec.strategy.type is Recreate" in w.message("Ready")
+
+
+def test_rolled_image_is_not_stable_before_a_pod_is_ready():
+    w = CASES["Recreate"].world()
+    w.settle(rounds=2)
+    w.roll_out("app:2")
+    w.reconcile()
+    while w.roll_one():
+        pass
+    for ready, stable in ((False, "1"), (True, "2")):
+        for pod in w.seen.pods:
+            w.put(msgspec.structs.replace(pod, ready=ready))
+        w.settle(rounds=2)
+        status = w.seen.status
+        assert (status.stable_name, status.stable_version) == (stable, stable)
+        assert status.stable_images[-1].ref == f"app:{stable}"
+        assert (status.upgrades[-1].result == "Stable") == ready
+        assert w.condition("Ready")[0] == str(ready)
+
+
+NEVER = Handoff(overlap=Overlap.NEVER)
+
+
+def test_hot_only_keeps_the_old_version():
+    w = world(GOOD, handoff=NEVER, strategy=Strategy(type=StrategyType.HOT_ONLY))
+    w.settle()
+    assert (w.revisions(), w.rolls, w.condition("Stalled")) == (
+        {"image"},
+        [],
+        ("True", "NoOverlap"),
+    )
+
+
+def test_restart_starts_no_second_process():
+    w = CASES["claim template"].world()
+    w.settle(rounds=2)
+    w.request("restart/1")
+    assert starts(w) + starts(w) == []
+    assert len(w.rolls) == 1
+
+
+def test_rollback_starts_no_second_process_in_an_unready_pod():
+    w = world(BAD, handoff=NEVER)
+    for _ in range(6):
+        assert starts(w) == []
+        w.roll_one()
+        w.wait(400)
+    assert w.seen.status.rejected_revision
+    assert len(w.rolls) == 2
+
+
+def test_pods_leave_a_rejected_image_that_came_hot_before_its_obstacle_was_known():
+    w = Case("").world()
+    w.settle(rounds=2)
+    w.set_image("app:2")
+    w.settle(rounds=2)
+    assert len(w.revisions()) == 2
+    w.change_workload(template=Case("", POST_START).facts().template)
+    w.request("abort/1")
+    w.settle(rounds=6)
+    assert (w.revisions(), w.rolls) == ({"image"}, [])
+
+
+def test_command_in_the_message_rolls_a_version_that_did_not_start():
+    w = Case("").world()
+    w.settle(rounds=2)
+    w.set_image("app:2")
+    w.reconcile()
+    w.run_containers()
+    (start,) = starts(w)
+    w.progress(w.find(start.pod.name), state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED)
+    w.settle(rounds=3)
+    patch = json.loads(w.message("Ready").partition("--patch '")[2].partition("'")[0])
+    w.apply(spec(w.seen.spec.artifact, handoff=msgspec.convert(patch["spec"]["handoff"], Handoff)))
+    w.reconcile()
+    while w.roll_one():
+        w.reconcile()
+    w.settle(rounds=3)
+    assert (w.condition("Ready"), w.image) == (("True", "Upgraded"), "app:2")
+
+
+def test_min_ready_seconds_lengthen_the_first_wave_and_the_window():
+    w = Case("", top={"minReadySeconds": 300}).world(GOOD)
+    w.apply(spec(GOOD, strategy=Strategy(early_start=EarlyStart())))
+    assert upgrade_command(starts(w)[0], w.seen).handoff.rollback_window_seconds == 300
+
+    def after(seconds, kind):
+        w.wait(seconds)
+        count = 0
+        for _ in range(6):
+            w.finish()
+            count += sum(isinstance(each, kind) for each in w.reconcile().actions)
+        return count
+
+    assert [after(seconds, SetWeight) for seconds in (0, 299, 1)] == [1, 0, 2]
+    assert [after(seconds, Promote) for seconds in (299, 1)] == [0, 3]
+
+
+@pytest.mark.parametrize(
+    ("is_current", "health", "of_pod", "obstacle"),
+    [
+        (False, Health(), {"probe_note": "a readiness probe of kind grpc"}, "readinessProbe"),
+        (False, Health(), {"probe_note": "the container has no readiness probe: ports"}, ""),
+        (False, Health(grpc=Grpc(port=1)), {}, "spec.health.grpc"),
+        (True, Health(), {"liveness_note": "it calls a sidecar"}, "livenessProbe"),
+        (True, Health(grpc=Grpc(port=1)), {"liveness_note": "it calls a sidecar"}, ""),
+    ],
+)
+def test_pod_whose_agent_cannot_send_a_probe_is_replaced(is_current, health, of_pod, obstacle):
+    w = world(GOOD, pods=1, health=health)
+    w.put(msgspec.structs.replace(w.find("web-0"), **of_pod))
+    w.change(w.find("web-0"), all_probes=is_current)
+    w.reconcile()
+    assert (bool(w.started), w.condition("Fallback")[0]) == (not obstacle, str(bool(obstacle)))
+    assert obstacle in w.message("Fallback")

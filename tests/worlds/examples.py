@@ -1,0 +1,45 @@
+"""Example artifacts, specs and pods for tests of the operator."""
+
+from datetime import UTC, datetime
+
+import msgspec
+
+from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_api.launcher_messages import Base, LauncherStatus, Mode
+from hotupgrade_api.resource import (
+    Artifact,
+    HotUpgradeSpec,
+    HttpSource,
+    Source,
+    WorkloadRef,
+)
+from hotupgrade_operator.model.observation import PodObservation
+
+NOW = datetime(2026, 1, 1, tzinfo=UTC)
+GOOD = Artifact(source=Source(http=HttpSource(url="http://a/2")), sha256="2" * 64, version="2")
+BAD = Artifact(source=Source(http=HttpSource(url="http://a/3")), sha256="3" * 64, version="3")
+WORKLOAD = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
+
+
+def spec(artifact: Artifact | None, **more: object) -> HotUpgradeSpec:
+    return msgspec.structs.replace(HotUpgradeSpec(workload_ref=WORKLOAD, artifact=artifact), **more)
+
+
+def pod(name: str, image: str = "app:1") -> PodObservation:
+    agent = AgentStatus(
+        pod_uid=name,
+        sequence=0,
+        agent_version="1",
+        base=Base(image=image),
+        launcher=LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, configurable=True),
+        hot_upgrade_uid="u",
+        trust="t",
+    )
+    return PodObservation(
+        name=name, uid=name, agent=agent, revision_label="image", first_image=image
+    )
+
+
+SECOND = msgspec.structs.replace(GOOD, sha256="4" * 64, version="4")
+LAST = msgspec.structs.replace(GOOD, sha256="5" * 64, version="5")
+ARTIFACTS = (None, GOOD, SECOND, BAD)

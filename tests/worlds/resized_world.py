@@ -1,0 +1,100 @@
+"""A simulated cluster whose containers can be resized: the API server, and a kubelet."""
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+import msgspec
+
+from hotupgrade_api.handoff import Handoff, HandoffResources
+from hotupgrade_api.launcher_messages import (
+    LauncherStatus,
+    Mode,
+    ProcessGeneration,
+    ProcessState,
+)
+from hotupgrade_operator.kube.enlargement import Container, enlarge
+from hotupgrade_operator.model.actions import Action, Enlarge, GiveBack, StartUpgrade
+from hotupgrade_operator.model.observation import PodObservation
+from tests.worlds.world import World
+
+MIB = 1 << 20
+RESIZE = Handoff(resources=HandoffResources.RESIZE)
+
+
+def container(requests: str = "100Mi", limits: str = "100Mi", policy: str = "") -> Container:
+    raw = {
+        "name": "web",
+        "resources": {"requests": {"memory": requests}, "limits": {"memory": limits}},
+        "resizePolicy": [{"resourceName": "memory", "restartPolicy": policy}] if policy else [],
+    }
+    return msgspec.convert(raw, Container)
+
+
+@dataclass
+class ResizedWorld(World):
+    """resized: the limit of each resize, in MiB. denied: the API server's answer. pending: the
+    kubelet's answer. busy: it does nothing."""
+
+    resized: list[tuple[str, int]] = field(default_factory=list)
+    denied: str = ""
+    pending: str = ""
+    busy: bool = False
+
+    def carry_out(self, action: Action) -> None:
+        if isinstance(action, Enlarge):
+            self._enlarge(action)
+        elif isinstance(action, GiveBack):
+            found = msgspec.structs.replace(
+                self.find(action.pod.name), enlargement=None, resize_problem=""
+            )
+            self.put(msgspec.structs.replace(found, resize_refused=action.refused))
+            self.set_limit(found, 100)
+        else:
+            if isinstance(action, StartUpgrade):
+                self.run(self.find(action.pod.name), processes=2)
+            super().carry_out(action)
+
+    def _enlarge(self, action: Enlarge) -> None:
+        found = self.find(action.pod.name)
+        if found.enlargement is None:
+            note = enlarge(container(), action.limit_bytes, self.now)
+            found = msgspec.structs.replace(found, enlargement=note, resize_refused=self.denied)
+        self.put(msgspec.structs.replace(found, resize_problem=self.pending))
+        if not (self.denied or self.pending or self.busy):
+            self.set_limit(found, action.limit_bytes // MIB)
+
+    def set_limit(self, of: PodObservation, limit: int) -> None:
+        self.resized.append((of.name, limit))
+        self.launcher(of, memory_limit_bytes=limit * MIB)
+
+    def run(self, of: PodObservation, processes: int) -> None:
+        """So many processes of 60 MiB run in the container."""
+        one = ProcessGeneration(number=1, state=ProcessState.SERVING, rss_bytes=60 * MIB)
+        self.launcher(of, memory_bytes=60 * MIB * processes, generations=[one] * processes)
+
+    def launcher(self, of: PodObservation, **changes: object) -> None:
+        agent = self.find(of.name).agent
+        assert agent is not None
+        assert agent.launcher is not None
+        self.change(of, launcher=msgspec.structs.replace(agent.launcher, **changes))
+
+    def drain(self) -> None:
+        """One process is left where no upgrade runs."""
+        for found in self.seen.pods:
+            if not self.running(found):
+                self.run(found, processes=1)
+
+    def forget(self) -> None:
+        """Another operator takes over."""
+        for found in self.seen.pods:
+            self.put(msgspec.structs.replace(found, resize_refused="", resizing=False))
+
+
+def resized_world(w: World, names: Iterable[str] = ("web-0",)) -> ResizedWorld:
+    """These pods have a limit of 100 MiB, and use 60."""
+    made = ResizedWorld(w.seen)
+    for name in names:
+        empty = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, memory_limit_bytes=100 * MIB)
+        made.change(made.find(name), launcher=empty)
+        made.run(made.find(name), processes=1)
+    return made

@@ -1,0 +1,110 @@
+"""A simulated cluster whose app reads a ConfigMap. Each kubelet notices a change by itself."""
+
+from dataclasses import dataclass, field, replace
+
+import msgspec
+
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.restart import ObjectChanges, RestartOn, Values
+from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.kube.env_expansion import Environment
+from hotupgrade_operator.kube.rollout_hold import Hold
+from hotupgrade_operator.kube.template_settings import TemplateSettings
+from hotupgrade_operator.kube.workload import Container, Workload
+from hotupgrade_operator.model.actions import StartUpgrade
+from tests.worlds.image_world import ImageWorld
+from tests.worlds.world import world
+
+OBJECT = "ConfigMap settings"
+
+
+@dataclass
+class RestartWorld(ImageWorld):
+    content: str = "first"  # in the API server; the app does not start with "broken"
+    mounted: dict[str, str] = field(default_factory=dict)  # by pod; default: "first"
+    tried: dict[str, str] = field(default_factory=dict)  # by pod: at its last restart
+    commands: list[StartUpgrade] = field(default_factory=list)
+    level: str = "info"  # of the template's variable
+
+    def sync(self, *names):
+        """These kubelets update their volumes; default: all."""
+        for pod in self.seen.pods:
+            if pod.name in names or not names:
+                self.mounted[pod.name] = self.content
+                self._report(pod)
+
+    def set_level(self, level, image=""):
+        """As a Helm release: the webhook holds the rollout."""
+        before = self.seen.workload
+        good = before.hold.good_settings if before.hold else TemplateSettings({"LEVEL": self.level})
+        self.level, image = level, image or self.image
+        new = TemplateSettings({"LEVEL": level})
+        self.change_workload(
+            held=True,
+            hold=Hold("web", image, self.image, "", good_settings=good),
+            hold_state="",
+            new_settings=None if new == good else new,
+            containers=(app(image, level),),
+            settings_digest=new.digest,
+        )
+
+    def release(self, *, upgraded):
+        super().release(upgraded=upgraded)
+        self.change_workload(new_settings=None)
+
+    def start_rolling_update(self, token):
+        super().start_rolling_update(token)
+        self.change_workload(new_settings=None)
+
+    def replace_pod(self, old):
+        super().replace_pod(old)
+        new = self.seen.pods[-1]
+        self.mounted[new.name] = self.tried[new.name] = self.content
+        self.put(watching(new))
+
+    def command(self, action):
+        super().command(action)
+        if not isinstance(action, StartUpgrade):
+            return
+        self.commands.append(action)
+        given = action.configuration
+        if restart_of(action.target.revision) or (given and given.values is Values.RESTORE):
+            self.progress(action.pod, state=PodState.HOLDING if action.hold else PodState.WATCHING)
+        if given and given.values is Values.READ:
+            self.mounted[action.pod.name] = self.tried[action.pod.name] = self.content
+            self._report(action.pod, restart_of(action.target.revision))
+            if "broken" in (self.content, given.variables.get("LEVEL")):
+                reason = FailureReason.PROCESS_EXITED
+                self.progress(action.pod, state=PodState.FAILED, reason=reason, message="exit 4")
+
+    def restarts(self):
+        """The revisions of those that pods were told to make."""
+        revisions = (each.target.revision for each in self.commands)
+        return [each for each in dict.fromkeys(revisions) if restart_of(each)]
+
+    def _report(self, pod, restart=0):
+        restart = restart or self.find(pod.name).agent.objects.restart
+        differs = self.mounted.get(pod.name, "first") != self.tried.get(pod.name, "first")
+        at = int(self.now.timestamp())
+        objects = ObjectChanges(restart=restart, changed=[OBJECT] * differs, changed_at=at)
+        self.change(pod, objects=objects)
+
+
+def app(image="app:1", level="info"):
+    variables = Environment({"LEVEL": level})
+    return Container("web", ("/app/server",), (), image, variables, (OBJECT,))
+
+
+def watching(pod):
+    agent = msgspec.structs.replace(pod.agent, objects=ObjectChanges())
+    return msgspec.structs.replace(pod, agent=agent, watches=("ConfigMap",))
+
+
+def restart_world(artifact, on=(RestartOn.CONFIG_MAP,), **more):
+    """Its three pods run the artifact."""
+    seen = world(artifact, 3, restart_on=list(on), **more).seen
+    pods = tuple(map(watching, seen.pods))
+    made = RestartWorld(replace(seen, pods=pods, workload=Workload(containers=(app(),))))
+    made.settle()
+    made.commands.clear()
+    return made

@@ -1,0 +1,105 @@
+"""A workload that replaces its pods, one after the other. Pods with the bad artifact are never
+ready."""
+
+from dataclasses import dataclass, field, replace
+
+import msgspec
+
+from hotupgrade_api.revision import revision_of
+from hotupgrade_operator.admission.boot_config import boot_config
+from hotupgrade_operator.kube.rollout_hold import Hold
+from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.kube.workload import Container
+from hotupgrade_operator.model.observation import PodObservation
+from tests.worlds.examples import BAD, pod
+from tests.worlds.simulated_pods import SimulatedPods
+
+
+@dataclass
+class SimulatedWorkload(SimulatedPods):
+    rolls: list[str] = field(default_factory=list)  # token of each rolling update
+    image: str = "app:1"  # of its template
+    releases: list[bool] = field(default_factory=list)  # of a held rollout: whether it was upgraded
+    created_pods: int = 0
+    bad_crashes: bool = False  # the bad artifact crashes; else it is only not ready
+    bad_is_missing: bool = False  # no new pod can fetch the bad artifact
+
+    def start_rolling_update(self, token: str) -> None:
+        self.rolls.append(token)
+        before = self.seen.workload
+        workload = replace(before, token=token, rolling=True, generation=before.generation + 1)
+        if before.held:
+            self.image = before.containers[0].image
+            workload = replace(workload, held=False, hold=None)
+        self.seen = replace(self.seen, workload=workload)
+
+    def set_image(self, image: str) -> None:
+        """As `kubectl set image`: the webhook holds the rollout."""
+        containers = tuple(replace(c, image=image) for c in self.seen.workload.containers)
+        hold = Hold("web", image, self.image, rest="")
+        workload = replace(
+            self.seen.workload, held=True, hold=hold, hold_state="", containers=containers
+        )
+        self.seen = replace(self.seen, workload=workload)
+
+    def change_workload(self, **fields) -> None:
+        self.seen = replace(self.seen, workload=replace(self.seen.workload, **fields))
+
+    def release(self, *, upgraded: bool) -> None:
+        """Without `upgraded`, the workload's controller replaces every pod."""
+        self.releases.append(upgraded)
+        workload = replace(self.seen.workload, held=False, hold=None, rolling=not upgraded)
+        self.seen = replace(self.seen, workload=workload)
+        self.image = workload.containers[0].image
+
+    def undo_rolling_update(self) -> None:
+        """Another controller reverts the template: the workload goes back to its old pods."""
+        before = self.seen.workload
+        workload = replace(before, token="", rolling=False, generation=before.generation + 1)
+        self.seen = replace(self.seen, workload=workload)
+
+    def roll_out(self, image: str) -> None:
+        """A user changes the template's image. `roll_one` replaces the pods."""
+        self.image = image
+        containers = (Container("web", image=image),)
+        workload = replace(self.seen.workload, rolling=True, containers=containers)
+        self.seen = replace(self.seen, workload=workload)
+
+    def roll_one(self) -> bool:
+        """Replaces the next pod. False: all are new, or a new one is not ready yet."""
+        token = self.seen.workload.token
+        new = [p for p in self.seen.pods if p.name.endswith(token) and self._has_image(p)]
+        if len(new) == len(self.seen.pods):
+            self.seen = replace(self.seen, workload=replace(self.seen.workload, rolling=False))
+            return False
+        if not all(p.ready for p in new):
+            return False
+        self.replace_pod(min((p for p in self.seen.pods if p not in new), key=lambda p: p.ready))
+        return True
+
+    def replace_pod(self, old: PodObservation) -> None:
+        """The new pod starts with what the webhook gives it."""
+        self.created_pods += 1
+        name = f"new-{self.created_pods}.{self.seen.workload.token}"
+        boot = boot_config(self.seen.spec, self.seen.status, self.seen.generation, self.image)
+        new = msgspec.structs.replace(pod(name, self.image), created=format_time(self.now))
+        assert new.agent is not None
+        agent = msgspec.structs.replace(
+            new.agent, revision=boot.revision, committed_revision=boot.revision
+        )
+        ready = boot.revision != revision_of(BAD)
+        if self.bad_crashes and not ready:
+            agent = msgspec.structs.replace(agent, launcher=None)
+        new = msgspec.structs.replace(
+            new, agent=agent, ready=ready, boot_revision=boot.revision, revision_label=""
+        )
+        new = msgspec.structs.replace(new, restart=self.seen.status.restart.number)
+        if self.bad_is_missing and not ready:
+            new = msgspec.structs.replace(
+                new, started=False, agent=None, agent_error="hotupgrade-boot: 404"
+            )
+        pods = [p for p in self.seen.pods if p.name != old.name]
+        self.seen = replace(self.seen, pods=(*pods, new))
+
+    def _has_image(self, pod: PodObservation) -> bool:
+        return pod.agent is None or pod.agent.base.image == self.image

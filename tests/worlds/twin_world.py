@@ -1,0 +1,183 @@
+"""A simulated cluster whose pods have a twin. Its kubelets have the real back-off."""
+
+import json
+from dataclasses import dataclass, field, replace
+
+import msgspec
+
+from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.twin import ANNOTATION_CHANGES, Launchers, Pairing, Part, Role, annotation_of
+from hotupgrade_operator.kube.image_container import ImageContainer
+from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.kube.twin_pod import read_twin_pod
+from hotupgrade_operator.model.actions import (
+    AddImageContainer,
+    ChangeImage,
+    CheckImage,
+    RequestCpu,
+    RollBack,
+    StartUpgrade,
+)
+from tests.worlds.image_world import ImageWorld, digest, image_world
+
+WHOLE = Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE)))
+NAMES = {Role.APP: "web", Role.TWIN: "web-twin"}
+
+
+def raw_pod(name, since, **app):
+    """As the API server has it. since: when it became ready."""
+    containers = [
+        {"name": "web", "image": "app:1", "resources": {"requests": {"cpu": "250m"}}, **app},
+        {"name": "web-twin", "image": "app:1", "resources": {"requests": {"cpu": "0"}}},
+    ]
+    running = {"restartCount": 0, "imageID": f"app@{digest(1)}"}
+    statuses = [
+        {"name": each, **running, "state": {"running": {"startedAt": since}}}
+        for each in NAMES.values()
+    ]
+    ready = {"type": "Ready", "status": "True", "lastTransitionTime": since}
+    return {
+        "metadata": {"name": name, "namespace": "default", "annotations": {}},
+        "spec": {"containers": containers},
+        "status": {"conditions": [ready], "containerStatuses": statuses},
+    }
+
+
+@dataclass
+class TwinWorld(ImageWorld):
+    raw: dict = field(default_factory=dict)  # the pods, by name
+    changed: list[tuple[str, str, str]] = field(default_factory=list)  # pod, container, image
+    restarting: list[tuple[str, int]] = field(default_factory=list)  # pod, index of the container
+    back_offs: dict[tuple[str, int, str], int] = field(default_factory=dict)
+    # Digests of bad images, by the step at which they fail:
+    unfit: set[str] = field(default_factory=set)
+    unstartable: set[str] = field(default_factory=set)
+    unhealthy: set[str] = field(default_factory=set)
+    reports_unready: bool = False  # whether kubelets do that during a change of an image
+
+    def command(self, action):
+        match action:
+            case CheckImage(pod=pod, name=name, image=image):
+                self._add(AddImageContainer(pod, name, image, ""))
+            case ChangeImage():
+                self._change_image(action)
+            case RequestCpu():
+                for each in self.raw[action.pod.name]["spec"]["containers"]:
+                    each["resources"]["requests"]["cpu"] = f"{action.millicores[each['name']]}m"
+                self.observe(action.pod.name)
+            case StartUpgrade() if action.pod.twin:
+                super().command(action)
+                self.progress(action.pod, state=PodState.FETCHING, awaits=Role.TWIN)
+            case RollBack():
+                assert self.find(action.pod.name).agent.progress.state is not PodState.RETURNING
+                super().command(action)
+                self.progress(action.pod, awaits=None)
+            case _:
+                super().command(action)
+
+    def step(self):
+        self.reconcile()
+        for pod in self.seen.pods:
+            done = tuple(self._check(each, pod) for each in pod.image_containers)
+            self.put(msgspec.structs.replace(pod, image_containers=done))
+        self.wait(2)
+        restarting, self.restarting = self.restarting, []
+        for name, index in restarting:
+            self._restart(name, index)
+        for pod in self.seen.pods:
+            self._go_on(pod)
+
+    def settle(self, rounds=60):
+        for _ in range(rounds):
+            self.step()
+        self.reconcile()
+
+    def until(self, reached):
+        for _ in range(200):
+            if reached():
+                return
+            self.step()
+        raise AssertionError("not reached")
+
+    def observe(self, name):
+        twin = read_twin_pod(msgspec.convert(self.raw[name], Pod), *NAMES.values())
+        found = self.find(name)
+        self.put(msgspec.structs.replace(found, twin=twin, image_digest=twin.first_digest))
+
+    def images(self, role=Role.APP):
+        return {pod.twin.of(role).image for pod in self.seen.pods}
+
+    def _check(self, container, pod):
+        done = self._run(container, pod)
+        if done.image.partition("@")[2] not in self.unfit:
+            return done
+        why = "/etc/web.conf is a folder"
+        return ImageContainer(done.name, done.image, why, done.finished_at, cannot_start=True)
+
+    def _change_image(self, action):
+        change, name = action.change, action.pod.name
+        raw, index = self.raw[name], list(Role).index(change.role)
+        assert self.find(name).agent.launchers.of(change.role).part is Part.IDLE
+        assert raw["spec"]["containers"][index]["image"] == change.container.image != change.image
+        raw["spec"]["containers"][index]["image"] = change.image
+        notes = {annotation_of(change.role): change.version, ANNOTATION_CHANGES: change.changes}
+        for key, value in notes.items():
+            raw["metadata"]["annotations"][key] = json.dumps(msgspec.to_builtins(value))
+        self.changed.append((name, NAMES[change.role], change.image))
+        self.restarting.append((name, index))
+        self.observe(name)
+
+    def _restart(self, name, index):
+        raw, now = self.raw[name], format_time(self.now)
+        image, status = raw["spec"]["containers"][index]["image"], raw["status"]
+        container, key = status["containerStatuses"][index], (name, index, image)
+        started = container["state"].get("running", {}).get("startedAt", now)
+        assert seconds_since(started, self.now) >= self.back_offs.get(key, 0), "in its back-off"
+        self.back_offs[key] = min(2 * self.back_offs.get(key, 5), 300)
+        fails = image.partition("@")[2] in self.unstartable
+        container["restartCount"] += 1
+        container["imageID"] = f"app@{image.partition('@')[2]}"
+        waiting = {"waiting": {"reason": "RunContainerError"}}
+        container["state"] = waiting if fails else {"running": {"startedAt": now}}
+        (ready,) = status["conditions"]
+        if self.reports_unready or ready["status"] != str(not fails):
+            ready.update(status=str(not fails), lastTransitionTime=now)
+        self.observe(name)
+
+    def _go_on(self, pod):
+        """One step of the agent."""
+        progress = pod.agent.progress
+        if pod.twin is None or progress is None or progress.awaits is None:
+            return
+        container = pod.twin.of(progress.awaits)
+        if container.version.upgrade != progress.id or not container.status.started_at:
+            return
+        if progress.awaits is Role.APP:
+            self.progress(pod, awaits=None)
+            self.finish_one(self.find(pod.name))
+            self.change(pod, launchers=launchers(Role.APP))
+        elif container.image.partition("@")[2] in self.unhealthy:
+            self.progress(pod, state=PodState.FAILED, message="status is 'DOWN'", awaits=None)
+        else:
+            self.progress(pod, state=PodState.RETURNING, awaits=Role.APP)
+            self.change(pod, revision=progress.revision, launchers=launchers(Role.TWIN))
+
+
+def launchers(serving):
+    parts = {role: Part.ALONE if role is serving else Part.IDLE for role in Role}
+    return Launchers(**{role.value: Pairing(role=role, part=part) for role, part in parts.items()})
+
+
+def twin_world(pods=3, app=None, **more):
+    """Its pods run app:1. app: fields of their container."""
+    w = TwinWorld(replace(image_world(WHOLE, pods, **more).seen))
+    w.registry["app:3"] = digest(5)
+    for pod in w.seen.pods:
+        w.raw[pod.name] = raw_pod(pod.name, format_time(w.now), **(app or {}))
+        w.change(pod, launchers=launchers(Role.APP))
+        w.observe(pod.name)
+    w.settle(rounds=3)
+    return w

@@ -1,0 +1,122 @@
+"""A simulated cluster with one HotUpgrade: plans are made and carried out, step by step."""
+
+import json
+from dataclasses import dataclass, field, replace
+from datetime import timedelta
+from typing import Any
+
+import msgspec
+
+from hotupgrade_api.resource import Artifact, HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.wire import whole
+from hotupgrade_demo.object_store import merge
+from hotupgrade_operator.kube.json_patch import Patch
+from hotupgrade_operator.model.actions import (
+    Action,
+    HoldAutoscaler,
+    MoveTraffic,
+    ReleaseAutoscaler,
+    ReleaseWorkload,
+    ReportHold,
+    StartRollingUpdate,
+)
+from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.rollout import plan
+from hotupgrade_operator.status.render import render
+from hotupgrade_operator.validation.accepted_spec import with_accepted_spec
+from hotupgrade_operator.validation.image_source import with_resolved_image
+from tests.worlds.examples import BAD, GOOD, NOW, pod, spec
+from tests.worlds.simulated_agents import SimulatedAgents
+from tests.worlds.simulated_workload import SimulatedWorkload
+
+__all__ = ["BAD", "GOOD", "NOW", "World", "pod", "spec", "world"]
+
+
+@dataclass
+class World(SimulatedAgents, SimulatedWorkload):
+    most_at_once: int = 0  # upgrades
+    patched: list[Patch] = field(default_factory=list)
+    stored: dict[str, Any] = field(default_factory=dict)  # the status in the API server
+    writes: int = 0  # of the status
+
+    def decide(self) -> plan.Plan:
+        """Makes a plan and writes the status, like an operator that ends before it acts."""
+        unasked = tuple(msgspec.structs.replace(each, agent=None) for each in self.seen.pods)
+        seen = with_resolved_image(with_accepted_spec(replace(self.seen, pods=unasked)))
+        seen = self.inspected(seen)
+        seen = replace(seen, pods=self.seen.pods)  # the observer reads the agents last
+        made = plan.make(seen, self.now)
+        self.write(render(seen, made, self.now))
+        return made
+
+    def inspected(self, seen: Observation) -> Observation:
+        """This operator may not inspect images."""
+        return seen
+
+    def reconcile(self) -> plan.Plan:
+        made = self.decide()
+        for action in made.actions:
+            self.carry_out(action)
+        running = sum(1 for p in self.seen.pods if self.running(p))
+        self.most_at_once = max(self.most_at_once, running)
+        return made
+
+    def settle(self) -> None:
+        for _ in range(50):
+            self.reconcile()
+            self.finish()
+        self.reconcile()
+
+    def write(self, after: HotUpgradeStatus) -> None:
+        """With a merge patch, and only after a change, as the operator does."""
+        if after == self.seen.status:
+            return
+        self.writes += 1
+        self.stored = merge(self.stored, json.loads(msgspec.json.encode(whole(after))))
+        self.seen = replace(self.seen, status=msgspec.convert(self.stored, HotUpgradeStatus))
+
+    def carry_out(self, action: Action) -> None:
+        match action:
+            case MoveTraffic():
+                self.patched.append(action.patch)
+            case ReleaseWorkload():
+                self.release(upgraded=action.upgraded)
+            case ReportHold():
+                self.change_workload(hold_state=action.state)
+            case HoldAutoscaler() | ReleaseAutoscaler():
+                pass  # see AutoscaledWorld
+            case StartRollingUpdate():
+                self.start_rolling_update(action.token)
+            case _:
+                self.command(action)
+
+    def apply(self, wanted: HotUpgradeSpec) -> None:
+        self.seen = replace(self.seen, spec=wanted, generation=self.seen.generation + 1)
+
+    def request(self, text: str) -> None:
+        self.seen = replace(self.seen, request=text)
+
+    def wait(self, seconds: float) -> None:
+        self.now += timedelta(seconds=seconds)
+
+    def message(self, kind: str) -> str:
+        return next(c.message for c in self.seen.status.conditions if c.type == kind)
+
+    def condition(self, kind: str) -> tuple[str, str]:
+        found = next(c for c in self.seen.status.conditions if c.type == kind)
+        return found.status, found.reason
+
+
+def world(artifact: Artifact | None, pods: int = 4, **more: object) -> World:
+    seen = Observation(
+        namespace="default",
+        name="web",
+        uid="u",
+        generation=1,
+        spec=spec(artifact, **more),
+        status=HotUpgradeStatus(),
+        trust="t",
+        pods=tuple(pod(f"web-{n}") for n in range(pods)),
+    )
+    return World(seen)
