@@ -51,7 +51,7 @@ test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on D
 	$(BIN)/python -m tests.kernels $(ONLY) -- $(ARGS)
 
 test-jaeger: cluster-build  ## checks traces with a real Jaeger, which it builds once, and JSON logs; needs root on Linux
-	$(BIN)/python -m tests.go_tools all-in-one
+	$(BIN)/python -m tools.go_tools all-in-one
 	$(BIN)/python -m tests.cluster run -- $(BIN)/pytest tests/e2e/jaeger.py -p no:rerunfailures
 
 test-releases: cluster-build  ## upgrades each released commit to this checkout, under load; needs root and git's history. ONLY=5c3b093
@@ -78,7 +78,7 @@ CLUSTERS := 3  # at the same time; each runs one test file after the other
 OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
 e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
-	mkdir -p build && $(BIN)/python -m tests.dockerfiles $(OPERATOR_ARCHIVE)
+	mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
 	$(BIN)/python -m tests.programs redis nginx
 	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
 	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
@@ -103,15 +103,15 @@ FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/config ./internal/s
 lint: $(VENV)/stamp
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/mypy api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench
+	$(BIN)/mypy api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
 	cd examples/chat && $(abspath $(BIN))/mypy --strict --python-version 3.11 *.py
 	$(BIN)/lint-imports
 	test -z "$$(gofmt -l $(GO_MODULES))"
 	set -e; for module in $(GO_MODULES); do (cd $$module && go vet ./...); done
-	set -e; staticcheck=$$($(BIN)/python -m tests.go_tools staticcheck); \
+	set -e; staticcheck=$$($(BIN)/python -m tools.go_tools staticcheck); \
 	  for module in $(GO_MODULES); do (cd $$module && $$staticcheck ./...); done; \
 	  cd sidecar/launcher; export GOOS=windows; go vet $(FOR_WINDOWS); $$staticcheck $(FOR_WINDOWS)
-	$$($(BIN)/python -m tests.go_tools helm) lint --strict --quiet charts/hotupgrade --set image.registry=example.com
+	$$($(BIN)/python -m tools.go_tools helm) lint --strict --quiet charts/hotupgrade --set image.registry=example.com
 	set -e; for minor in $(KUBERNETES); do \
 	  $(BIN)/kubernetes-validate --strict --quiet -k $$minor deploy/hotupgrade.yaml; done
 
@@ -120,7 +120,7 @@ fmt: $(VENV)/stamp
 	gofmt -w $(GO_MODULES)
 
 reference: $(VENV)/stamp  ## writes docs/reference.md and the protocols' pages from the types
-	$(BIN)/python -m tests.reference_pages
+	$(BIN)/python -m tools.reference_pages
 
 bench: $(VENV)/stamp  ## measures performance; the reports of all benchmarks go to build/reports
 	$(BIN)/python -m bench
@@ -147,8 +147,8 @@ bench-peers: $(VENV)/stamp  ## compares with other ways to replace a server
 	$(BIN)/python -m bench.peers $(ONLY)
 
 manifests: $(VENV)/stamp crd  ## writes the plain manifest from the chart
-	$(BIN)/python -m tests.chart_defaults
-	$(BIN)/python -m tests.chart deploy/hotupgrade.yaml
+	$(BIN)/python -m tools.chart_defaults
+	$(BIN)/python -m tools.chart deploy/hotupgrade.yaml
 
 dashboard: $(VENV)/stamp  ## writes the Grafana dashboard from deploy/monitoring
 	$(BIN)/python -m deploy.monitoring.dashboard charts/hotupgrade/monitoring/dashboard.json

@@ -12,7 +12,7 @@ from typing import Any
 
 from cel_expr_python import cel
 
-from tests.chart import Object
+from tools.chart import Object
 
 EXTENSIONS = cel.NewEnvConfigFromYaml(
     "extensions: [{name: optional}, {name: strings}, {name: two-var-comprehensions}]"

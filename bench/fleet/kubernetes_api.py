@@ -11,8 +11,8 @@ from bench.fleet.audit_log import AuditLog
 from bench.fleet.workloads import NAMESPACE, Object
 from hotupgrade_api.agent_messages import AUDIENCE
 from hotupgrade_demo.kinds import kind_of
-from tests.chart import NAMESPACE as SYSTEM
 from tests.cluster.layout import Layout
+from tools.chart import NAMESPACE as SYSTEM
 
 OPERATOR = "hotupgrade-operator"  # its ServiceAccount and Lease
 TOKEN_SECONDS = 36_000

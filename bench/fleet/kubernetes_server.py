@@ -14,13 +14,13 @@ import yaml
 
 from bench.fleet.kubernetes_api import OPERATOR, KubernetesApi
 from bench.fleet.workloads import NAMESPACE
-from tests.chart import NAMESPACE as SYSTEM
-from tests.chart import ROOT
 from tests.cluster import binaries, control_plane, pki
 from tests.cluster.api import Api
 from tests.cluster.inside import api_ready, etcd_healthy
 from tests.cluster.layout import API_PORT, NODE_ADDRESS, Layout
 from tests.cluster.process import Components
+from tools.chart import NAMESPACE as SYSTEM
+from tools.chart import ROOT
 
 NAMESPACES = ("unshare", "--net", "--pid", "--fork", "--kill-child=TERM", "--mount-proc")
 USER = f"system:serviceaccount:{SYSTEM}:{OPERATOR}"

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from tests.cluster import istio, versions
 from tests.cluster.cache import cached, digest, digest_of_files
-from tests.go_tools import BUILD_FLAGS, BUILD_VARIABLES, binary
+from tools.go_tools import BUILD_FLAGS, BUILD_VARIABLES, binary
 
 KUBEBOX = Path(__file__).parent / "kubebox"
 # kubebox runs the component that its file name says.

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.cluster.cache import cached, digest_of_files
-from tests.go_tools import BUILD_FLAGS, BUILD_VARIABLES
+from tools.go_tools import BUILD_FLAGS, BUILD_VARIABLES
 
 MODULE = "istio.io/istio"
 SOURCE = Path(__file__).parent / "istiod"

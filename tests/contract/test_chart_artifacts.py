@@ -8,8 +8,8 @@ import yaml
 
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_operator.settings import MOST_CA_BYTES, PREFIX, Settings, SettingsError
-from tests.chart import render
-from tests.contract.test_chart import environment
+from tests.contract.rendered_chart import environment
+from tools.chart import render
 
 KEY, _BEGIN, _REST = make_pem("one").decode().partition("-----BEGIN CERTIFICATE")
 ONE = _BEGIN + _REST

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.chart import CHART, Object, objects
+from tools.chart import CHART, Object, objects
 
 ROLE_FILES = ("rbac.yaml", "user-roles.yaml")
 Rule = dict[str, Any]

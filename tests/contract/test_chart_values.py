@@ -10,8 +10,8 @@ import pytest
 import yaml
 
 from hotupgrade_operator.limits.agent_resources import DEFAULT
-from tests import chart_defaults
-from tests.chart import CHART, render
+from tools import chart_defaults
+from tools.chart import CHART, render
 
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 Node = dict[str, Any]

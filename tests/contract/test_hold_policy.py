@@ -3,7 +3,7 @@
 import pytest
 
 from tests.admission import Request
-from tests.contract.test_operators_rollouts_are_confined import policy
+from tests.contract.rendered_chart import policy
 from tests.worlds.held_workloads import changed, deployment, replica_set
 
 CONTROLLER = "system:serviceaccount:kube-system:deployment-controller"

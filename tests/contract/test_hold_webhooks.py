@@ -1,7 +1,7 @@
 """How long the API server waits for a slow operator before a held set loses a pod."""
 
 from hotupgrade_operator.admission.controller_webhook import DELETE_SECONDS
-from tests.chart import objects
+from tools.chart import objects
 
 API_SERVER_SECONDS = 34  # requestTimeoutUpperBound in k8s.io/apiserver/pkg/endpoints/handlers
 

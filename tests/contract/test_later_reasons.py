@@ -16,7 +16,7 @@ from hotupgrade_api.launcher_messages import (
     UpgradeStatus,
 )
 from tests.contract import surface
-from tests.contract.test_released import RELEASED
+from tests.contract.releases import RELEASED
 
 START = "message AgentStatus."
 

@@ -9,9 +9,9 @@ import yaml
 from hotupgrade_api.pod_layout import METRICS_PORT_NAME
 from hotupgrade_api.resource import LABEL_NAME
 from tests import monitoring_config
-from tests.chart import Object, objects, one
 from tests.monitoring_config import MONITORING, RULES, load
 from tests.prometheus_tools import run
+from tools.chart import Object, objects, one
 
 KINDS = ("serviceMonitor", "podMonitor")
 # Of monitoring.coreos.com/v1, as far as the chart uses it;

@@ -6,9 +6,9 @@ from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.scaled_object import PAUSED
 from tests.admission import Policy
-from tests.chart import Object
-from tests.contract.test_operators_rollouts_are_confined import policy, refusals
+from tests.contract.rendered_chart import policy, refusals
 from tests.worlds.autoscaled_world import decoded, horizontal, patched, scaled
+from tools.chart import Object
 
 MIN = {"scaleUp": {"selectPolicy": "Min"}}
 OBJECTS = {

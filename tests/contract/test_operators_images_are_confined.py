@@ -6,8 +6,8 @@ import pytest
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, Hold
 from tests.admission import Policy, Request
-from tests.chart import Object, objects
-from tests.contract.test_operators_rollouts_are_confined import HOT, OPERATOR
+from tests.contract.rendered_chart import HOT, OPERATOR
+from tools.chart import Object, objects
 
 ONE, TWO = (f"@sha256:{digit * 64}" for digit in "12")
 LAUNCHER = "/hotupgrade/store/bin/hotupgrade-launcher"

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.admission import Policy, Request
-from tests.chart import NAMESPACE, Object, objects
+from tools.chart import NAMESPACE, Object, objects
 
 OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
 POD: Object = {

@@ -9,18 +9,9 @@ from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.replica_set_templates import changed_replica_sets
 from tests.admission import Policy, Request
-from tests.chart import NAMESPACE, Object, objects
+from tests.contract.rendered_chart import HOT, OPERATOR, policy, refusals
 from tests.worlds.held_workloads import changed, deployment, held_by_field, replica_set
-
-OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
-HOT = {LABEL_NAME: "web"}
-
-
-def policy(name: str) -> Policy:
-    kind = "ValidatingAdmissionPolicy"
-    rendered = objects("images.enabled=true,images.follow=true")
-    found = [o for o in rendered if o["kind"] == kind and o["metadata"]["name"].endswith(name)]
-    return Policy(found[0])
+from tools.chart import Object
 
 
 @pytest.fixture(scope="module")
@@ -37,10 +28,6 @@ def active() -> Object:
     found = replica_set("a", "web:1", 3)
     found["spec"]["template"]["metadata"]["labels"] |= HOT
     return found
-
-
-def refusals(policy: Policy, new: Object, old: Object | None = None) -> list[str]:
-    return policy.refusals(Request(OPERATOR, "default", new, old))
 
 
 def test_the_operator_may_write_the_replica_sets_of_upgraded_pods(replica_sets: Policy) -> None:

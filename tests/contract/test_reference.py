@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.reference_pages import pages
+from tools.reference_pages import pages
 
 PAGES = pages()
 

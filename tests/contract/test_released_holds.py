@@ -18,7 +18,7 @@ from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, UPGRADING
 from hotupgrade_operator.kube.scaled_object import ScaledObject
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.kube.workload_reader import read_workload
-from tests.contract.test_released import RELEASED, forgotten
+from tests.contract.releases import RELEASED, forgotten
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 

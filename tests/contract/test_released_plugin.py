@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.contract import plugin_answers
-from tests.contract.test_released import RELEASED, forgotten
+from tests.contract.releases import RELEASED, forgotten
 
 
 @pytest.mark.parametrize("release", RELEASED, ids=lambda path: path.name)

@@ -10,7 +10,6 @@ from collections.abc import Iterator
 import pytest
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from tests import go_tools
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e import release
 from tests.e2e.artifacts import Artifacts
@@ -20,6 +19,7 @@ from tests.e2e.leader import kill_leader
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import OPERATOR_SELECTOR, Namespace
 from tests.e2e.workload import Workload
+from tools import go_tools
 
 COLLECTOR, QUERY = f"{NODE_ADDRESS}:4318", "http://127.0.0.1:16686"
 

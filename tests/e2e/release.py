@@ -7,14 +7,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from tests import dockerfiles
-from tests.chart import CHART
 from tests.cluster.images import names
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e import manifests
 from tests.e2e.cluster import Cluster
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tools import dockerfiles
+from tools.chart import CHART
 
 NAME = "hotupgrade"
 PROTECTED_PORT, GATE_PORT = 9191, 9192  # on the node: a Prometheus with a login, and a webhook

@@ -7,7 +7,6 @@ import os
 import subprocess
 from dataclasses import dataclass, replace
 
-from tests.chart import CHART
 from tests.cluster.images import archive, catalogue, names, released
 from tests.e2e import manifests
 from tests.e2e.load import Load
@@ -17,6 +16,7 @@ from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.release import NAME, helm, injects
 from tests.e2e.workload import response
 from tests.functional.launcher_process import go_server
+from tools.chart import CHART
 
 SECONDS = 300.0
 # By the state in which the release leaves an upgrade from v1: its version, and what then serves.

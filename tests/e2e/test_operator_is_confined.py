@@ -10,8 +10,8 @@ from hotupgrade_api.resource import (
     LABEL_NAME,
     LABEL_REVISION,
 )
+from tests import operator_secrets as secrets
 from tests.cluster.images import names
-from tests.contract import test_operators_secret_is_confined as secrets
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import single_pod

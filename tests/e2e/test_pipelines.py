@@ -12,7 +12,7 @@ from tests.e2e.followed_image import FOLLOWS, app, identities, is_held, raw, rol
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.release import stopped_operator
-from tests.go_tools import binary
+from tools.go_tools import binary
 
 OPTIONS = Options(replicas=1, pull_secrets=(PULL_SECRET,))
 

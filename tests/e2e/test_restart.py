@@ -12,7 +12,7 @@ from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.workload import response
-from tests.go_tools import binary
+from tools.go_tools import binary
 
 QUICK = {"rollbackWindowSeconds": 0}
 

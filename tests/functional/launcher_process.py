@@ -267,3 +267,15 @@ class Load:
         assert output, f"{self.process.args!r} ended with {self.process.returncode}"
         report: dict[str, Any] = json.loads(output)
         return report
+
+
+def next_launcher(version: str = "next") -> Path:
+    return go_build("sidecar/launcher", "hotupgrade-launcher", version=version)
+
+
+def replaced(launcher: LauncherProcess, version: str = "next") -> None:
+    process = launcher.process.pid
+    assert f"launcher {version} goes on" in launcher.must("reexec", str(next_launcher(version)))
+    status = launcher.status()
+    assert status["launcherVersion"] == version
+    assert Path(f"/proc/{process}/exe").readlink() == next_launcher(version)

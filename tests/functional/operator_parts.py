@@ -1,6 +1,7 @@
 """Parts of the operator against the embedded API server, each on loopback ports of its own."""
 
 import asyncio
+from base64 import b64encode
 from collections import Counter
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -11,6 +12,7 @@ from aiohttp.typedefs import Handler
 from kubernetes.aio import client
 
 from hotupgrade_demo.api_server import ApiServer, failure
+from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.analysis.measurer import Measurer
 from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.clients.event_recorder import EventRecorder
@@ -116,3 +118,8 @@ def new_reporter(api: client.ApiClient, collector: str = "") -> Reporter:
     secrets, sender = SecretReader(api, ("system", "ca")), Sender(AllowedHosts.parse("127.0.0.1"))
     tracer = Tracer(collector) if collector else None
     return Reporter(EventRecorder(api), Notifier(secrets, sender), LogReader(api), tracer)
+
+
+async def put_secret(server, namespace, name, **values: bytes) -> None:
+    data = {key: b64encode(value).decode() for key, value in values.items()}
+    await server.put(kind_of("secrets"), namespace, {"metadata": {"name": name}, "data": data})

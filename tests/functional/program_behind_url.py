@@ -21,3 +21,7 @@ def artifact(url: str, version: str) -> dict[str, Any]:
         "sha256": hashlib.sha256(app.text(version).encode()).hexdigest(),
         "replaces": "server.py",
     }
+
+
+async def quiet(_: str) -> None:
+    pass

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.functional.launcher_process import LauncherProcess, free_port, until
 from tests.installed import installed
 
 SOURCES = Path(__file__).parent / "servers/folders"
@@ -94,3 +95,30 @@ def versions(port: int) -> set[str]:
             return set(json.load(answer).values())
     except OSError:
         return set()
+
+
+class App:
+    """Version 1 in the image's folder, version 2 in another one."""
+
+    def __init__(self, folder: Path) -> None:
+        self.program = PROGRAMS["node in its directory"]
+        self.folder, self.new, self.store = folder / "app", folder / "store/new", folder / "store"
+        self.program.make(self.folder, "1", self.folder)
+        self.program.make(self.new, "2", self.folder)
+        self.port = free_port()
+        env = {"PORT": str(self.port), "DATA": f"{self.folder}/data"}
+        env |= {"HOTUPGRADE_STORE": str(self.store), "HOTUPGRADE_IMAGE": "app:1"}
+        self.launcher = LauncherProcess(
+            folder, self.program.words(self.folder), env=env, under=["env", "-C", str(self.folder)]
+        )
+
+    def serves(self, version: str) -> None:
+        until(f"version {version} serves", lambda: versions(self.port) == {version})
+
+    def upgrade(self, *options: str) -> str:
+        return self.launcher.must("upgrade", "--replace", f"{self.folder}={self.new}", *options)
+
+    def commit(self, sha256: str) -> None:
+        program = {"file": "new", "sha256": sha256, "replaces": str(self.folder)}
+        record = {"revision": "r2", "program": program}
+        (self.store / "current").write_text(json.dumps(record))

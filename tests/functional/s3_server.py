@@ -5,8 +5,8 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from pathlib import Path
 
-from tests import go_tools
 from tests.functional.launcher_process import free_port, listens, until
+from tools import go_tools
 
 ACCESS_KEY, SECRET_KEY, REGION = "AKIDEXAMPLE", "s3cret/K7+key", "eu-west-9"
 BUCKET = "releases"

@@ -13,7 +13,7 @@ from hotupgrade_demo.load import request
 from hotupgrade_demo.manifests import NAME, hot_upgrade
 from hotupgrade_demo.pods import NAMESPACE
 from hotupgrade_demo.scenario import Scenario
-from tests.functional.program_behind_url import artifact, program
+from tests.functional.program_behind_url import artifact, program, quiet
 from tests.functional.prometheus_server import PrometheusServer, prometheus_server, vector
 from tests.functional.raw_server import serving
 
@@ -24,10 +24,6 @@ ERRORS = {
     "success": "result < 0.1",
     "intervalSeconds": 1,
 }
-
-
-async def quiet(_: str) -> None:
-    pass
 
 
 @asynccontextmanager

@@ -11,14 +11,13 @@ import pytest
 from aiohttp import web
 from aiohttp.http import HttpProcessingError
 
-from hotupgrade_agent.certificate import make_pem, server_context
-from hotupgrade_api import tls
+from hotupgrade_agent.certificate import server_context
 from hotupgrade_api.bounded_server import COLLECT_AFTER, READ_BYTES, BoundedServer
 from hotupgrade_api.server_options import server_options
 from hotupgrade_operator.limits.memory import GC_THRESHOLD
 from tests.functional.launcher_process import free_port
+from tests.functional.tls import PEM, client_context
 
-PEM = make_pem("hotupgrade-operator")
 MOST = 4
 
 
@@ -34,13 +33,6 @@ class Echo(asyncio.Protocol):
 def own_context() -> ssl.SSLContext:
     """As the agent's: who shows this very certificate is let in."""
     return server_context(PEM, PEM[PEM.index(b"-----BEGIN CERTIFICATE") :].decode())
-
-
-def client_context() -> ssl.SSLContext:
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
-    tls.show(context, PEM)
-    return context
 
 
 @asynccontextmanager

@@ -15,8 +15,8 @@ from hotupgrade_operator.admission.webhook import HOLD_PATH, PATH
 from hotupgrade_operator.telemetry.server import Readiness, serve
 from tests.functional.agent_process import Pod
 from tests.functional.launcher_process import free_port, go_server
-from tests.functional.test_admission import pod, webhook
-from tests.functional.test_bounded_server import client_context
+from tests.functional.tls import client_context
+from tests.functional.webhook_client import pod, webhook
 
 # What follows the request line and the Host header.
 BROKEN = {

@@ -16,6 +16,7 @@ from aiohttp import ClientSession
 from hotupgrade_demo import build
 from hotupgrade_demo.manifests import hot_upgrade
 from hotupgrade_demo.scenario import Scenario
+from tests.functional.program_behind_url import quiet
 
 COMMAND = (sys.executable, "-m", "hotupgrade_demo.main", "demo")
 
@@ -40,10 +41,6 @@ def demo(folder: Path, **environment: str) -> subprocess.CompletedProcess[str]:
         timeout=180,
         check=False,
     )
-
-
-async def quiet(_: str) -> None:
-    pass
 
 
 async def until_its_web_page_shows_processes(scenario: Scenario) -> None:

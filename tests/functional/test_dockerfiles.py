@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.dockerfiles import BASE, BuiltImage, built_images
+from tools.dockerfiles import BASE, BuiltImage, built_images
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can build an image")
 VERSION = "1.2.3"

@@ -7,7 +7,7 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.manifests import NAME, hot_upgrade
 from hotupgrade_demo.pods import NAMESPACE
 from hotupgrade_demo.scenario import Scenario
-from tests.functional.test_operator_killed import quiet
+from tests.functional.program_behind_url import quiet
 from tests.worlds.autoscaled_world import Object, scaled, scales
 
 SETTINGS = {"AUTOSCALING": "true"}

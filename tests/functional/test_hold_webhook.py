@@ -9,7 +9,7 @@ import pytest
 from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.admission.webhook import HOLD_PATH
-from tests.functional.test_admission import Asked, put_hot_upgrade, values, webhook
+from tests.functional.webhook_client import Asked, put_hot_upgrade, values, webhook
 
 Object = dict[str, Any]
 

@@ -40,7 +40,7 @@ from hotupgrade_operator.clients.list_watch import FIRST_PAUSE_SECONDS
 from hotupgrade_operator.kube.resource import HOT_UPGRADES, workloads
 from tests.functional.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator_parts import Trouble, embedded_api, until
-from tests.functional.test_operator_ends import Operator, operator
+from tests.functional.operator_process import Operator, operator
 
 KIND = kind_of("hotupgrades")
 REF = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}

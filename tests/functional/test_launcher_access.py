@@ -18,7 +18,7 @@ from tests.functional.launcher_process import (
     odd_server,
     until,
 )
-from tests.functional.test_launcher_users import AS_NOBODY, launcher_of_nobody
+from tests.functional.other_users import AS_NOBODY, launcher_of_nobody
 
 needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another user")
 

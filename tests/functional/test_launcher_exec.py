@@ -9,10 +9,10 @@ from tests.functional.launcher_process import (
     go_server,
     launcher_binary,
     listens,
+    replaced,
     until,
 )
-from tests.functional.test_launcher_folders import App
-from tests.functional.test_launcher_reexec import replaced
+from tests.functional.program_folders import App
 
 
 def run(socket, *words, folder=None):

@@ -11,10 +11,10 @@ from tests.functional.launcher_process import (
     free_port,
     go_server,
     listens,
+    replaced,
     until,
     versions,
 )
-from tests.functional.test_launcher_reexec import replaced
 
 
 @pytest.mark.usefixtures("own_network")

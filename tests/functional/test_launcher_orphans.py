@@ -21,7 +21,7 @@ from tests.functional.launcher_process import (
     until,
 )
 from tests.functional.odd import answer_of, state_of
-from tests.functional.test_launcher_users import AS_NOBODY, NOBODY, UNTRACED
+from tests.functional.other_users import AS_NOBODY, NOBODY, UNTRACED
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another user or host")
 

@@ -12,27 +12,16 @@ from tests.functional.launcher_process import (
     LauncherProcess,
     Load,
     free_port,
-    go_build,
     go_server,
     launcher_binary,
     listens,
+    next_launcher,
     odd_server,
+    replaced,
     server_port,
     until,
     versions,
 )
-
-
-def next_launcher(version: str = "next") -> Path:
-    return go_build("sidecar/launcher", "hotupgrade-launcher", version=version)
-
-
-def replaced(launcher: LauncherProcess, version: str = "next") -> None:
-    process = launcher.process.pid
-    assert f"launcher {version} goes on" in launcher.must("reexec", str(next_launcher(version)))
-    status = launcher.status()
-    assert status["launcherVersion"] == version
-    assert Path(f"/proc/{process}/exe").readlink() == next_launcher(version)
 
 
 def test_no_request_fails_when_launcher_and_app_are_replaced_in_turn(tmp_path: Path) -> None:

@@ -8,9 +8,16 @@ from pathlib import Path
 import pytest
 
 from tests.functional import signal_servers
-from tests.functional.launcher_process import Load, free_port, launcher_binary, listens, until
+from tests.functional.launcher_process import (
+    Load,
+    free_port,
+    launcher_binary,
+    listens,
+    next_launcher,
+    replaced,
+    until,
+)
 from tests.functional.signal_servers import KINDS, alone, artifact, running
-from tests.functional.test_launcher_reexec import next_launcher, replaced
 
 
 @pytest.mark.parametrize("kind", ["nginx", "haproxy", "gunicorn-daemon", "envoy", "tableflip"])

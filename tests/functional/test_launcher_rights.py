@@ -20,7 +20,7 @@ from tests.functional.launcher_process import (
     until,
 )
 from tests.functional.odd import QUICK, read, upgrade
-from tests.functional.test_launcher_users import privileged_port
+from tests.functional.other_users import privileged_port
 
 GOSU = """\
 import os, sys

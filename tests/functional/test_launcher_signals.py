@@ -16,8 +16,8 @@ from tests.functional.launcher_process import (
     until,
     versions,
 )
+from tests.functional.launcher_store import commit
 from tests.functional.odd import answer_of, read
-from tests.functional.test_launcher_store import commit
 
 ENDLESS = 1 << 40  # bytes: too many to hash during a test
 

@@ -21,7 +21,7 @@ from tests.functional.launcher_process import (
     until,
 )
 from tests.functional.odd import read
-from tests.functional.test_launcher_users import AS_NOBODY, user_of
+from tests.functional.other_users import AS_NOBODY, user_of
 
 LONG = 100_000_000  # nanoseconds, the longest that the kernel allows
 WITHOUT_NICE = ["setpriv", "--bounding-set", "-sys_nice", "--inh-caps", "-sys_nice"]

@@ -27,8 +27,8 @@ from tests.functional.launcher_process import (
     versions,
 )
 from tests.functional.odd import answer_of, ask_slowly
-from tests.functional.test_launcher_unix import unix_load
-from tests.functional.test_launcher_unix import versions as versions_at
+from tests.functional.unix_clients import unix_load
+from tests.functional.unix_clients import versions as versions_at
 from tests.installed import installed
 from tests.nginx_config import answering, nginx_config
 

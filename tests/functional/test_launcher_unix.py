@@ -11,12 +11,12 @@ from typing import Any
 
 import pytest
 
-from tests.functional.launcher_process import LauncherProcess, Load, go_server, odd_server, until
+from tests.functional.launcher_process import LauncherProcess, go_server, odd_server, until
 from tests.functional.odd import QUICK
+from tests.functional.unix_clients import SERVERS, connects, unix_load, versions
 from tests.installed import installed
 from tests.nginx_config import answering, nginx_config
 
-SERVERS = Path(__file__).parent / "servers"
 UPGRADES = 5
 ROLLBACKS = 3
 
@@ -55,21 +55,6 @@ KINDS = {
     "asyncio": Server(_asyncio),
     "nginx": Server(_nginx, stop_signal="SIGQUIT"),
 }
-
-
-def connects(path: Path | str) -> bool:
-    with socket.socket(socket.AF_UNIX) as probe:
-        return probe.connect_ex(str(path)) == 0
-
-
-def unix_load(path: Path | str, *args: str) -> Load:
-    return Load("http://unix/", "-unix", str(path), *args)
-
-
-def versions(path: Path | str, requests: int = 20) -> set[str]:
-    report = unix_load(path, "-requests", str(requests)).finish()
-    assert report["failed"] == 0, report
-    return set(report["versions"])
 
 
 def sockets(launcher: LauncherProcess) -> list[dict[str, Any]]:

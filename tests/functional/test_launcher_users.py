@@ -2,7 +2,6 @@
 
 import json
 import os
-import shlex
 import shutil
 import subprocess
 from dataclasses import replace
@@ -17,31 +16,25 @@ from tests.functional.launcher_process import (
     free_pair,
     free_port,
     go_server,
-    launcher_binary,
     listens,
     odd_server_for_all,
     until,
     versions,
 )
 from tests.functional.odd import QUICK
+from tests.functional.other_users import (
+    AS_NOBODY,
+    NOBODY,
+    UNTRACED,
+    launcher_of_nobody,
+    privileged_port,
+    user_of,
+)
 from tests.functional.signal_servers import alone, artifact, running
-from tests.functional.test_launcher_unix import SERVERS, connects, unix_load
-from tests.functional.test_launcher_unix import versions as versions_at
+from tests.functional.unix_clients import SERVERS, connects, unix_load
+from tests.functional.unix_clients import versions as versions_at
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can be another user")
-
-NOBODY = 65534
-UNTRACED = ["setpriv", "--bounding-set", "-sys_ptrace", "--inh-caps", "-sys_ptrace"]
-AS_NOBODY = ["setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
-
-
-def user_of(pid: int) -> int:
-    """-1 if the process has ended, as the first process of a daemon does."""
-    try:
-        status = Path(f"/proc/{pid}/status").read_text()
-    except (FileNotFoundError, ProcessLookupError):
-        return -1
-    return int(status.split("Uid:")[1].split()[0])
 
 
 @pytest.mark.parametrize(
@@ -120,12 +113,6 @@ def test_server_that_opens_a_port_as_another_user_runs_in_mode_plain(folder: Pat
             assert versions(f"http://127.0.0.1:{own}/") == {"v1"}
 
 
-def privileged_port() -> int:
-    """A free port that only privileged processes may bind."""
-    first = int(Path("/proc/sys/net/ipv4/ip_unprivileged_port_start").read_text())
-    return next(port for port in range(first - 1, 0, -1) if not listens("127.0.0.1", port))
-
-
 def test_server_with_file_capabilities_runs_in_mode_plain(privileged: Path, folder: Path) -> None:
     """To trap its calls requires no_new_privs, which would remove the capabilities."""
     port = privileged_port()
@@ -145,14 +132,6 @@ def test_new_version_with_file_capabilities_is_refused(privileged: Path, folder:
         until("it listens", lambda: listens("127.0.0.1", port))
         assert "has capabilities" in launcher.call("upgrade", "--exec", str(privileged)).stderr
         assert versions(f"http://127.0.0.1:{port}/") == {"v1"}
-
-
-def launcher_of_nobody(folder: Path, command: list[str], before: str = ":") -> LauncherProcess:
-    """Runs a copy of the launcher, because other users may not enter the folder of the original.
-    before: a command that runs first, in the launcher's mount namespace."""
-    copy = shutil.copy(launcher_binary(), folder / "launcher")
-    instead = f'{before} && shift && exec {shlex.join([*AS_NOBODY, str(copy)])} "$@"'
-    return LauncherProcess(folder, command, under=["unshare", "--mount", "sh", "-c", instead, "sh"])
 
 
 def test_listener_of_another_user_has_its_socket_options(folder: Path) -> None:

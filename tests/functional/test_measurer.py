@@ -16,9 +16,8 @@ from hotupgrade_operator.kube.timestamps import format_time
 from tests import prometheus_tools
 from tests.e2e.daemon import running
 from tests.functional.launcher_process import free_port
-from tests.functional.operator_parts import embedded_api, query_runner
+from tests.functional.operator_parts import embedded_api, put_secret, query_runner
 from tests.functional.prometheus_server import prometheus_server, vector
-from tests.functional.test_secret_reader import put_secret
 from tests.protected_prometheus import PASSWORD, protect
 
 FLIP = datetime(2026, 1, 1, 0, 30, tzinfo=UTC)

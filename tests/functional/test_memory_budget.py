@@ -15,11 +15,10 @@ from aiohttp import web
 from hotupgrade_api.memory_budget import estimate
 from hotupgrade_operator.admission.webhook import MAX_BODY_BYTES, MAX_MEMORY_BYTES, PATH
 from hotupgrade_operator.limits.http_server import Limits, start_server
-from tests.functional.agent.test_idle_connections import is_open
 from tests.functional.agent_process import Pod
 from tests.functional.launcher_process import free_port, go_server, until
-from tests.functional.test_admission import pod, webhook
-from tests.functional.test_bounded_server import client_context
+from tests.functional.tls import client_context, is_open
+from tests.functional.webhook_client import pod, webhook
 
 BUDGET = 1 << 20
 GET = b"GET /healthz HTTP/1.1\r\nHost: test\r\n"

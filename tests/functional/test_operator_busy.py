@@ -6,8 +6,8 @@ from pathlib import Path
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.controller.queue import MAX_CONCURRENT
 from tests.functional.operator_parts import Trouble, until
-from tests.functional.test_admission import owner_in, pod, put_hot_upgrade
-from tests.functional.test_operator_ends import operator
+from tests.functional.operator_process import operator
+from tests.functional.webhook_client import owner_in, pod, put_hot_upgrade
 
 REF = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "web"}
 MANY = 150  # more than a client has connections

@@ -10,13 +10,10 @@ from hotupgrade_demo.load import request
 from hotupgrade_demo.manifests import hot_upgrade
 from hotupgrade_demo.scenario import Scenario
 from tests.functional.launcher_process import launcher_binary
+from tests.functional.program_behind_url import quiet
 
 KILLS = 10
 SEED = 20260101
-
-
-async def quiet(_: str) -> None:
-    pass
 
 
 async def generations(scenario: Scenario) -> list[int]:

@@ -15,14 +15,10 @@ from hotupgrade_demo.manifests import hot_upgrade
 from hotupgrade_demo.pods import NAMESPACE
 from hotupgrade_demo.scenario import Scenario
 from tests.functional.agent.mounted_secret import secret
-from tests.functional.program_behind_url import artifact, program
+from tests.functional.program_behind_url import artifact, program, quiet
 from tests.functional.raw_server import answer, serving
 
 TOKEN = "Bearer t0k3n"
-
-
-async def quiet(_: str) -> None:
-    pass
 
 
 def private(head: bytes) -> bytes:

@@ -1,10 +1,7 @@
 """Reading a user's Secret from the embedded API server."""
 
-from base64 import b64encode
-
 import pytest
 
-from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.secret_reader import (
     CACHE_SECONDS,
     MAX_BYTES,
@@ -12,14 +9,9 @@ from hotupgrade_operator.clients.secret_reader import (
     SecretError,
     SecretReader,
 )
-from tests.functional.operator_parts import Trouble, embedded_api
+from tests.functional.operator_parts import Trouble, embedded_api, put_secret
 
 OWN = ("system", "hotupgrade-ca")
-
-
-async def put_secret(server, namespace, name, **values: bytes) -> None:
-    data = {key: b64encode(value).decode() for key, value in values.items()}
-    await server.put(kind_of("secrets"), namespace, {"metadata": {"name": name}, "data": data})
 
 
 async def test_new_value_is_read_after_the_cache_time() -> None:

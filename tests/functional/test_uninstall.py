@@ -13,7 +13,7 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.manifests import KUBECONFIG, OPERATOR
 from hotupgrade_operator.kube.enlargement import ANNOTATION, enlarge
 from tests.functional.launcher_process import free_port
-from tests.functional.test_admission import put_hot_upgrade
+from tests.functional.webhook_client import put_hot_upgrade
 from tests.worlds.autoscaled_world import horizontal
 from tests.worlds.held_workloads import deployment
 from tests.worlds.resized_world import container

@@ -25,7 +25,7 @@ from tests.functional.launcher_process import (
     until,
     versions,
 )
-from tests.functional.test_launcher_store import digest
+from tests.functional.launcher_store import digest
 
 LONG_WINDOW = ("--rollback-window", "50s")  # the test ends it
 

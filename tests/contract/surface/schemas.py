@@ -20,7 +20,7 @@ from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.horizontal_pod_autoscaler import OriginalPolicies
 from hotupgrade_operator.kube.scaled_object import OriginalPause
 from hotupgrade_operator.traffic import gateway_types, istio_types
-from tests.reference_pages import PROTOCOLS
+from tools.reference_pages import PROTOCOLS
 
 LOWER_BOUNDS = ("minimum", "exclusiveMinimum", "minLength", "minItems")
 UPPER_BOUNDS = ("maximum", "maxLength", "maxItems", "maxProperties")

@@ -1,5 +1,6 @@
 """A pod whose app is the tests' Go server."""
 
+import urllib.request
 from dataclasses import dataclass
 from typing import Any
 
@@ -25,3 +26,14 @@ class AppPod(Pod):
 
     def is_holding(self) -> bool:
         return bool(self.status()["progress"]["state"] == "holding")
+
+
+QUICK = {"readyTimeoutSeconds": 20, "rollbackWindowSeconds": 0, "drainSeconds": 5}
+
+
+def serves(pod):
+    def get(path):
+        with urllib.request.urlopen(pod.url + path, timeout=10) as answer:
+            return answer.read().decode().strip()
+
+    return get(""), get("env?LEVEL"), get("env?MODE")

@@ -33,7 +33,7 @@ from tests.functional.launcher_process import (
     until,
     versions,
 )
-from tests.functional.test_launcher_users import AS_NOBODY
+from tests.functional.other_users import AS_NOBODY
 
 FILE = Path(__file__)  # any bytes do: nobody runs them here
 

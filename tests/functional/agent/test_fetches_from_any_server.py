@@ -21,8 +21,8 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import Artifact, HttpSource, Source
-from tests.functional.agent.test_probes_and_fetch import SERVER_NAME, served_by_tls, server_pem
 from tests.functional.raw_server import OK, answer, serving
+from tests.functional.tls import SERVER_NAME, served_by_tls, server_pem
 
 FILE = os.urandom(300_000)
 Answering = Callable[[bytes], bytes]

@@ -14,37 +14,16 @@ from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.staging import stage
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.image_copy import IMAGES, SET_BY_POD, copy_name
+from hotupgrade_api.image_copy import IMAGES, SET_BY_POD
 from hotupgrade_api.resource import Artifact
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.store_records import BLOBS, RevisionRecord
+from tests.functional.agent.added_containers import IMAGE, artifact_of, take
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.launcher_process import (
-    free_port,
-    go_server,
-    launcher_binary,
-    listens,
-    until,
-    versions,
-)
+from tests.functional.launcher_process import free_port, go_server, listens, until, versions
 
-IMAGE = f"registry.example.com/web@sha256:{'5' * 64}"
 FILE = Path(__file__)  # its digest is not used
 ONCE = RetryPolicy(tries=1)
-
-
-def artifact_of(path: Path, **more: Any) -> dict[str, Any]:
-    return {"source": {"oci": {"ref": IMAGE, "path": str(path)}}, **more}
-
-
-def take(store: Path, path: Path, *options: str, **env: str) -> int:
-    """What the container with the image does."""
-    artifact = msgspec.convert(artifact_of(path), Artifact)
-    assert artifact.source is not None
-    assert artifact.source.oci is not None
-    to = store / IMAGES / copy_name(artifact.source.oci)
-    command = [str(launcher_binary()), "take", *options, "--to", str(to), str(path)]
-    return subprocess.run(command, capture_output=True, timeout=60, check=False, env=env).returncode
 
 
 def begin(pod: AppPod, path: Path, version: str = "v2") -> None:

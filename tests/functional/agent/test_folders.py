@@ -18,7 +18,7 @@ from hotupgrade_api.image_copy import SET_BY_POD
 from hotupgrade_api.resource import Artifact, ArtifactFormat, HttpSource, Source
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.store_records import RevisionRecord
-from tests.functional.agent.test_fetches_from_image import artifact_of, take
+from tests.functional.agent.added_containers import artifact_of, take
 from tests.functional.agent_process import Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, until

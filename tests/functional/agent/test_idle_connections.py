@@ -1,22 +1,13 @@
 """Strangers who connect to the agent and say nothing do not keep others out."""
 
 import socket
-import ssl
 import urllib.request
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 
 from tests.functional.agent.app_pod import AppPod
+from tests.functional.tls import is_open
 
 IDLE = 200
-
-
-def is_open(connection: socket.socket) -> bool:
-    with suppress(ConnectionError, ssl.SSLEOFError):
-        try:
-            connection.recv(1)
-        except (BlockingIOError, ssl.SSLWantReadError):
-            return True
-    return False
 
 
 def test_agent_answers_on_both_ports_and_keeps_few_idle_connections(pod: AppPod) -> None:

@@ -16,8 +16,8 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import Artifact, HttpSource, SecretRef, Source
 from tests.functional.agent.mounted_secret import secret
-from tests.functional.agent.test_probes_and_fetch import served_by_tls, server_pem
 from tests.functional.raw_server import answer, serving
+from tests.functional.tls import served_by_tls, server_pem
 
 FILE = os.urandom(3000)
 QUICK = RetryPolicy(tries=3, first_pause_seconds=0.01)

@@ -1,27 +1,19 @@
 """Where the agent takes its health check from, and what it fetches over https."""
 
-import datetime
-import http.server
-import ipaddress
 import json
-import ssl
-import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
 
 from hotupgrade_api import pod_layout as layout
 from tests.functional.agent_process import Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import Load, free_port, go_server, listens, until
+from tests.functional.tls import served_by_tls, server_pem
 
 HEALTH = "HOTUPGRADE_DEFAULT_HEALTH"
-SERVER_NAME = "releases.example.com"
 
 
 @contextmanager
@@ -88,58 +80,3 @@ def test_artifact_larger_than_its_limit_is_refused(tmp_path: Path) -> None:
         progress = pod.finished("u-r2")
     assert (progress["state"], progress["reason"]) == ("failed", "ArtifactTooLarge"), progress
     assert "1000 bytes" in progress["message"]
-
-
-@contextmanager
-def served_by_tls(file: Path, pem: Path, clients: Path | None = None) -> Iterator[str]:
-    """clients: the CA of the certificates that clients must show."""
-
-    class Handler(http.server.BaseHTTPRequestHandler):
-        def do_GET(self) -> None:
-            self.send_response(200)
-            self.end_headers()
-            self.wfile.write(file.read_bytes())
-
-        def log_message(self, *_: object) -> None:
-            pass
-
-    server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-    context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(pem)
-    if clients is not None:
-        context.verify_mode = ssl.CERT_REQUIRED
-        context.load_verify_locations(clients)
-    server.socket = context.wrap_socket(server.socket, server_side=True)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    try:
-        yield f"https://127.0.0.1:{server.server_port}/v2"
-    finally:
-        server.shutdown()
-        server.server_close()
-
-
-def server_pem() -> bytes:
-    """A key, and a certificate for 127.0.0.1 and SERVER_NAME that is its own CA."""
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "artifacts")])
-    now = datetime.datetime.now(datetime.UTC)
-    address = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))
-    names = x509.SubjectAlternativeName([address, x509.DNSName(SERVER_NAME)])
-    certificate = (
-        x509.CertificateBuilder()
-        .subject_name(name)
-        .issuer_name(name)
-        .public_key(key.public_key())
-        .serial_number(x509.random_serial_number())
-        .not_valid_before(now - datetime.timedelta(hours=1))
-        .not_valid_after(now + datetime.timedelta(days=1))
-        .add_extension(names, critical=False)
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .sign(key, hashes.SHA256())
-    )
-    private = key.private_bytes(
-        serialization.Encoding.PEM,
-        serialization.PrivateFormat.PKCS8,
-        serialization.NoEncryption(),
-    )
-    return private + certificate.public_bytes(serialization.Encoding.PEM)

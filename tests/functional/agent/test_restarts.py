@@ -1,24 +1,9 @@
 """A real agent and launcher start the same program again, with other variables."""
 
-import json
-import os
-import subprocess
-import urllib.request
-
+from tests.functional.agent.added_containers import read
+from tests.functional.agent.app_pod import QUICK, serves
 from tests.functional.agent_process import revision
-from tests.functional.launcher_process import go_server, launcher_binary, listens, until
-
-QUICK = {"readyTimeoutSeconds": 20, "rollbackWindowSeconds": 0, "drainSeconds": 5}
-
-
-def read(pod, name, level):
-    """As the container to which the kubelet gives today's values."""
-    env = {"HOTUPGRADE_POD_SETTINGS": json.dumps({"keys": ["LEVEL"]})}
-    to = pod.store / "images" / f"{name * 16}.settings"
-    command = [launcher_binary(), "take", "--settings", to]
-    subprocess.run(command, env=env | {"HOTUPGRADE_POD_SETS_LEVEL": level}, check=True)
-    os.utime(to, (1, int(name)))  # the volumes have had their time
-    return {"values": "Read", "settings": name * 16}
+from tests.functional.launcher_process import go_server, listens, until
 
 
 def start(pod, to, configuration):
@@ -27,14 +12,6 @@ def start(pod, to, configuration):
     status, answer = pod.request("PUT", "/v1/upgrade", command)
     assert status == 202, answer
     return pod.finished(identity)
-
-
-def serves(pod):
-    def get(path):
-        with urllib.request.urlopen(pod.url + path, timeout=10) as answer:
-            return answer.read().decode().strip()
-
-    return get(""), get("env?LEVEL"), get("env?MODE")
 
 
 def test_values_are_brought_kept_restored_and_outlast_the_container(pod, artifacts):

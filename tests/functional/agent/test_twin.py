@@ -5,21 +5,13 @@ from contextlib import contextmanager
 
 import pytest
 
-from tests.functional.agent.test_restarts import QUICK, read, serves
-from tests.functional.agent.twin_pod import TwinPod, artifact, revision
-from tests.functional.launcher_process import Load, free_port, go_server, listens, until, versions
+from tests.functional.agent.added_containers import read
+from tests.functional.agent.app_pod import QUICK, serves
+from tests.functional.agent.twin_pod import artifact, revision, twin_pod
+from tests.functional.launcher_process import Load, go_server, listens, until, versions
 from tests.functional.launcher_proxy import AgentKiller
 
 LONG_WINDOW = QUICK | {"rollbackWindowSeconds": 600}
-
-
-@contextmanager
-def twin_pod(folder, **more):
-    port = free_port()
-    command = [str(go_server("v1")), f"127.0.0.1:{port}"]
-    with TwinPod(folder, command, app_port=port, **more) as pod:
-        until("the server listens", lambda: listens("127.0.0.1", port))
-        yield pod
 
 
 @pytest.fixture

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.functional.agent.test_twin import twin_pod
+from tests.functional.agent.twin_pod import twin_pod
 from tests.functional.agent_process import Pod
 from tests.functional.launcher_process import (
     Load,

@@ -2,7 +2,7 @@
 
 import json
 import signal
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import dataclass
 from typing import Any, Self
 
@@ -11,7 +11,7 @@ import msgspec
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.revision import program_of, revision_of
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.launcher_process import LauncherProcess, go_server, until
+from tests.functional.launcher_process import LauncherProcess, free_port, go_server, listens, until
 from tests.functional.launcher_proxy import LauncherProxy
 
 
@@ -121,3 +121,12 @@ class TwinPod(AppPod):
         self.give_image("twin")
         self.give_image("app")
         return self.reaches(state="committed")
+
+
+@contextmanager
+def twin_pod(folder, **more):
+    port = free_port()
+    command = [str(go_server("v1")), f"127.0.0.1:{port}"]
+    with TwinPod(folder, command, app_port=port, **more) as pod:
+        until("the server listens", lambda: listens("127.0.0.1", port))
+        yield pod

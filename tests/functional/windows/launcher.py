@@ -1,13 +1,16 @@
 """hotupgrade-launcher.exe and its server, for tests."""
 
 import json
+import os
 import signal
 import urllib.request
 from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from tests.functional.launcher_process import LAUNCHER, free_port, go_build, until
+import pytest
+
+from tests.functional.launcher_process import LAUNCHER, Load, free_port, go_build, until
 from tests.functional.windows.wine import Wine
 
 SERVER = "tests/functional/servers/windows"
@@ -93,3 +96,16 @@ class Shop:
         with suppress(OSError):
             return self.get()
         return ""
+
+
+MODES = pytest.mark.parametrize("mode", ["pass", "relay"])
+UPGRADES = int(os.environ.get("UPGRADES") or 4)
+
+
+def load_on(shop):
+    return Load(shop.url, "-rate", "50", seconds=60 + 10 * UPGRADES)
+
+
+def upgrade(shop, version, behaviour="", *options):
+    file = server_exe(shop.folder, version, behaviour)
+    return shop.call("upgrade", "--probe", f"{shop.url}/health", *options, file)

@@ -5,8 +5,7 @@ import re
 import pytest
 
 from tests.functional.launcher_process import until
-from tests.functional.windows.launcher import launcher_exe, server_exe
-from tests.functional.windows.test_upgrades import MODES, load_on, upgrade
+from tests.functional.windows.launcher import MODES, launcher_exe, load_on, server_exe, upgrade
 
 
 def launchers(shop):

@@ -12,8 +12,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 
 from tests.functional.launcher_process import LAUNCHER, ROOT, until
-from tests.functional.windows.launcher import launcher_exe, server_exe
-from tests.functional.windows.test_upgrades import load_on, upgrade
+from tests.functional.windows.launcher import launcher_exe, load_on, server_exe, upgrade
 
 SERVICES = r"HKLM\SYSTEM\CurrentControlSet\Services"
 

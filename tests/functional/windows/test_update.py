@@ -6,7 +6,7 @@ from pathlib import Path
 
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import LAUNCHER, Load, go_build, until
-from tests.functional.test_launcher_store import digest
+from tests.functional.launcher_store import digest
 from tests.functional.windows.launcher import Shop, server_exe
 from tests.functional.windows.wine import COMMAND_SECONDS
 

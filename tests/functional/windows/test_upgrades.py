@@ -9,21 +9,16 @@ from contextlib import closing
 
 import pytest
 
-from tests.functional.launcher_process import Load, free_port, until
-from tests.functional.windows.launcher import launcher_exe, server_exe
+from tests.functional.launcher_process import free_port, until
+from tests.functional.windows.launcher import (
+    MODES,
+    UPGRADES,
+    launcher_exe,
+    load_on,
+    server_exe,
+    upgrade,
+)
 from tests.functional.windows.wine import windows_path
-
-MODES = pytest.mark.parametrize("mode", ["pass", "relay"])
-UPGRADES = int(os.environ.get("UPGRADES") or 4)
-
-
-def load_on(shop):
-    return Load(shop.url, "-rate", "50", seconds=60 + 10 * UPGRADES)
-
-
-def upgrade(shop, version, behaviour="", *options):
-    file = server_exe(shop.folder, version, behaviour)
-    return shop.call("upgrade", "--probe", f"{shop.url}/health", *options, file)
 
 
 @MODES

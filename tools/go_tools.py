@@ -1,4 +1,4 @@
-"""Tools that are Go programs, at pinned versions: `python -m tests.go_tools NAME` prints the path.
+"""Tools that are Go programs, at pinned versions: `python -m tools.go_tools NAME` prints the path.
 
 The first call builds one into the user's cache (helm and versitygw: a minute or two), outside of
 the checkout.

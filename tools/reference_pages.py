@@ -1,11 +1,14 @@
-"""`python -m tests.reference_pages` writes docs/reference.md, and the protocols' pages in api."""
+"""`python -m tools.reference_pages` writes docs/reference.md, and the protocols' pages in api."""
 
 import re
 from collections.abc import Iterator
 from pathlib import Path
 
+from prometheus_client import CollectorRegistry
+
 from hotupgrade_agent.telemetry import metrics as agent_metrics
 from hotupgrade_api import documented, metrics_page, reference
+from hotupgrade_api.documented import Schema
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.telemetry import metrics as operator_metrics
@@ -58,7 +61,9 @@ def _manual_page() -> str:
     return HEAD + "".join(f"\n## {title}\n\n{''.join(items)}" for title, items in sections.items())
 
 
-def _fields(schema, types, parent, seen) -> Iterator[str]:
+def _fields(
+    schema: Schema, types: dict[str, Schema], parent: str, seen: dict[str, str]
+) -> Iterator[str]:
     """A nested list. seen: the path at which each type was listed first."""
     indent = "  " * parent.count(".")
     for name, field in schema["properties"].items():
@@ -73,7 +78,7 @@ def _fields(schema, types, parent, seen) -> Iterator[str]:
             yield from _fields(kind, types, f"{parent}{name}.", seen)
 
 
-def _type_of(field, types):
+def _type_of(field: Schema, types: dict[str, Schema]) -> tuple[str, Schema]:
     """The name and schema of a field's type, or of the type of its items."""
     if "$ref" in field:
         name = field["$ref"].rpartition("/")[2]
@@ -83,7 +88,7 @@ def _type_of(field, types):
     return _type_of(found[0], types) if len(found) == 1 else ("", field)
 
 
-def _facts(field, kind, is_required) -> list[str]:
+def _facts(field: Schema, kind: Schema, is_required: bool) -> list[str]:
     facts = ["required"] * is_required + ["list"] * (field.get("type") == "array")
     values = [f"`{value}`" for value in kind.get("enum", ()) if value]
     if 0 < len(values) <= MOST_VALUES:
@@ -96,12 +101,12 @@ def _facts(field, kind, is_required) -> list[str]:
     return facts
 
 
-def _item(name, facts, text) -> str:
+def _item(name: str, facts: list[str], text: str) -> str:
     head = f"- `{name}` ({'; '.join(facts)})" if facts else f"- `{name}`"
     return f"{head}: {text}\n" if text else f"{head}\n"
 
 
-def _metrics(registry) -> Iterator[str]:
+def _metrics(registry: CollectorRegistry) -> Iterator[str]:
     rows = re.findall(
         r"^\| `(hotupgrade_\w+)` \| (\w+) \| (.*?) \| (.*) \|$",
         metrics_page.page("", registry),

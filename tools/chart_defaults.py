@@ -1,4 +1,4 @@
-"""Writes what the chart needs for `helm upgrade --reuse-values`: `python -m tests.chart_defaults`.
+"""Writes what the chart needs for `helm upgrade --reuse-values`: `python -m tools.chart_defaults`.
 
 Templates cannot read values.yaml, so added-values.yaml repeats the defaults that the first release
 did not have. `keysDigest` tells the chart whether the values in use are those of another release.
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import yaml
 
-from tests.chart import CHART, ROOT, Object
+from tools.chart import CHART, ROOT, Object
 
 RELEASED_VALUES = sorted((ROOT / "tests/contract/released").glob("*/values.yaml"))
 FIRST_VALUES = ROOT / "tests/contract/released/8e48dcb/values.yaml"

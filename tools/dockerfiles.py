@@ -1,7 +1,7 @@
 """Builds deploy/Dockerfile.* with buildah, without a container engine or a registry: on a base
 image that is made here, and with the Go of this machine.
 
-`python -m tests.dockerfiles FILE` writes the operator's image to that file, for the e2e tests.
+`python -m tools.dockerfiles FILE` writes the operator's image to that file, for the e2e tests.
 """
 
 import fcntl

@@ -1,4 +1,4 @@
-"""Renders the chart with helm; `python -m tests.chart FILE` writes the plain manifest."""
+"""Renders the chart with helm; `python -m tools.chart FILE` writes the plain manifest."""
 
 import subprocess
 import sys
@@ -8,7 +8,7 @@ from typing import Any
 
 import yaml
 
-from tests.go_tools import binary
+from tools.go_tools import binary
 
 Object = dict[str, Any]
 

@@ -1,0 +1,16 @@
+"""The folders of the released commits, and the comparison with what they stored."""
+
+from pathlib import Path
+from typing import Any
+
+RELEASED = sorted((Path(__file__).parent / "released").iterdir())
+
+
+def forgotten(before: Any, now: Any, path: str = "") -> list[str]:
+    """Where a value of before is not in now."""
+    if isinstance(before, dict) and isinstance(now, dict):
+        return [p for key in before for p in forgotten(before[key], now.get(key), f"{path}.{key}")]
+    if isinstance(before, list) and isinstance(now, list | tuple) and len(before) == len(now):
+        pairs = enumerate(zip(before, now, strict=True))
+        return [p for at, (b, n) in pairs for p in forgotten(b, n, f"{path}[{at}]")]
+    return [] if before == now else [path]
