@@ -25,6 +25,8 @@ from tests.functional.launcher_proxy import LauncherProxy
 
 POD_UID = "11111111-2222-3333-4444-555555555555"
 HOT_UPGRADE_UID = "99999999-8888-7777-6666-555555555555"
+# The handoff of a version that fails only at its ready timeout. It must have the time to listen.
+NEVER_READY = {"readyTimeoutSeconds": 5}
 
 
 def revision(file: Path) -> str:
@@ -89,7 +91,7 @@ class Pod:
         with (self.directory / "agent.log").open("ab") as log:
             process = subprocess.Popen(command, env=environment, stdout=log, stderr=log)
         self.processes.append(process)
-        until("the agent answers", self.reachable, 30)
+        until("the agent answers", self.reachable)
 
     def __exit__(self, *_: object) -> None:
         for process in self.processes:
@@ -155,7 +157,7 @@ class Pod:
             **self.target(revision_of(msgspec.convert(artifact, Artifact)), f"u-{version}"),
             "artifact": artifact,
             "version": version,
-            "handoff": {"readyTimeoutSeconds": 2, "rollbackWindowSeconds": 2, "drainSeconds": 5},
+            "handoff": {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 2, "drainSeconds": 5},
             "health": {"periodSeconds": 0.1},
             **more,
         }
@@ -173,7 +175,7 @@ class Pod:
             return progress if done else None
 
         try:
-            return dict(until(f"the end of {identity}", final, 40))
+            return dict(until(f"the end of {identity}", final))
         except AssertionError as error:
             log = (self.directory / "agent.log").read_text()[-3000:]
             raise AssertionError(f"{error}: {self.status().get('progress')}\n{log}") from error

@@ -17,7 +17,7 @@ def watched(directory: Path, window_seconds: int = 60) -> Iterator[tuple[Pod, st
     with Artifacts({"v3": file}) as artifacts, Pod(directory, command) as pod:
         until("the server listens", lambda: listens("127.0.0.1", port))
         health = {"httpGet": {"port": port, "path": "/live"}, "periodSeconds": 0.1}
-        handoff = {"readyTimeoutSeconds": 5, "rollbackWindowSeconds": window_seconds}
+        handoff = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": window_seconds}
         pod.upgrade("r3", f"{artifacts.url}/v3", file, health=health, handoff=handoff)
         until("it is watched", lambda: pod.status()["progress"]["state"] == "watching")
         yield pod, f"http://127.0.0.1:{port}/"

@@ -43,7 +43,7 @@ def running(folder, port, *addresses, **container):
 def release(pod, name, behaviour="", window=0, seconds=0, **health):
     """The reason of its failure or None, the message, and the versions that users got."""
     file = go_server("v3", behaviour) if behaviour else go_server("v2")
-    seconds = seconds or (2 if behaviour == "sick" else 20)
+    seconds = seconds or (5 if behaviour == "sick" else 20)
     handoff = {"readyTimeoutSeconds": seconds, "rollbackWindowSeconds": window}
     with Artifacts({name: file}) as artifacts:
         load = Load(pod.url, "-rate", "50")

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.functional.agent_process import Pod, revision
+from tests.functional.agent_process import NEVER_READY, Pod, revision
 from tests.functional.artifact_server import Artifacts, HalfArtifact
 from tests.functional.launcher_process import Load, free_port, go_server, listens, until
 from tests.functional.launcher_proxy import AgentKiller
@@ -50,7 +50,7 @@ def test_bad_upgrade_is_taken_back(before: bool, tmp_path: Path) -> None:
     with Artifacts({"v3": file}) as artifacts, Pod(tmp_path, command(port), proxy=proxy) as pod:
         until("the server listens", lambda: listens("127.0.0.1", port))
         load = Load(f"http://127.0.0.1:{port}/")
-        pod.upgrade("r3", f"{artifacts.url}/v3", file, health=health(port))
+        pod.upgrade("r3", f"{artifacts.url}/v3", file, health=health(port), handoff=NEVER_READY)
         progress = pod.finished("u-r3")
         report = load.stop()
         assert proxy.fired

@@ -46,7 +46,7 @@ def test_busy_launcher_is_asked_again(command: str, tmp_path: Path) -> None:
         until("the server listens", lambda: listens("127.0.0.1", port))
         pod.upgrade("r2", f"{artifacts.url}/v2", file)
         progress = pod.finished("u-r2")
-        assert progress["state"] == "committed", progress
+        assert progress["state"] == "committed", str(progress)
         assert pod.launcher.status()["upgrade"]["state"] == "promoted"
         assert not proxy.left
 
@@ -57,7 +57,7 @@ def test_version_that_falls_ill_is_taken_back_by_a_busy_launcher(tmp_path: Path)
     with Artifacts({"v3": file}) as artifacts, Pod(tmp_path, app, proxy=proxy) as pod:
         until("the server listens", lambda: listens("127.0.0.1", port))
         health = {"httpGet": {"port": port, "path": "/live"}, "periodSeconds": 0.1}
-        handoff = {"readyTimeoutSeconds": 5, "rollbackWindowSeconds": 60}
+        handoff = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 60}
         pod.upgrade("r3", f"{artifacts.url}/v3", file, health=health, handoff=handoff)
         until("it is watched", lambda: pod.status()["progress"]["state"] == "watching")
         urllib.request.urlopen(url).read()

@@ -13,7 +13,7 @@ import pytest
 from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
 from hotupgrade_operator.kube import default_probes
-from tests.functional.agent_process import Pod
+from tests.functional.agent_process import NEVER_READY, Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import Load, free_port, go_server, listens, until
 
@@ -82,7 +82,13 @@ def test_version_that_is_ready_and_not_alive_gets_no_user(own: bool, tmp_path: P
     health = {"httpGet": {"path": "/health", "port": port}} if own else {}
     with Artifacts({"v3": file}) as artifacts, running(tmp_path, port) as pod:
         load = Load(f"http://127.0.0.1:{port}/")
-        pod.upgrade("r3", f"{artifacts.url}/v3", file, health={**health, "periodSeconds": 0.1})
+        pod.upgrade(
+            "r3",
+            f"{artifacts.url}/v3",
+            file,
+            health={**health, "periodSeconds": 0.1},
+            handoff=NEVER_READY,
+        )
         progress = pod.finished("u-r3")
         report = load.stop()
     assert (progress["state"], progress["reason"]) == ("failed", "ProbeFailed"), progress

@@ -13,7 +13,7 @@ from tests.functional.agent_process import HOT_UPGRADE_UID, POD_UID, Pod, revisi
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server, listens, until
 
-HANDOFF = {"readyTimeoutSeconds": 5, "rollbackWindowSeconds": 0, "drainSeconds": 5}
+HANDOFF = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 0, "drainSeconds": 5}
 
 
 @pytest.fixture

@@ -8,7 +8,8 @@ from pathlib import Path
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from tests.functional.agent_process import Pod
+from tests.functional.agent.app_pod import QUICK
+from tests.functional.agent_process import NEVER_READY, Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import Load, free_port, go_server, listens, until
 from tests.functional.tls import served_by_tls, server_pem
@@ -34,7 +35,7 @@ def test_templates_readiness_probe_is_the_default(tmp_path: Path) -> None:
         Pod(tmp_path, command, env={HEALTH: json.dumps(probe)}) as pod,
     ):
         until("the server listens", lambda: listens("127.0.0.1", port))
-        pod.upgrade("r3", f"{artifacts.url}/sick", sick)
+        pod.upgrade("r3", f"{artifacts.url}/sick", sick, handoff=NEVER_READY)
         progress = pod.finished("u-r3")
         after = Load(f"http://127.0.0.1:{port}/", "-requests", "20").finish()
     assert (progress["state"], progress["reason"]) == ("failed", "ProbeFailed"), progress
@@ -46,7 +47,8 @@ def test_tcp_socket_is_probed_on_its_port(listening: bool, tmp_path: Path) -> No
     file = go_server("v2")
     with Artifacts({"v2": file}) as artifacts, running(tmp_path) as (pod, port):
         health = {"tcpSocket": {"port": port if listening else free_port()}, "periodSeconds": 0.1}
-        pod.upgrade("r2", f"{artifacts.url}/v2", file, health=health)
+        handoff = QUICK if listening else NEVER_READY
+        pod.upgrade("r2", f"{artifacts.url}/v2", file, health=health, handoff=handoff)
         progress = pod.finished("u-r2")
     wanted = ("committed", None) if listening else ("failed", "ProbeFailed")
     assert (progress["state"], progress.get("reason")) == wanted, progress

@@ -57,7 +57,7 @@ def test_version_that_fails_the_startup_probe_is_not_flipped(tmp_path: Path) -> 
     port, file = free_port(), go_server("v3", "sick")
     pod = pod_with_startup_probe(tmp_path, port, periodSeconds=1, failureThreshold=4)
     with Artifacts({"v3": file}) as artifacts, pod:
-        pod.upgrade("r3", f"{artifacts.url}/v3", file)
+        pod.upgrade("r3", f"{artifacts.url}/v3", file, handoff={"readyTimeoutSeconds": 2})
         progress = pod.finished("u-r3")
         assert pod.launcher.status()["upgrade"]["readyTimeoutSeconds"] == 4
     assert (progress["state"], progress["reason"]) == ("failed", "ProbeFailed"), progress
@@ -73,7 +73,12 @@ def test_new_process_gets_no_user_during_the_initial_delay(
     port, file = free_port(), go_server("v2")
     pod = pod_with_startup_probe(tmp_path, port, initialDelaySeconds=delay)
     with Artifacts({"v2": file}) as artifacts, pod:
-        pod.upgrade("r2", f"{artifacts.url}/v2", file)
+        pod.upgrade(
+            "r2",
+            f"{artifacts.url}/v2",
+            file,
+            handoff={"readyTimeoutSeconds": 2, "rollbackWindowSeconds": 0},
+        )
         until(state, lambda: pod.status()["progress"]["state"] == state, 40)
         if state == "probing":
             until("it listens", lambda: pod.launcher.states() == ["serving", "listening"])

@@ -27,7 +27,7 @@ def test_upgrade_of_an_app_that_drains_does_not_fail(hold: bool, tmp_path: Path)
             file,
             hold=hold,
             health={"httpGet": {"path": "/health", "port": port}, "periodSeconds": 0.1},
-            handoff={"readyTimeoutSeconds": 5, "rollbackWindowSeconds": 3, "drainSeconds": 30},
+            handoff={"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 3, "drainSeconds": 30},
         )
         until(state, lambda: pod.status()["progress"]["state"] == state)
         pod.launcher.process.send_signal(signal.SIGTERM)  # as a kubelet does

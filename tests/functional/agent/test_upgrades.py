@@ -3,7 +3,7 @@
 import pytest
 
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.agent_process import revision
+from tests.functional.agent_process import NEVER_READY, revision
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import Load, go_server, listens, until
 
@@ -73,7 +73,8 @@ def test_bad_artifact_leaves_the_old_version_serving(
     file = go_server("v3", behaviour) if behaviour else go_server("v1")
     name = "v2" if artifact == "wrong-digest" else artifact
     load = Load(pod.url)
-    pod.upgrade("r3", f"{artifacts.url}/{name}", file, health=pod.health)
+    handoff = NEVER_READY if artifact in ("silent", "down") else {"rollbackWindowSeconds": 60}
+    pod.upgrade("r3", f"{artifacts.url}/{name}", file, health=pod.health, handoff=handoff)
     progress = pod.finished("u-r3")
     report = load.stop()
     after = Load(pod.url, "-requests", "50").finish()

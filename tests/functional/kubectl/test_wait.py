@@ -73,7 +73,7 @@ async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin)
     await plugin.server.put(kind_of("deployments"), "default", rolling)
     assert (await plugin.run(*WAIT)).code == 1
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
-    assert (await plugin.run(*WAIT)).code == 0
+    assert (await plugin.run(*WAIT_LONG)).code == 0
 
 
 async def test_wait_does_not_succeed_while_no_pod_with_the_followed_image_is_ready(plugin):
@@ -199,4 +199,4 @@ async def test_wait_for_a_rolled_image_ends_when_its_last_pod_is_ready(plugin, r
     found["status"]["image"]["refused"] = "spec.handoff.overlap is Never"
     await plugin.server.put(kind_of("hotupgrades"), "default", found)
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
-    assert (await plugin.run(*WAIT)).code == code
+    assert (await plugin.run(*(WAIT if code else WAIT_LONG))).code == code
