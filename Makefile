@@ -10,8 +10,15 @@ KUBERNETES := 1.33 1.37  # the oldest that the chart supports, and that of the e
 unexport PYTHONDONTWRITEBYTECODE
 # .ci/install-packages puts Go there if the machine has none that is new enough.
 export PATH := $(CURDIR)/.go/tools:$(PATH)
+# Without -trimpath, Go's build cache is of no use to a checkout in another folder.
+ANY_CHECKOUT := export GOFLAGS="$$(go env GOFLAGS) -trimpath"
 
-.PHONY: demo demo-windows bench-windows packages-windows packages-test packages-e2e packages-kernels cluster-build test test-python test-go test-kernels test-jaeger test-releases race fuzz soak e2e conformance images-conformance programs-conformance cluster lint reference fmt bench bench-analysis bench-fleet bench-images bench-peers crd manifests dashboard screenshot dist images dockerfiles constraints
+# Every target with a description is phony.
+.PHONY: $(shell sed -n 's/^\([a-z][a-z0-9 -]*\):.*  [\#][\#] .*/\1/p' Makefile)
+
+help:  ## lists the targets
+	@awk -F ':.*  ## ' '/^##@/ { print "\n" substr($$0, 5) } \
+	  /^[a-z]/ && NF == 2 { printf "  %-21s %s\n", $$1 (length($$1) > 21 ? sprintf("\n%23s", "") : ""), $$2 }' Makefile
 
 INSTALL := pip install --quiet --disable-pip-version-check --constraint constraints.txt --editable
 
@@ -19,6 +26,8 @@ $(VENV)/stamp: pyproject.toml constraints.txt
 	$(PYTHON) -m venv --clear $(VENV)
 	$(BIN)/$(INSTALL) '.[dev]'
 	touch $@
+
+##@ Try it
 
 demo: .demo/stamp  ## shows a hot upgrade on this machine, in a minute
 	.demo/bin/hotupgrade demo $(ARGS)
@@ -31,21 +40,87 @@ demo-windows: packages-windows $(VENV)/stamp  ## shows the launcher for Windows,
 	.demo/bin/$(INSTALL) '.$(if $(shell command -v go),,[demo])'
 	touch $@
 
-packages-test packages-e2e packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
+##@ Check the source
+
+lint:  ## runs all three checks below
+	$(MAKE) --jobs 2 --output-sync lint-python lint-go lint-chart
+
+lint-python: $(VENV)/stamp  ## checks style, types and imports
+	$(BIN)/ruff check .
+	$(BIN)/ruff format --check .
+	$(BIN)/mypy api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
+	cd examples/chat && $(abspath $(BIN))/mypy --strict --python-version 3.11 *.py
+	$(BIN)/lint-imports
+
+FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/config ./internal/store hotupgrade.io/handoff/...
+lint-go: $(VENV)/stamp  ## runs gofmt, go vet and staticcheck, also for Windows
+	test -z "$$(gofmt -l $(GO_MODULES))"
+	set -e; staticcheck=$$($(BIN)/python -m tools.go_tools staticcheck); $(ANY_CHECKOUT); export CGO_ENABLED=0; \
+	  for module in $(GO_MODULES); do (cd $$module && go vet ./... && $$staticcheck ./...); done; \
+	  cd sidecar/launcher; export GOOS=windows; go vet $(FOR_WINDOWS); $$staticcheck $(FOR_WINDOWS)
+
+lint-chart: $(VENV)/stamp  ## checks the chart and the plain manifest
+	$$($(BIN)/python -m tools.go_tools helm) lint --strict --quiet charts/hotupgrade --set image.registry=example.com
+	set -e; for minor in $(KUBERNETES); do \
+	  $(BIN)/kubernetes-validate --strict --quiet -k $$minor deploy/hotupgrade.yaml; done
+
+fmt: $(VENV)/stamp  ## formats Python and Go
+	$(BIN)/ruff format .
+	gofmt -w $(GO_MODULES)
+
+##@ Test
+
+# Without the last option, files with few, long tests would start last.
+PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
+HAND_OVER := tests/functional/agent/test_upgrades.py::test_upgrade_is_committed_without_a_failed_request
+test-quick: packages-quick $(VENV)/stamp  ## runs unit and contract tests and one real upgrade; needs no root and no system package
+	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract
+
+packages-quick packages-test packages-e2e packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
 	@PYTHON=$(PYTHON) .ci/install-packages $(@:packages-%=%)
 
 WORKERS := 6  # more than CPUs, because tests of real processes mostly wait
 test: packages-test  ## runs all tests that need no cluster
 	$(MAKE) --jobs 2 test-python test-go
 
-test-python: $(VENV)/stamp
-	$(BIN)/pytest --numprocesses $(strip $(WORKERS)) --dist loadfile --no-loadscope-reorder  # files with few, long tests not last
+test-python: $(VENV)/stamp  ## runs the Python part of `make test`
+	$(PYTEST) --numprocesses $(strip $(WORKERS))
 
 # Each state of the model has one goroutine, so the race detector would only make the search slow.
 MODEL := TestEveryInterleaving|TestTheModel
-test-go:
-	set -e; for module in $(GO_MODULES); do (cd $$module && go test -race -count=1 -timeout 20m -skip '$(MODEL)' ./...); done
-	cd sidecar/launcher && go test -count=1 -run '$(MODEL)' ./internal/launcher
+test-go:  ## runs the Go part of `make test`
+	set -e; $(ANY_CHECKOUT); for module in $(GO_MODULES); do (cd $$module && go test -race -count=1 -timeout 20m -skip '$(MODEL)' ./...); done
+	$(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 go test -count=1 -run '$(MODEL)' ./internal/launcher
+
+cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, and its images
+	$(BIN)/python -m tests.cluster build
+
+CLUSTERS := 3  # at the same time; each runs one test file after the other
+OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
+IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
+e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
+	mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
+	$(BIN)/python -m tests.programs redis nginx
+	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
+	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
+	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
+
+cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
+	$(BIN)/python -m tests.cluster shell
+
+##@ Long tests, which CI does not run
+
+LONG := test-variations e2e-long race soak fuzz test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+test-long: FUZZTIME := 20s
+test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
+	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
+	  if $(MAKE) $$target FUZZTIME=$(FUZZTIME); then result=passed; else result=FAILED; code=1; fi; \
+	  results="$$results $$target $$result $$(($$(date +%s) - began))"; done; \
+	  printf '%-21s %s in %s s\n' $$results; exit $$code
+
+test-variations: packages-test $(VENV)/stamp  ## runs the tests with the marker `long` that need no cluster
+	$(PYTEST) --numprocesses $(strip $(WORKERS)) -m long
 
 test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on Debian's kernels with cgroup v2, under qemu; ONLY=bookworm
 	$(BIN)/python -m tests.kernels $(ONLY) -- $(ARGS)
@@ -60,7 +135,7 @@ test-releases: cluster-build  ## upgrades each released commit to this checkout,
 	  RELEASE=$$commit $(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary -p no:rerunfailures; done
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
-	RACE=1 $(BIN)/pytest tests/functional
+	RACE=1 $(BIN)/pytest -m '' tests/functional
 
 FUZZTIME := 10m
 fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testdata/fuzz
@@ -70,20 +145,6 @@ fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testda
 
 soak: $(VENV)/stamp  ## checks that 1,000 upgrades leak nothing; prints the launcher's resources before and after
 	UPGRADES=1000 $(BIN)/pytest -s tests/functional/test_launcher_leaks.py
-
-cluster-build: packages-e2e $(VENV)/stamp
-	$(BIN)/python -m tests.cluster build
-
-CLUSTERS := 3  # at the same time; each runs one test file after the other
-OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
-IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
-e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
-	mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
-	$(BIN)/python -m tests.programs redis nginx
-	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
-	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
-	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
-	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
 
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in an hour; make conformance ONLY="nginx redis", or ONLY=--pools
 	nice $(BIN)/python -m tests.conformance $(ONLY)
@@ -96,31 +157,7 @@ programs-conformance: cluster-build  ## gives real programs the same releases wi
 	$(BIN)/python -m tests.programs $(ONLY)
 	$(IN_CLUSTER) -m tests.programs $(ONLY)
 
-cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
-	$(BIN)/python -m tests.cluster shell
-
-FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/config ./internal/store hotupgrade.io/handoff/...
-lint: $(VENV)/stamp
-	$(BIN)/ruff check .
-	$(BIN)/ruff format --check .
-	$(BIN)/mypy api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
-	cd examples/chat && $(abspath $(BIN))/mypy --strict --python-version 3.11 *.py
-	$(BIN)/lint-imports
-	test -z "$$(gofmt -l $(GO_MODULES))"
-	set -e; for module in $(GO_MODULES); do (cd $$module && go vet ./...); done
-	set -e; staticcheck=$$($(BIN)/python -m tools.go_tools staticcheck); \
-	  for module in $(GO_MODULES); do (cd $$module && $$staticcheck ./...); done; \
-	  cd sidecar/launcher; export GOOS=windows; go vet $(FOR_WINDOWS); $$staticcheck $(FOR_WINDOWS)
-	$$($(BIN)/python -m tools.go_tools helm) lint --strict --quiet charts/hotupgrade --set image.registry=example.com
-	set -e; for minor in $(KUBERNETES); do \
-	  $(BIN)/kubernetes-validate --strict --quiet -k $$minor deploy/hotupgrade.yaml; done
-
-fmt: $(VENV)/stamp
-	$(BIN)/ruff format .
-	gofmt -w $(GO_MODULES)
-
-reference: $(VENV)/stamp  ## writes docs/reference.md and the protocols' pages from the types
-	$(BIN)/python -m tools.reference_pages
+##@ Measure
 
 bench: $(VENV)/stamp  ## measures performance; the reports of all benchmarks go to build/reports
 	$(BIN)/python -m bench
@@ -146,6 +183,14 @@ bench-windows: packages-windows $(VENV)/stamp  ## measures what the modes pass a
 bench-peers: $(VENV)/stamp  ## compares with other ways to replace a server
 	$(BIN)/python -m bench.peers $(ONLY)
 
+##@ Write generated files
+
+crd: $(VENV)/stamp  ## writes the chart's CRD from the types
+	$(BIN)/python -m hotupgrade_api.crd charts/hotupgrade/templates/crd.yaml
+
+reference: $(VENV)/stamp  ## writes docs/reference.md and the protocols' pages from the types
+	$(BIN)/python -m tools.reference_pages
+
 manifests: $(VENV)/stamp crd  ## writes the plain manifest from the chart
 	$(BIN)/python -m tools.chart_defaults
 	$(BIN)/python -m tools.chart deploy/hotupgrade.yaml
@@ -155,6 +200,8 @@ dashboard: $(VENV)/stamp  ## writes the Grafana dashboard from deploy/monitoring
 
 screenshot: cluster-build  ## writes docs/images/dashboard.png, during an upgrade on a real Kubernetes; needs root
 	$(IN_CLUSTER) -m pytest tests/e2e/screenshot.py -p no:rerunfailures
+
+##@ Release
 
 DIST := linux/amd64 linux/arm64 windows/amd64 windows/arm64
 dist:  ## builds the launcher and hotupgrade-update for hosts without Kubernetes, into dist
@@ -192,6 +239,3 @@ constraints:  ## updates all Python dependencies; run the tests afterwards
 	$(LOCK) --output-file deploy/requirements-agent.txt --group agent
 	$(LOCK) --output-file deploy/requirements-images.txt --group images
 	rm -r .newest
-
-crd: $(VENV)/stamp  ## writes the chart's CRD from the types
-	$(BIN)/python -m hotupgrade_api.crd charts/hotupgrade/templates/crd.yaml

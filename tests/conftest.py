@@ -1,12 +1,26 @@
-"""Restores signals for the tests. In CI, a skipped test fails the run."""
+"""What holds for all tests. In CI, a skipped test fails the run."""
 
+import gc
 import os
 import signal
+from collections.abc import Generator
 
 import pytest
 
+from tests.quick import Quick
 
-def pytest_configure() -> None:
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--quick", action="store_true", help="leave out tests with the marker `needs`")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    _restore_signals()
+    if config.getoption("quick"):
+        config.pluginmanager.register(Quick())
+
+
+def _restore_signals() -> None:
     """A shell or perf can make its command ignore these signals. The processes of a test would
     inherit that, unlike those of a container."""
     for number, handler in (
@@ -16,6 +30,17 @@ def pytest_configure() -> None:
     ):
         if signal.getsignal(number) is signal.SIG_IGN:
             signal.signal(number, handler)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_collection() -> Generator[None, object, object]:
+    """Modules and tests stay until the end. The garbage collector would search them many times."""
+    gc.disable()
+    try:
+        return (yield)
+    finally:
+        gc.freeze()
+        gc.enable()
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

@@ -3,6 +3,8 @@
 import subprocess
 import sys
 from collections.abc import Sequence
+from copy import deepcopy
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -57,7 +59,13 @@ def _helm(
 
 
 def objects(*values: str, release: str = "hotupgrade") -> list[Object]:
-    return [found for found in yaml.safe_load_all(render(*values, release=release)) if found]
+    return deepcopy(_objects(values, release))
+
+
+@cache
+def _objects(values: tuple[str, ...], release: str) -> list[Object]:
+    rendered = render(*values, release=release)
+    return [found for found in yaml.load_all(rendered, yaml.CSafeLoader) if found]
 
 
 def one(kind: str, rendered: list[Object]) -> Object:

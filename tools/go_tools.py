@@ -1,6 +1,6 @@
 """Tools that are Go programs, at pinned versions: `python -m tools.go_tools NAME` prints the path.
 
-The first call builds one into the user's cache (helm and versitygw: a minute or two), outside of
+The first call builds one into the user's cache (helm and versitygw: some minutes), outside of
 the checkout.
 """
 
@@ -47,15 +47,19 @@ class CannotBuild(Exception):
     """Go is missing, or the build fails; Go prints the reason to stderr."""
 
 
+def cached_path(name: str) -> Path:
+    """Where the tool's binary is, once it is built."""
+    return CACHE / f"{name}-{TOOLS[name].version}"
+
+
 def binary(name: str) -> Path:
     """The tool's binary. Raises CannotBuild."""
-    tool = TOOLS[name]
-    target = CACHE / f"{name}-{tool.version}"
+    target = cached_path(name)
     CACHE.mkdir(parents=True, exist_ok=True)
     with (CACHE / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # test workers ask at the same time; one builds
         if not target.exists():
-            _build(tool, target)
+            _build(TOOLS[name], target)
     return target
 
 

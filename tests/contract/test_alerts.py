@@ -47,6 +47,7 @@ def expected(alert: str) -> list[list[dict[str, Any]]]:
     ]
 
 
+@pytest.mark.needs("promtool")
 def test_promtool_passes_every_test_of_the_rules() -> None:
     run("promtool", "test", "rules", *map(str, TESTS))
 

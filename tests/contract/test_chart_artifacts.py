@@ -11,6 +11,7 @@ from hotupgrade_operator.settings import MOST_CA_BYTES, PREFIX, Settings, Settin
 from tests.contract.rendered_chart import environment
 from tools.chart import render
 
+pytestmark = pytest.mark.needs("Helm")
 KEY, _BEGIN, _REST = make_pem("one").decode().partition("-----BEGIN CERTIFICATE")
 ONE = _BEGIN + _REST
 TWO = _BEGIN + make_pem("two").decode().partition(_BEGIN)[2]

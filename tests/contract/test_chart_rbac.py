@@ -6,6 +6,7 @@ import pytest
 
 from tools.chart import CHART, Object, objects
 
+pytestmark = pytest.mark.needs("Helm")
 ROLE_FILES = ("rbac.yaml", "user-roles.yaml")
 Rule = dict[str, Any]
 

@@ -13,6 +13,7 @@ from hotupgrade_operator.limits.agent_resources import DEFAULT
 from tools import chart_defaults
 from tools.chart import CHART, render
 
+pytestmark = pytest.mark.needs("Helm")
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
 Node = dict[str, Any]
 

@@ -4,6 +4,7 @@ import json
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 
 from deploy.monitoring.dashboard import encoded
@@ -23,6 +24,7 @@ def test_dashboard_is_what_the_code_makes() -> None:
     assert encoded() == CHECKED_IN, "stale: run `make dashboard`"
 
 
+@pytest.mark.needs("promtool")
 def test_promtool_reads_every_query(tmp_path: Path) -> None:
     rules = [
         {"record": f"query:{number}", "expr": expression.replace("$__rate_interval", "5m")}

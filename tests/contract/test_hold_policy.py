@@ -6,6 +6,7 @@ from tests.admission import Request
 from tests.contract.rendered_chart import policy
 from tests.worlds.held_workloads import changed, deployment, replica_set
 
+pytestmark = pytest.mark.needs("Helm")
 CONTROLLER = "system:serviceaccount:kube-system:deployment-controller"
 
 

@@ -1,8 +1,11 @@
 """How long the API server waits for a slow operator before a held set loses a pod."""
 
+import pytest
+
 from hotupgrade_operator.admission.controller_webhook import DELETE_SECONDS
 from tools.chart import objects
 
+pytestmark = pytest.mark.needs("Helm")
 API_SERVER_SECONDS = 34  # requestTimeoutUpperBound in k8s.io/apiserver/pkg/endpoints/handlers
 
 

@@ -13,6 +13,7 @@ from tests.monitoring_config import MONITORING, RULES, load
 from tests.prometheus_tools import run
 from tools.chart import Object, objects, one
 
+pytestmark = pytest.mark.needs("Helm")
 KINDS = ("serviceMonitor", "podMonitor")
 # Of monitoring.coreos.com/v1, as far as the chart uses it;
 # github.com/prometheus-operator/prometheus-operator/blob/main/Documentation/api-reference/api.md
@@ -148,6 +149,7 @@ def test_dashboard_is_the_file(rendered: list[Object]) -> None:
     assert written["data"]["hotupgrade.json"] == (RULES / "dashboard.json").read_text()
 
 
+@pytest.mark.needs("promtool")
 def test_plain_configuration_is_valid(tmp_path: Path) -> None:
     """As the end-to-end tests run it: Debian's promtool has no discovery of Kubernetes."""
     rules, config = tmp_path / "rules.yaml", tmp_path / "prometheus.yaml"

@@ -10,6 +10,7 @@ from tests.contract.rendered_chart import policy, refusals
 from tests.worlds.autoscaled_world import decoded, horizontal, patched, scaled
 from tools.chart import Object
 
+pytestmark = pytest.mark.needs("Helm")
 MIN = {"scaleUp": {"selectPolicy": "Min"}}
 OBJECTS = {
     "without behavior": horizontal(),

@@ -9,6 +9,7 @@ from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
 from tools.chart import Object, objects
 
+pytestmark = pytest.mark.needs("Helm")
 ONE, TWO = (f"@sha256:{digit * 64}" for digit in "12")
 LAUNCHER = "/hotupgrade/store/bin/hotupgrade-launcher"
 REPLICA_SET = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-abc", "uid": "r"}

@@ -8,6 +8,7 @@ import pytest
 from tests.admission import Policy, Request
 from tools.chart import NAMESPACE, Object, objects
 
+pytestmark = pytest.mark.needs("Helm")
 OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
 POD: Object = {
     "metadata": {"name": "web-1", "labels": {"hotupgrade.io/name": "web"}},

@@ -13,6 +13,8 @@ from tests.contract.rendered_chart import HOT, OPERATOR, policy, refusals
 from tests.worlds.held_workloads import changed, deployment, held_by_field, replica_set
 from tools.chart import Object
 
+pytestmark = pytest.mark.needs("Helm")
+
 
 @pytest.fixture(scope="module")
 def replica_sets() -> Policy:

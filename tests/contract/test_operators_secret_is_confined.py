@@ -6,6 +6,7 @@ from tests.admission import Policy, Request
 from tests.operator_secrets import OWN, REFUSED, changed
 from tools.chart import NAMESPACE, Object, objects
 
+pytestmark = pytest.mark.needs("Helm")
 OPERATOR = f"system:serviceaccount:{NAMESPACE}:hotupgrade-operator"
 
 

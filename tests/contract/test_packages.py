@@ -52,6 +52,7 @@ def as_user(number):
     return (shutil.which("unshare"), "--user", f"--map-user={number}")
 
 
+@pytest.mark.needs("user namespaces")
 def test_root_names_the_missing_packages_and_then_installs_them(install):
     done = install("test", under=as_user(0))
     assert done.returncode == 0, done.stdout
@@ -60,6 +61,7 @@ def test_root_names_the_missing_packages_and_then_installs_them(install):
     assert last == "apt-get install --yes --no-install-recommends for-both for-test -qq"
 
 
+@pytest.mark.needs("user namespaces")
 def test_another_user_gets_one_command(install):
     done = install("test", "e2e", under=as_user(1000))
     assert done.returncode == 1
@@ -69,6 +71,7 @@ def test_another_user_gets_one_command(install):
     ]
 
 
+@pytest.mark.needs("user namespaces")
 def test_system_without_apt_gets_the_names(install, tmp_path):
     (tmp_path / "bin/apt-get").unlink()
     done = install("e2e", under=as_user(0))

@@ -92,6 +92,7 @@ def test_full_store_of_an_older_agent_can_be_used(tmp_path: Path) -> None:
     assert store.revision("r1") is not None
 
 
+@pytest.mark.needs("root")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_store_of_an_older_agent_in_which_no_folder_can_be_made_can_be_used() -> None:
     """As on a full disk."""
@@ -129,6 +130,7 @@ def test_folders_are_kept_with_their_revisions_and_half_of_one_is_none(tmp_path:
     assert store.used_bytes() < used - 10_000
 
 
+@pytest.mark.needs("root")
 @pytest.mark.skipif(os.geteuid() != 0, reason="only root can become another user")
 def test_launcher_is_installed_though_one_before_was_cut_off_before_its_rename() -> None:
     """As in a pod, by another user than root, who may write to any file."""
