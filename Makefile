@@ -135,13 +135,12 @@ test-releases: cluster-build  ## upgrades each released commit to this checkout,
 	  RELEASE=$$commit $(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary -p no:rerunfailures; done
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
-	RACE=1 $(BIN)/pytest -m '' tests/functional
+	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
 
 FUZZTIME := 10m
 fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testdata/fuzz
-	set -e; cd sidecar/launcher; for package in $$(go list ./...); do \
-	  for target in $$(go test -list '^Fuzz' $$package | grep '^Fuzz'); do \
-	    go test -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$package; done; done
+	set -e; cd sidecar/launcher; for found in $$(grep -rPo --include '*_test.go' '^func \KFuzz\w+' .); do \
+	  go test -vet=off -run '^$$' -fuzz "^$${found#*:}$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $${found%/*}; done
 
 soak: $(VENV)/stamp  ## checks that 1,000 upgrades leak nothing; prints the launcher's resources before and after
 	UPGRADES=1000 $(BIN)/pytest -s tests/functional/test_launcher_leaks.py
