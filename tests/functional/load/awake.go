@@ -20,13 +20,14 @@ func keepAwake(asked context.Context) {
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_SCHED_GETAFFINITY, 0, unsafe.Sizeof(allowed), uintptr(unsafe.Pointer(&allowed))); errno != 0 {
 		return
 	}
+	// Each spinning thread gets a processor of the runtime. This call waits for all threads, so it comes first.
+	runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + runtime.NumCPU())
 	for cpu := range len(allowed) * 64 {
 		if allowed[cpu/64]&(1<<(cpu%64)) == 0 {
 			continue
 		}
 		one = [16]uint64{}
 		one[cpu/64] = 1 << (cpu % 64)
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 1) // who spins is in no one's way
 		go spin(asked, one)
 	}
 }
@@ -40,6 +41,7 @@ func spin(asked context.Context, on [16]uint64) {
 	}
 	// On a busy machine, the thread's next turn at SCHED_IDLE can be minutes away.
 	defer context.AfterFunc(asked, func() { setPolicy(thread, schedOther) })()
+	defer setPolicy(thread, schedOther) // the main thread does not end
 	if _, _, errno := syscall.RawSyscall(syscall.SYS_SCHED_SETAFFINITY, 0, unsafe.Sizeof(on), uintptr(unsafe.Pointer(&on))); errno != 0 {
 		return
 	}

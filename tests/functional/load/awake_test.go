@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -32,11 +33,12 @@ func atIdle(t *testing.T) int {
 }
 
 func TestEachProcessorIsKeptAwakeByAThreadThatLetsOthersGoFirst(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection would wait for threads that a busy machine does not run
 	asked, end := context.WithCancel(context.Background())
 	defer end()
 	await := func(want int) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); atIdle(t) != want; time.Sleep(time.Millisecond) {
+		for deadline := time.Now().Add(time.Minute); atIdle(t) != want; time.Sleep(50 * time.Millisecond) {
 			if time.Now().After(deadline) {
 				t.Fatalf("%d threads at SCHED_IDLE, not %d", atIdle(t), want)
 			}

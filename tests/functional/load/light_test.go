@@ -17,7 +17,7 @@ func lightRun(t *testing.T, s settings) Report {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	return l.run(ctx)
 }
@@ -25,7 +25,7 @@ func lightRun(t *testing.T, s settings) Report {
 func TestLightLoadCountsAnswersByTheirVersion(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "v7\n") }))
 	defer server.Close()
-	r := lightRun(t, settings{url: server.URL, concurrency: 3, requests: 50, timeout: time.Second})
+	r := lightRun(t, settings{url: server.URL, concurrency: 3, requests: 50, timeout: time.Minute})
 	if r.Requests != 50 || r.Failed != 0 || r.Versions["v7"] != 50 || len(r.Answers) != 50 {
 		t.Errorf("%+v", r)
 	}
@@ -34,7 +34,7 @@ func TestLightLoadCountsAnswersByTheirVersion(t *testing.T) {
 func TestLightLoadKeepsItsRate(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer server.Close()
-	r := lightRun(t, settings{url: server.URL, concurrency: 8, requests: 51, rate: 500, timeout: time.Second})
+	r := lightRun(t, settings{url: server.URL, concurrency: 8, requests: 51, rate: 500, timeout: time.Minute})
 	if r.Failed != 0 || r.Seconds < 0.1 {
 		t.Errorf("51 requests at 500 a second, none before it is due: %+v", r)
 	}
@@ -55,18 +55,23 @@ func TestLightLoadNamesWhatFailed(t *testing.T) {
 			if err != nil {
 				return
 			}
+			defer connection.Close()
 			_, _ = connection.Read(make([]byte, 1024))
-			if _, _ = io.WriteString(connection, answer); answer != "" {
-				_ = connection.Close()
+			if _, _ = io.WriteString(connection, answer); answer == "" {
+				<-t.Context().Done()
 			}
 		}()
-		r := lightRun(t, settings{url: "http://" + listener.Addr().String(), concurrency: 1, requests: 1, timeout: 200 * time.Millisecond})
+		timeout := time.Minute
+		if answer == "" {
+			timeout = 200 * time.Millisecond
+		}
+		r := lightRun(t, settings{url: "http://" + listener.Addr().String(), concurrency: 1, requests: 1, timeout: timeout})
 		if r.Failed != 1 || r.Errors[name] != 1 {
 			t.Errorf("%s: %+v", name, r)
 		}
 		_ = listener.Close()
 	}
-	r := lightRun(t, settings{url: "http://127.0.0.1:1", concurrency: 1, requests: 1, timeout: time.Second})
+	r := lightRun(t, settings{url: "http://127.0.0.1:1", concurrency: 1, requests: 1, timeout: time.Minute})
 	if r.Errors["refused"] != 1 {
 		t.Errorf("refused: %+v", r)
 	}

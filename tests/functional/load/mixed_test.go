@@ -22,7 +22,7 @@ func mixedLoad(t *testing.T, target, session string) *mixed {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &mixed{address: parsed.Host, speak: speak, timeout: 10 * time.Second, once: true, notes: newNotes()}
+	return &mixed{address: parsed.Host, speak: speak, timeout: time.Minute, once: true, notes: newNotes()}
 }
 
 // lineServer answers each connection with the handler, then closes it.
@@ -52,7 +52,7 @@ func TestUploadAndKeepAliveAreAnswered(t *testing.T) {
 	}))
 	defer server.Close()
 	m := mixedLoad(t, server.URL, "stream")
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	m.notes.kinds = []kind{kindUpload, kindNew}
 	m.connection(ctx, kindUpload)

@@ -21,7 +21,7 @@ func TestClientIsRefusedWhenOutOfDescriptors(t *testing.T) {
 	spare := openSpare()
 	defer func() { _ = unix.Close(spare) }()
 	for range 2 {
-		client, err := netfd.DialUnix(listener.Name(), time.Second)
+		client, err := netfd.DialUnix(listener.Name(), time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,18 +38,18 @@ func startServer(t *testing.T) (socket string) {
 // ask sends one line unchanged, and returns the answer.
 func ask(t *testing.T, socket, line string) string {
 	t.Helper()
-	peer, err := netfd.DialUnix(socket, time.Second)
+	peer, err := netfd.DialUnix(socket, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	_ = peer.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = peer.SetDeadline(time.Now().Add(time.Minute))
 	_, _ = peer.Write([]byte(line + "\n")) // fails if the line is too long
 	return firstLine(t, peer)
 }
 
 func TestAttachedDescriptorIsClosedBeforeTheAnswer(t *testing.T) {
-	peer, err := netfd.DialUnix(startServer(t), time.Second)
+	peer, err := netfd.DialUnix(startServer(t), time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,7 +86,7 @@ func TestClientBeyondTheLimitGetsBusy(t *testing.T) {
 	socket := startServer(t)
 	var peers []*os.File
 	for range maxReaders { // the server's own process counts as the app, which may only read
-		peer, err := netfd.DialUnix(socket, time.Second)
+		peer, err := netfd.DialUnix(socket, time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,7 +94,7 @@ func TestClientBeyondTheLimitGetsBusy(t *testing.T) {
 		if _, err := peer.Write([]byte("{\"command\":\"status\"}\n")); err != nil {
 			t.Fatal(err)
 		}
-		_ = peer.SetReadDeadline(time.Now().Add(10 * time.Second))
+		_ = peer.SetReadDeadline(time.Now().Add(time.Minute))
 		if got := firstLine(t, peer); !strings.Contains(got, `"status"`) {
 			t.Fatalf("got %q, want the status", got)
 		}

@@ -47,7 +47,7 @@ func acceptOrphan(t *testing.T) (client *net.TCPConn, live net.Listener, pairs [
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	_ = client.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = client.SetDeadline(time.Now().Add(time.Minute))
 	waitFor(t, "the queued client", func() bool {
 		pairs = Accept(fd, sockaddr.Address{IP: at.AddrPort().Addr(), Port: at.AddrPort().Port()})
 		return len(pairs) == 1
@@ -135,7 +135,7 @@ func accept(t *testing.T, from net.Listener) *net.TCPConn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = connection.Close() })
-	_ = connection.SetDeadline(time.Now().Add(20 * time.Second))
+	_ = connection.SetDeadline(time.Now().Add(time.Minute))
 	return connection.(*net.TCPConn)
 }
 

@@ -23,12 +23,12 @@ import (
 // ask sends one line unchanged, and returns the answer.
 func ask(t *testing.T, socket, line string) string {
 	t.Helper()
-	peer, err := netfd.DialUnix(socket, time.Second)
+	peer, err := netfd.DialUnix(socket, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer peer.Close()
-	_ = peer.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = peer.SetDeadline(time.Now().Add(time.Minute))
 	_, _ = peer.Write([]byte(line + "\n")) // fails if the line is too long
 	return firstLine(t, peer)
 }
@@ -122,7 +122,7 @@ func socketPair(t *testing.T) (peer, served *os.File) {
 		t.Fatal(err)
 	}
 	peer, served = os.NewFile(uintptr(ends[0]), "peer"), os.NewFile(uintptr(ends[1]), "served")
-	_ = peer.SetDeadline(time.Now().Add(30 * time.Second))
+	_ = peer.SetDeadline(time.Now().Add(time.Minute))
 	t.Cleanup(func() { _ = peer.Close() })
 	return peer, served
 }

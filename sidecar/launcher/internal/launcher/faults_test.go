@@ -128,12 +128,12 @@ func startApp(t *testing.T, configure ...func(*Launcher)) (*Launcher, string) {
 // servedBy returns the ID of the process that answers a new connection.
 func servedBy(t *testing.T, address string) int {
 	t.Helper()
-	connection, err := net.DialTimeout("tcp", address, 5*time.Second)
+	connection, err := net.DialTimeout("tcp", address, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer connection.Close()
-	_ = connection.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = connection.SetDeadline(time.Now().Add(time.Minute))
 	text, err := io.ReadAll(connection)
 	if err != nil {
 		t.Fatal(err)
@@ -148,6 +148,9 @@ func tryUpgrade(t *testing.T, l *Launcher, id, fault string, stalls bool) *proto
 	t.Helper()
 	c := protocol.Command{Command: "start", Upgrade: id, Env: map[string]string{faultVariable: fault}}
 	if soon := 0.5; stalls {
+		if fault == "" { // it is stopped from outside, and need not reach a step
+			soon = 0.05
+		}
 		c.Handoff.ReadyTimeoutSeconds = &soon
 	}
 	if refused := l.send(c); refused != nil {

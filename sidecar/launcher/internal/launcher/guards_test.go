@@ -2,6 +2,7 @@ package launcher
 
 import (
 	"testing"
+	"time"
 
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -12,7 +13,8 @@ func TestUpgradeWithTheLeastWeightIsRolledBackFirstAtTheMemoryLimit(t *testing.T
 	light, heavy := m.l.upgrades.withID("1"), m.l.upgrades.withID("2")
 	m.l.handleFullMemory(heavy, "full")
 	m.l.handleFullMemory(light, "full")
-	m.l.handleFullMemory(heavy, "full") // the killed process has not released its memory yet
+	light.New.KilledAt = light.New.KilledAt.Add(time.Hour) // so that it stays recent on a busy machine
+	m.l.handleFullMemory(heavy, "full")                    // the killed process has not released its memory yet
 	if light.State != protocol.UpgradeRolledBack || heavy.State != protocol.UpgradeShifted {
 		t.Errorf("got %s without weight and %s with weight, want rolled back and shifted", light.State, heavy.State)
 	}

@@ -5,6 +5,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"testing"
 	"time"
 
@@ -66,6 +67,9 @@ func waitFor(t *testing.T, what string, done func() bool) {
 	}
 }
 
+// reservedPorts has the results of freeAddress until their tests end. The kernel may choose a port again while it is closed.
+var reservedPorts sync.Map
+
 // freeAddress returns a TCP address on the loopback interface that is not in use.
 func freeAddress(t *testing.T) sockaddr.Address {
 	t.Helper()
@@ -75,6 +79,10 @@ func freeAddress(t *testing.T) sockaddr.Address {
 	}
 	defer listener.Close()
 	at := netip.MustParseAddrPort(listener.Addr().String())
+	if _, reserved := reservedPorts.LoadOrStore(at.Port(), true); reserved {
+		return freeAddress(t)
+	}
+	t.Cleanup(func() { reservedPorts.Delete(at.Port()) })
 	return sockaddr.Address{IP: at.Addr(), Port: at.Port()}
 }
 

@@ -119,7 +119,7 @@ func (m *model) checkKernel() error {
 
 // connect returns the slot on which a new connection is queued. With a mark, the connection is a probe.
 func (m *model) connect(order []*slot, mark *netfd.Mark) (*slot, error) {
-	client, err := netfd.Connect(m.address, mark, time.Second)
+	client, err := netfd.Connect(m.address, mark, time.Minute)
 	if err != nil {
 		return nil, err
 	}
@@ -129,10 +129,13 @@ func (m *model) connect(order []*slot, mark *netfd.Mark) (*slot, error) {
 			_ = unix.SetsockoptLinger(int(fd), unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 		})
 	}
-	for _, s := range order {
-		_ = unix.SetNonblock(s.fd, true)
-		if fd, _, err := unix.Accept4(s.fd, unix.SOCK_CLOEXEC); err == nil {
-			return s, unix.Close(fd)
+	// The kernel may queue the connection a moment after connect has returned.
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for _, s := range order {
+			_ = unix.SetNonblock(s.fd, true)
+			if fd, _, err := unix.Accept4(s.fd, unix.SOCK_CLOEXEC); err == nil {
+				return s, unix.Close(fd)
+			}
 		}
 	}
 	return nil, errors.New("the connection is not queued on any slot")

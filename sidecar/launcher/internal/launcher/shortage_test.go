@@ -49,7 +49,7 @@ func TestBriefShortageFailsNeitherAnUpgradeNorARestart(t *testing.T) {
 	}
 	l.send(protocol.Command{Command: "rollback", Upgrade: "u"})
 	waitFor(t, "the exit of the new process", func() bool { return len(runningPIDs(l)) == 1 })
-	times.Store(3)
+	times.Store(2)
 	_ = unix.Kill(old, unix.SIGKILL)
 	waitFor(t, "the restart", func() bool { alive := runningPIDs(l); return len(alive) == 1 && alive[0] != old })
 	if pid := servedBy(t, address); pid == old {

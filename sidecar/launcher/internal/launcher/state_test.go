@@ -193,7 +193,7 @@ func forwardOneConnection(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer unix.Close(fd)
-	client, err := netfd.Connect(a, nil, 5*time.Second)
+	client, err := netfd.Connect(a, nil, time.Minute)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,14 +3,12 @@ package launcher
 import (
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"slices"
 	"testing"
-	"time"
 
-	"hotupgrade.io/launcher/internal/artifact"
+	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -54,34 +52,21 @@ func (m *model) wantAllClientsAt(t *testing.T, g *process.Generation) {
 	}
 }
 
+// A slowHash is a mode in which something happens while the file of a new version is hashed.
+type slowHash struct {
+	mode.Mode
+	meanwhile func()
+}
+
+func (s slowHash) ResolveNew(spec program.Spec) (program.Executable, error) {
+	s.meanwhile()
+	return s.Mode.ResolveNew(spec)
+}
+
 func TestStartIsRefusedIfAHeldUpgradeFlipsWhileTheFileIsHashed(t *testing.T) {
 	m := withHeld(t, 1)
-	path := filepath.Join(t.TempDir(), "large")
-	if err := os.WriteFile(path, nil, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.Truncate(path, 512<<20); err != nil { // hashing takes much longer than the flip
-		t.Fatal(err)
-	}
-	file, err := os.Open(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer file.Close()
-	sum, err := artifact.Digest(file)
-	if err != nil {
-		t.Fatal(err)
-	}
-	answer := make(chan *protocol.LauncherError, 1)
-	go func() {
-		answer <- m.l.start(protocol.Command{Command: "start", Upgrade: "late", Hold: true, Program: &protocol.Program{File: path, SHA256: sum}})
-	}()
-	for len(answer) == 0 && m.l.starting.TryLock() { // the command has not begun
-		m.l.starting.Unlock()
-		time.Sleep(time.Millisecond)
-	}
-	m.setWeight(t, "1", 100)
-	if refused := <-answer; refused == nil || refused.Code != protocol.CodeBusy {
+	m.l.mode = slowHash{m.l.mode, func() { m.setWeight(t, "1", 100) }}
+	if refused := m.l.start(protocol.Command{Command: "start", Upgrade: "late", Hold: true}); refused == nil || refused.Code != protocol.CodeBusy {
 		t.Errorf("got %v, want %s: its old process generation could still be rolled back", refused, protocol.CodeBusy)
 	}
 }

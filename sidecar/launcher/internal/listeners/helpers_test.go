@@ -213,7 +213,7 @@ func serveSlot(t *testing.T, s *slot) {
 // roundTrip sends a request, shuts down the sending side, and returns the whole answer.
 func roundTrip(t *testing.T, connection net.Conn) string {
 	t.Helper()
-	_ = connection.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = connection.SetDeadline(time.Now().Add(time.Minute))
 	if _, err := connection.Write(make([]byte, 100<<10)); err != nil { // more than one buffer of package forward
 		t.Error(err)
 	}
@@ -256,7 +256,7 @@ func connectMarked(t *testing.T, from, to string, generation int) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	dialer := net.Dialer{LocalAddr: source, Timeout: 5 * time.Second, Control: func(_, _ string, raw syscall.RawConn) error { return setProbeMark(raw, generation) }}
+	dialer := net.Dialer{LocalAddr: source, Timeout: time.Minute, Control: func(_, _ string, raw syscall.RawConn) error { return setProbeMark(raw, generation) }}
 	connection, err := dialer.Dial("tcp", to)
 	if err != nil {
 		t.Fatal(err)

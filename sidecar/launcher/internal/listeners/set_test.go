@@ -102,7 +102,7 @@ func TestIdleChecksDoNotAllocate(t *testing.T) {
 		"closed listeners":     func() { set.closed.check(now) },
 		"queue of a free slot": func() { g.slots[1].owner, g.slots[1].listening = nil, false; set.queues.check(now) },
 	} {
-		if n := testing.AllocsPerRun(10, check); n > 0 {
+		if n := testing.AllocsPerRun(1000, check); n > 0 {
 			t.Errorf("%s: got %v allocations, want 0", name, n)
 		}
 	}

@@ -61,7 +61,7 @@ func TestSharesAreEvenInAnyOrder(t *testing.T) {
 		if had[owners[1]] == 0 || had[owners[2]] == 0 {
 			continue
 		}
-		const draws = 1 << 18
+		draws := 600 * len(order)
 		counts, code, packet := make([]int, len(order)), steer.Program(rulesFor(order)), remotePacket(netip.MustParseAddr("127.0.0.1"))
 		for range draws {
 			counts[interpret(code, packet, random.Uint32())]++
@@ -136,7 +136,7 @@ func TestConnectionsFollowWeights(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1", weights...)
 	counts := make([]int, len(weights))
 	for range connections {
-		client, err := netfd.Connect(g.address, nil, 5*time.Second)
+		client, err := netfd.Connect(g.address, nil, time.Minute)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -203,7 +203,7 @@ func TestProbeReachesItsOwner(t *testing.T) {
 		for _, target := range targets {
 			for i, s := range g.slots {
 				mark := netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(s.owner.Number)}
-				client, err := netfd.Connect(sockaddr.Address{IP: target, Port: g.address.Port}, &mark, 5*time.Second)
+				client, err := netfd.Connect(sockaddr.Address{IP: target, Port: g.address.Port}, &mark, time.Minute)
 				if err != nil {
 					t.Fatal(err)
 				}

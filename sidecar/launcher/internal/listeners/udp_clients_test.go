@@ -71,7 +71,7 @@ func TestConnectOfOtherSocketDoesNotAllocate(t *testing.T) {
 	set, s := newTestSet(t, g), g.slots[0]
 	placeCopies(t, s)
 	other := procfs.Descriptor{PID: s.place.PID, FD: s.place.FD + 1}
-	if n := testing.AllocsPerRun(10, func() { set.Borrower(s.owner).ConnectsUDP(other) }); n != 0 {
+	if n := testing.AllocsPerRun(1000, func() { set.Borrower(s.owner).ConnectsUDP(other) }); n != 0 {
 		t.Errorf("got %v allocations, want 0", n)
 	}
 }

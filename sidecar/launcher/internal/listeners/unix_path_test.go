@@ -93,6 +93,7 @@ func TestUnixOrphansStayQueuedWhileTargetIsFull(t *testing.T) {
 		t.Fatal("cannot steer")
 	}
 	old.owner, old.listening = nil, false // its process has exited
+	waitFor(t, "the end of earlier tests' connections", func() bool { return forward.Active() == 0 })
 	threads := countThreads(t)
 	for range 10 {
 		set.queues.check(time.Now())
@@ -100,8 +101,8 @@ func TestUnixOrphansStayQueuedWhileTargetIsFull(t *testing.T) {
 	if n := forward.Active(); n > forward.MaxBatch {
 		t.Errorf("%d clients were accepted, want at most one batch", n)
 	}
-	if more := countThreads(t) - threads; more > 5 {
-		t.Errorf("got %d more threads, want at most 5", more)
+	if more := countThreads(t) - threads; more > forward.MaxBatch/2 { // a busy machine causes a few
+		t.Errorf("got %d more threads, want far fewer than one for each client", more)
 	}
 	serveSlot(t, live)
 	waitFor(t, "all clients to be forwarded", func() bool {

@@ -77,7 +77,7 @@ func TestArrivalOnFreeSlotIsReported(t *testing.T) {
 			if fds[0] != g.slots[0].fd {
 				t.Errorf("got descriptors %v, want the free slot's", fds)
 			}
-		case <-time.After(10 * time.Second):
+		case <-time.After(time.Minute):
 			t.Fatal("the arrival was not reported")
 		}
 		acceptAll(g)
@@ -92,7 +92,7 @@ func testAbandonedAddress(t *testing.T, state protocol.ProcessState) {
 	set.serving = &Owner{Number: 1, State: state, ListenedAt: now}
 	set.serving.ReadyTimeout = time.Minute
 	client := connectFrom(t, ":0", g.address.String())
-	_ = client.SetDeadline(time.Now().Add(10 * time.Second))
+	_ = client.SetDeadline(time.Now().Add(time.Minute))
 	set.ReleaseLocked(refused)
 	if set.queues.check(now.Add(time.Second)); len(g.slots) != 1 {
 		t.Error("slot was dropped, but the serving owner may still bind the address after a restart")

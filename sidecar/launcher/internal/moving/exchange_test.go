@@ -45,6 +45,13 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+// forAMinute bounds a loop by time. A number of tries would be used up before a busy machine has run the app.
+func forAMinute(try func() bool) {
+	for end := time.Now().Add(time.Minute); try() && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+}
+
 func startApp(t *testing.T) *app {
 	var config net.ListenConfig
 	config.SetMultipathTCP(false)
@@ -81,7 +88,7 @@ func startApp(t *testing.T) *app {
 func (a *app) mustEcho(t *testing.T) {
 	t.Helper()
 	must(a.client.Write([]byte("x")))
-	for range 1000 {
+	for range forAMinute {
 		_ = a.client.SetReadDeadline(time.Now().Add(time.Millisecond))
 		if n, err := a.client.Read(make([]byte, 2)); n == 1 {
 			return
@@ -121,7 +128,7 @@ func (f *faulty) Call(nr uintptr, args ...uintptr) (uintptr, error) {
 // exchangeWithFault reports whether the exchange had so many calls.
 func (a *app) exchangeWithFault(s swap, step int, fault func() error) (reached bool, err error) {
 	f := &faulty{left: step, fault: fault}
-	for range 100 {
+	for range forAMinute {
 		err = whileStopped(a.pid, func(process ptrace.Caller) error {
 			f.Caller = process
 			return exchange(f, a.pid, descriptorsOf(a.pid), []swap{s}, atOnce)
@@ -189,7 +196,7 @@ func TestKilledProcessEndsTheExchangeAtEachStep(t *testing.T) {
 		reached, _ = a.exchangeWithFault(a.round.taking(a.inode), step, func() error { return unix.Kill(a.pid, unix.SIGKILL) })
 		_ = unix.Kill(a.pid, unix.SIGKILL)
 		var err error
-		for range 1000 {
+		for range forAMinute {
 			a.round.stops.nextAt = a.round.endAt
 			a.round.step()
 			_ = a.client.SetReadDeadline(time.Now().Add(time.Millisecond))
@@ -215,7 +222,10 @@ func TestStopWithoutTimeDoesAFewSwapsAndPostponesTheRest(t *testing.T) {
 	a := startApp(t)
 	chosen, postponed := 0, 0
 	s := swap{inode: a.inode, choose: func(int) (int, bool) { chosen++; return 0, false }, postpone: func() { postponed++ }}
-	for tries := 0; chosen == 0 && tries < 100; tries++ {
+	for range forAMinute {
+		if chosen > 0 {
+			break
+		}
 		_ = whileStopped(a.pid, func(process ptrace.Caller) error {
 			return exchange(process, a.pid, procfs.DescriptorTable{}, slices.Repeat([]swap{s}, minPerStop+2), atOnce)
 		})

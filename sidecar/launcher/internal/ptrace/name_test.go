@@ -24,15 +24,7 @@ func startAndRename(t *testing.T, name, script, state string) *exec.Cmd {
 	}
 	t.Cleanup(func() { _ = c.Process.Kill() })
 	_, _ = output.Read(make([]byte, 1))
-	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/stat")
-		if strings.Contains(string(stat), state) {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatalf("stat is %s, want %s", stat, state)
-		}
-	}
+	awaitState(t, c, state)
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
@@ -59,9 +51,19 @@ func TestSetNameWorksOnSleepingAndRunningProcess(t *testing.T) {
 }
 
 func TestSetNameResumesInterruptedCall(t *testing.T) {
-	began := time.Now()
-	c := startAndRename(t, "x", "echo; exec sleep 3", "(sleep) S")
-	if err := c.Wait(); err != nil || time.Since(began) < 3*time.Second {
-		t.Errorf("the process exited after %v: %v", time.Since(began), err)
+	c := startAndRename(t, "x", "echo; exec sleep 600", "(sleep) S")
+	awaitState(t, c, "(x) S") // it would exit if the call returned
+}
+
+func awaitState(t *testing.T, c *exec.Cmd, state string) {
+	t.Helper()
+	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		stat, _ := os.ReadFile("/proc/" + strconv.Itoa(c.Process.Pid) + "/stat")
+		if strings.Contains(string(stat), state) {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("stat is %s, want %s", stat, state)
+		}
 	}
 }

@@ -41,19 +41,20 @@ func TestOnlySignalsFromOtherProcessesAreReceived(t *testing.T) {
 	}
 	<-limits // an earlier signal.Notify still receives signals from the kernel
 	var received []byte
-	for _, s := range []unix.Signal{34, unix.SIGXFSZ, unix.SIGCHLD, unix.SIGURG} {
+	// SIGCHLD is first, because the kernel would merge it with the one for the exit of an earlier kill(1).
+	for _, s := range []unix.Signal{unix.SIGCHLD, 34, unix.SIGXFSZ, unix.SIGURG} {
 		if err := exec.Command("kill", "-"+strconv.Itoa(int(s)), strconv.Itoa(os.Getpid())).Run(); err != nil {
 			t.Fatal(err)
 		}
 		next := make([]byte, 8)
-		for end := time.Now().Add(10 * time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
+		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
 			if n, err := unix.Read(fd, next); err == nil {
 				received = append(received, next[:n]...)
 				break
 			}
 		}
 	}
-	if !slices.Equal(received, []byte{34, byte(unix.SIGXFSZ), byte(unix.SIGCHLD), byte(unix.SIGURG)}) {
+	if !slices.Equal(received, []byte{byte(unix.SIGCHLD), 34, byte(unix.SIGXFSZ), byte(unix.SIGURG)}) {
 		t.Errorf("received %v", received)
 	}
 	<-children // each kill(1) has exited
