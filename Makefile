@@ -96,6 +96,36 @@ test-go:  ## runs the Go part of `make test`
 	  test -z "$$tested" || $(GO_TEST) -race -skip '$(MODEL)' $$tested); done
 	$(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 $(GO_TEST) -run '$(MODEL)' ./internal/launcher
 
+cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, and its images
+	$(BIN)/python -m tests.cluster build
+
+CLUSTERS := 3  # at the same time; each runs one test file after the other
+OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
+IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
+e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
+	mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
+	$(BIN)/python -m tests.programs redis nginx
+	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
+	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
+	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
+
+cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
+	$(BIN)/python -m tests.cluster shell
+
+##@ Long tests, which CI does not run
+
+LONG := test-variations e2e-long race soak fuzz test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+test-long: FUZZTIME := 20s
+test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
+	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
+	  if $(MAKE) $$target FUZZTIME=$(FUZZTIME); then result=passed; else result=FAILED; code=1; fi; \
+	  results="$$results $$target $$result $$(($$(date +%s) - began))"; done; \
+	  printf '%-21s %s in %s s\n' $$results; exit $$code
+
+test-variations: packages-test $(VENV)/stamp  ## runs the tests with the marker `long` that need no cluster
+	$(PYTEST) --numprocesses $(strip $(WORKERS)) -m long
+
 test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on Debian's kernels with cgroup v2, under qemu; ONLY=bookworm
 	$(BIN)/python -m tests.kernels $(ONLY) -- $(ARGS)
 
