@@ -61,12 +61,16 @@ class ImageWorld(World):
             if any(c.finished_at >= began and c.name in copiers for c in done):
                 self.progress(pod, state=PodState.WATCHING)
 
+    def run_pods(self) -> None:
+        """Nodes and agents make one step."""
+        self.run_containers()
+        self.finish()
+        self.wait(2)
+
     def settle(self, rounds: int = 30) -> None:
         for _ in range(rounds):
             self.reconcile()
-            self.run_containers()
-            self.finish()
-            self.wait(2)
+            self.run_pods()
         self.reconcile()
 
     def _add(self, action: AddImageContainer) -> None:

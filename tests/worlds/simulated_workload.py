@@ -30,7 +30,7 @@ class SimulatedWorkload(SimulatedPods):
         workload = replace(before, token=token, rolling=True, generation=before.generation + 1)
         if before.held:
             self.image = before.containers[0].image
-            workload = replace(workload, held=False, hold=None)
+            workload = replace(workload, held=False, hold=None, is_edited=False)
         self.seen = replace(self.seen, workload=workload)
 
     def set_image(self, image: str) -> None:
@@ -48,7 +48,7 @@ class SimulatedWorkload(SimulatedPods):
     def release(self, *, upgraded: bool) -> None:
         """Without `upgraded`, the workload's controller replaces every pod."""
         self.releases.append(upgraded)
-        workload = replace(self.seen.workload, held=False, hold=None, rolling=not upgraded)
+        workload = replace(self.seen.workload, held=False, hold=None, is_edited=False, rolling=not upgraded)
         self.seen = replace(self.seen, workload=workload)
         self.image = workload.containers[0].image
 

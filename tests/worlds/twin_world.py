@@ -24,16 +24,17 @@ from hotupgrade_operator.model.actions import (
 from tests.worlds.image_world import ImageWorld, digest, image_world
 
 WHOLE = Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE)))
+FIRST_DIGEST = digest(1)
 NAMES = {Role.APP: "web", Role.TWIN: "web-twin"}
 
 
-def raw_pod(name, since, **app):
+def raw_pod(name, since, image="app:1", image_digest=FIRST_DIGEST, **app):
     """As the API server has it. since: when it became ready."""
     containers = [
-        {"name": "web", "image": "app:1", "resources": {"requests": {"cpu": "250m"}}, **app},
-        {"name": "web-twin", "image": "app:1", "resources": {"requests": {"cpu": "0"}}},
+        {"name": "web", "image": image, "resources": {"requests": {"cpu": "250m"}}, **app},
+        {"name": "web-twin", "image": image, "resources": {"requests": {"cpu": "0"}}},
     ]
-    running = {"restartCount": 0, "imageID": f"app@{digest(1)}"}
+    running = {"restartCount": 0, "imageID": f"app@{image_digest}"}
     statuses = [
         {"name": each, **running, "state": {"running": {"startedAt": since}}}
         for each in NAMES.values()
@@ -80,6 +81,9 @@ class TwinWorld(ImageWorld):
 
     def step(self):
         self.reconcile()
+        self.run_pods()
+
+    def run_pods(self):
         for pod in self.seen.pods:
             done = tuple(self._check(each, pod) for each in pod.image_containers)
             self.put(msgspec.structs.replace(pod, image_containers=done))
@@ -101,6 +105,18 @@ class TwinWorld(ImageWorld):
                 return
             self.step()
         raise AssertionError("not reached")
+
+    def replace_pod(self, old):
+        super().replace_pod(old)
+        self.restarting = [each for each in self.restarting if each[0] != old.name]
+        self.add_twin(self.seen.pods[-1])
+
+    def add_twin(self, pod, **app):
+        image = pod.first_image
+        known = self.registry.get(image, digest(8))
+        self.raw[pod.name] = raw_pod(pod.name, format_time(self.now), image, known, **app)
+        self.change(pod, launchers=launchers(Role.APP))
+        self.observe(pod.name)
 
     def observe(self, name):
         twin = read_twin_pod(msgspec.convert(self.raw[name], Pod), *NAMES.values())
@@ -176,8 +192,6 @@ def twin_world(pods=3, app=None, **more):
     w = TwinWorld(replace(image_world(WHOLE, pods, **more).seen))
     w.registry["app:3"] = digest(5)
     for pod in w.seen.pods:
-        w.raw[pod.name] = raw_pod(pod.name, format_time(w.now), **(app or {}))
-        w.change(pod, launchers=launchers(Role.APP))
-        w.observe(pod.name)
+        w.add_twin(pod, **(app or {}))
     w.settle(rounds=3)
     return w
