@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, Hold
+from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldRecord
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
 from tools.chart import Object, objects
@@ -38,7 +38,9 @@ def pod(twin: str, owners: tuple[Object, ...] = (REPLICA_SET,)) -> Object:
 
 
 def deployment(image: str) -> Object:
-    hold = msgspec.json.encode(Hold("web", image, "good:1", "", user='"goodImage":"user"')).decode()
+    hold = msgspec.json.encode(
+        HoldRecord("web", image, "good:1", "", user='"goodImage":"user"')
+    ).decode()
     containers = [{"name": "logs", "image": "logs:1"}, {"name": "web", "image": image}]
     return {
         "metadata": {"name": "web", "uid": "d", "annotations": {ANNOTATION_HOLD: hold}},

@@ -11,10 +11,10 @@ from hotupgrade_agent.store import Store
 from hotupgrade_api.revision import restart_of
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube.enlargement import ANNOTATION, Memory
+from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldState
 from hotupgrade_operator.kube.horizontal_pod_autoscaler import HorizontalPodAutoscaler
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.pod import Pod
-from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, UPGRADING
 from hotupgrade_operator.kube.scaled_object import ScaledObject
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.kube.workload_reader import read_workload
@@ -84,8 +84,11 @@ def annotation(file, name):
 def test_record_of_a_hold_is_read_whole_and_fits_its_template(path):
     file = path / f"{path.name}.json"
     workload = read_workload(file.read_bytes(), path.name)
-    assert forgotten(annotation(file, ANNOTATION_HOLD), msgspec.to_builtins(workload.hold)) == []
-    assert (workload.hold_state, workload.is_edited) == (UPGRADING, False)
+    assert (
+        forgotten(annotation(file, ANNOTATION_HOLD), msgspec.to_builtins(workload.hold.record))
+        == []
+    )
+    assert (workload.hold.state, workload.hold.is_edited) == (HoldState.UPGRADING, False)
 
 
 @with_each("restart")
@@ -93,8 +96,11 @@ def test_restart_is_known_with_its_settings(path, tmp_path):
     workload = read_workload((path / "Deployment.json").read_bytes(), "Deployment")
     stored = msgspec.json.decode((path / "HotUpgrade.json").read_bytes(), type=HotUpgradeObject)
     status = stored.read_status()
-    assert (workload.hold.good_settings.env, workload.is_edited) == ({"COLOUR": "red"}, False)
-    assert workload.new_settings.digest == status.restart.template
+    assert (workload.hold.record.good_settings.env, workload.hold.is_edited) == (
+        {"COLOUR": "red"},
+        False,
+    )
+    assert workload.hold.new_settings.digest == status.restart.template
     assert restart_of(status.update_revision) == status.restart.number
     store = Store(shutil.copytree(path / "store", tmp_path / "store"), 1 << 30)
     (read,) = path.glob("store/images/*.settings")

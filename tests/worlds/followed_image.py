@@ -31,10 +31,10 @@ def rejected():
     w.registry["app:3"] = digest(5)
     w.set_image("app:3")
     until_started(w)
-    assert w.seen.workload.hold_state == "Upgrading"
+    assert w.seen.workload.hold.state == "Upgrading"
     w.request("abort/1")
     w.settle()
-    assert w.seen.workload.hold_state == "Failed: app:3 was rolled back: aborted by request"
+    assert w.seen.workload.hold.failure == "app:3 was rolled back: aborted by request"
     return w
 
 

@@ -5,8 +5,8 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldRecord
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH
-from hotupgrade_operator.kube.rollout_hold import ANNOTATION_HOLD, Hold
 from hotupgrade_operator.kube.template_image import digest_without_image
 
 Object = dict[str, Any]
@@ -25,7 +25,7 @@ def deployment(
     """held: as the webhook stores it after a change from web:1."""
     meta: Object = {"name": "web", "labels": {"team": "a"}, "generation": 2}
     if held:
-        record = Hold("web", image, "web:1", digest_without_image(template("web:1"), "web"))
+        record = HoldRecord("web", image, "web:1", digest_without_image(template("web:1"), "web"))
         meta["labels"][LABEL_HELD] = "web"
         meta["annotations"] = {ANNOTATION_HOLD: msgspec.json.encode(record).decode()}
     spec = {"replicas": 3, "paused": paused, "template": template(image, **more)}

@@ -8,7 +8,7 @@ from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.restart import ObjectChanges, RestartOn, Values
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.kube.env_expansion import Environment
-from hotupgrade_operator.kube.rollout_hold import Hold
+from hotupgrade_operator.kube.hold import Hold, HoldRecord, HoldState
 from hotupgrade_operator.kube.template_settings import TemplateSettings
 from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.model.actions import StartUpgrade
@@ -35,26 +35,16 @@ class RestartWorld(ImageWorld):
 
     def set_level(self, level, image=""):
         """As a Helm release: the webhook holds the rollout."""
-        before = self.seen.workload
-        good = before.hold.good_settings if before.hold else TemplateSettings({"LEVEL": self.level})
+        before = self.seen.workload.hold.record
+        good = before.good_settings if before else TemplateSettings({"LEVEL": self.level})
         self.level, image = level, image or self.image
         new = TemplateSettings({"LEVEL": level})
+        record = HoldRecord("web", image, self.image, "", good_settings=good)
         self.change_workload(
-            held=True,
-            hold=Hold("web", image, self.image, "", good_settings=good),
-            hold_state="",
-            new_settings=None if new == good else new,
+            hold=Hold(HoldState.NEW, record, new_settings=None if new == good else new),
             containers=(app(image, level),),
             settings_digest=new.digest,
         )
-
-    def release(self, *, upgraded):
-        super().release(upgraded=upgraded)
-        self.change_workload(new_settings=None)
-
-    def start_rolling_update(self, token):
-        super().start_rolling_update(token)
-        self.change_workload(new_settings=None)
 
     def replace_pod(self, old):
         super().replace_pod(old)

@@ -7,7 +7,7 @@ import msgspec
 
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.admission.boot_config import boot_config
-from hotupgrade_operator.kube.rollout_hold import Hold
+from hotupgrade_operator.kube.hold import FREE, Hold, HoldRecord, HoldState
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.kube.workload import Container
 from hotupgrade_operator.model.observation import PodObservation
@@ -30,25 +30,28 @@ class SimulatedWorkload(SimulatedPods):
         workload = replace(before, token=token, rolling=True, generation=before.generation + 1)
         if before.held:
             self.image = before.containers[0].image
-            workload = replace(workload, held=False, hold=None, is_edited=False)
+            workload = replace(workload, hold=FREE)
         self.seen = replace(self.seen, workload=workload)
 
     def set_image(self, image: str) -> None:
         """As `kubectl set image`: the webhook holds the rollout."""
         containers = tuple(replace(c, image=image) for c in self.seen.workload.containers)
-        hold = Hold("web", image, self.image, rest="")
+        hold = HoldRecord("web", image, self.image, rest="")
         workload = replace(
-            self.seen.workload, held=True, hold=hold, hold_state="", containers=containers
+            self.seen.workload, hold=Hold(HoldState.NEW, hold), containers=containers
         )
         self.seen = replace(self.seen, workload=workload)
 
     def change_workload(self, **fields) -> None:
         self.seen = replace(self.seen, workload=replace(self.seen.workload, **fields))
 
+    def change_hold(self, **fields) -> None:
+        self.change_workload(hold=replace(self.seen.workload.hold, **fields))
+
     def release(self, *, upgraded: bool) -> None:
         """Without `upgraded`, the workload's controller replaces every pod."""
         self.releases.append(upgraded)
-        workload = replace(self.seen.workload, held=False, hold=None, is_edited=False, rolling=not upgraded)
+        workload = replace(self.seen.workload, hold=FREE, rolling=not upgraded)
         self.seen = replace(self.seen, workload=workload)
         self.image = workload.containers[0].image
 

@@ -83,7 +83,7 @@ class World(SimulatedAgents, SimulatedWorkload):
             case ReleaseWorkload():
                 self.release(upgraded=action.upgraded)
             case ReportHold():
-                self.change_workload(hold_state=action.state)
+                self.change_hold(state=action.hold.state, failure=action.hold.failure)
             case HoldAutoscaler() | ReleaseAutoscaler():
                 pass  # see AutoscaledWorld
             case StartRollingUpdate():

@@ -14,7 +14,7 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, UPGRADING
+from hotupgrade_operator.kube.hold import HOLD_FIELDS, HoldState
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import follows_workload
@@ -131,7 +131,7 @@ async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
 def _is_final(workload: Workload, found: HotUpgrade, is_early: bool) -> bool:
     """Whether Stalled is the outcome for the workload's image. If running pods cannot pull that,
     the hold ends, and new pods may get it from a mirror."""
-    is_open = workload.hold is not None and workload.hold_state in ("", UPGRADING)
+    is_open = workload.hold.record and workload.hold.state in (HoldState.NEW, HoldState.UPGRADING)
     if (is_early or is_open) and _has_another_image(workload, found):
         return False
     unavailable = any(each.reason == Reason.IMAGE_UNAVAILABLE for each in found.status.conditions)
@@ -140,9 +140,9 @@ def _is_final(workload: Workload, found: HotUpgrade, is_early: bool) -> bool:
 
 def _has_another_image(workload: Workload, found: HotUpgrade) -> bool:
     """Than the one that the status is about. New settings in its template count, too."""
-    settings = workload.new_settings.digest if workload.new_settings else ""
+    settings = workload.hold.new_settings.digest if workload.hold.new_settings else ""
     if settings != found.status.restart.template:
         return True
     if settings and not found.status.image.ref:
-        return bool(workload.hold and workload.hold.image != workload.hold.good_image)
+        return bool(workload.hold.record and not workload.hold.has_good_image)
     return found.status.image.ref not in {container.image for container in workload.containers}

@@ -19,8 +19,8 @@ from hotupgrade_operator.admission.held_status import held_status
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.kube.hold import HOLD_FIELDS, hold_record
 from hotupgrade_operator.kube.node_selector import node_name
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, hold_of
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -63,7 +63,7 @@ class ControllerWebhook:
         """None: the request is denied."""
         made, before = request.object, request.old_object
         if made["kind"] in HOLD_FIELDS:
-            is_held = before is not None and hold_of(made) is not None
+            is_held = before is not None and hold_record(made) is not None
             return held_status(before, made, datetime.now(UTC)) if before and is_held else made
         if request.operation == "DELETE" and held_controllers.has_ended(made):
             return made
@@ -71,7 +71,7 @@ class ControllerWebhook:
         owner: Object = next((each for each in owners if each.get("controller")), {})
         rollout = self._rollouts.get(owner.get("kind", ""))
         workload = await rollout.read(request.namespace, owner["name"]) if rollout else None
-        if rollout is None or workload is None or (hold := hold_of(workload)) is None:
+        if rollout is None or workload is None or (hold := hold_record(workload)) is None:
             return made
         meta = workload["metadata"]
         if meta["uid"] != owner["uid"] or "deletionTimestamp" in meta:

@@ -6,9 +6,9 @@ It may not replace a running pod, and its new pods get the last good image.
 from collections.abc import Sequence
 from typing import Any
 
+from hotupgrade_operator.kube.hold import HoldRecord, brought_templates
 from hotupgrade_operator.kube.node_selector import Node, node_name, selects
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, held_revision
-from hotupgrade_operator.kube.rollout_hold import Hold, brought_templates
 
 Object = dict[str, Any]
 
@@ -17,7 +17,11 @@ TEMPLATE_GENERATION = "pod-template-generation"  # a DaemonSet takes it in place
 
 
 def replica_set(
-    before: Object | None, after: Object, deployment: Object, hold: Hold, others: Sequence[Object]
+    before: Object | None,
+    after: Object,
+    deployment: Object,
+    hold: HoldRecord,
+    others: Sequence[Object],
 ) -> Object:
     """The ReplicaSet to store in place of `after`. others: the Deployment's other ones.
 
@@ -38,7 +42,7 @@ def replica_set(
     return {**after, "spec": {**spec, "replicas": replicas}}
 
 
-def new_pod(pod: Object, workload: Object, hold: Hold) -> Object:
+def new_pod(pod: Object, workload: Object, hold: HoldRecord) -> Object:
     """The pod of a StatefulSet or DaemonSet, with the good image. Its labels tell the controller
     that it does not have the template."""
     template = workload["spec"]["template"]

@@ -3,8 +3,8 @@
 from datetime import datetime
 from typing import Any
 
+from hotupgrade_operator.kube.hold import HoldState, read_hold
 from hotupgrade_operator.kube.revision_labels import has_old_pods
-from hotupgrade_operator.kube.rollout_hold import FAILED, UPGRADING, state_of
 from hotupgrade_operator.kube.timestamps import format_time
 
 Object = dict[str, Any]
@@ -15,10 +15,10 @@ TIMED_OUT = "ProgressDeadlineExceeded"  # the one reason that all of these tools
 
 def held_status(before: Object, after: Object, now: datetime) -> Object:
     """The workload to store in place of `after`, whose status its controller writes."""
-    status, state = after["status"], state_of(after)
+    status, hold = after["status"], read_hold(after)
     is_deployment = after["kind"] == "Deployment"
-    if is_deployment and state.startswith(FAILED):
-        message = f"hotupgrade: {state.removeprefix(FAILED)}"
+    if is_deployment and hold.state is HoldState.FAILED:
+        message = f"hotupgrade: {hold.failure}"
         failed = _progressing(before)  # a new time in each write would make the controller loop
         if failed.get("message") != message:
             failed = _condition("False", TIMED_OUT, message, now)
@@ -31,7 +31,8 @@ def held_status(before: Object, after: Object, now: datetime) -> Object:
         return after
     # The controller never takes this reason back by itself, also not for the next image.
     is_next = before["status"].get("observedGeneration") != status.get("observedGeneration")
-    if state == UPGRADING or (is_next and _progressing(before).get("reason") == TIMED_OUT):
+    had_timed_out = _progressing(before).get("reason") == TIMED_OUT
+    if hold.state is HoldState.UPGRADING or (is_next and had_timed_out):
         message = "hotupgrade: the pods are being upgraded"
         return _with_progressing(after, _condition("True", "ReplicaSetUpdated", message, now))
     return after

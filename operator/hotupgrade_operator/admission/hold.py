@@ -10,20 +10,22 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.kube.revision_labels import has_old_pods
-from hotupgrade_operator.kube.rollout_hold import (
-    ANNOTATION_HOLD,
-    ANNOTATION_STATE,
+from hotupgrade_operator.kube.hold import (
+    FREE,
     HOLD_FIELDS,
     Hold,
-    annotations_of,
-    hold_of,
+    HoldEvent,
+    HoldRecord,
+    HoldState,
+    has_lost_label,
     is_held_by_field,
     is_labelled,
     is_stopped_by_user,
-    state_of,
+    metadata_patch,
+    next_state,
+    read_hold,
 )
+from hotupgrade_operator.kube.revision_labels import has_old_pods
 from hotupgrade_operator.kube.template_image import (
     differ_only_in_image,
     digest_without_image,
@@ -49,40 +51,50 @@ def hold(
     PodTemplate."""
     if is_held_by_field(before):
         return _of_hold_by_field(before, after, hot_upgrade, container)
-    held = hold_of(before)
-    if held and not is_labelled(after) and ANNOTATION_HOLD in annotations_of(after):
-        return after  # a user removed the label. A manifest that replaces the object lacks both
+    held = read_hold(before)
+    if held.record and has_lost_label(after):
+        return after
     old, new = before["spec"]["template"], after["spec"]["template"]
+    record = held.record or _new_record(before, container)
+    if record and restarts:
+        record = _with_settings(record, old, new)
+    if record is None or not hot_upgrade:
+        return _marked(after, "", FREE)
     image = image_of(new, container)
-    if held and restarts:
-        held = _with_settings(held, old, new)
-    if held and hot_upgrade and image == held.image:
+    event = _event(held, record, old, after, image)
+    if event is HoldEvent.HOT_CHANGE:
+        record = msgspec.structs.replace(record, image=image, user=user)
+    state = next_state(held.state, event)
+    return _marked(after, hot_upgrade, Hold(state, record, held.failure) if state.is_held else FREE)
+
+
+def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: str) -> HoldEvent:
+    """record: of the hold, or of one that would begin. old: the template before. image: after."""
+    new = after["spec"]["template"]
+    if held.record and image == record.image:
         # Also after an edit of the template: the operator knows whether the image was rejected.
-        is_same = held.new_settings(old) == held.new_settings(new)
-        if is_same:
-            return _marked(after, hot_upgrade, held, state_of(before))
-        return _marked(after, hot_upgrade, msgspec.structs.replace(held, user=user))
-    if held is None and _can_begin(before):
-        good, rest = image_of(old, container), digest_without_image(old, container)
-        begun = Hold(container, image, good, rest, version_labels(old))
-        begun = _with_settings(begun, old, new) if restarts else begun
-        held = begun if good != image or begun.good_settings else None
-    if held is None or not hot_upgrade or held.is_edited(new) or is_stopped_by_user(after):
-        return _marked(after, "")
-    return _marked(after, hot_upgrade, msgspec.structs.replace(held, image=image, user=user))
+        is_same = record.new_settings(old) == record.new_settings(new)
+        return HoldEvent.NO_CHANGE if is_same else HoldEvent.HOT_CHANGE
+    if record.is_edited(new) or is_stopped_by_user(after):
+        return HoldEvent.MUST_ROLL
+    is_changed = image != record.image or record.good_settings
+    return HoldEvent.HOT_CHANGE if is_changed else HoldEvent.NO_CHANGE
 
 
-def _with_settings(held: Hold, old: Object, new: Object) -> Hold:
+def _with_settings(held: HoldRecord, old: Object, new: Object) -> HoldRecord:
     nothing = TemplateSettings()
     good = with_replaced(held.good_settings or nothing, old, new, held.container)
     return held if good == nothing else msgspec.structs.replace(held, good_settings=good)
 
 
-def _can_begin(workload: Object) -> bool:
-    """Not during a rolling update: its old pods lack more than the image, or could not be upgraded
-    hot."""
-    has_pods = workload["spec"].get("replicas") != 0
-    return has_pods and not has_old_pods(workload) and not is_stopped_by_user(workload)
+def _new_record(workload: Object, container: str) -> HoldRecord | None:
+    """None if no hold can begin. The old pods of a rolling update lack more than the image, or
+    could not be upgraded hot."""
+    spec, template = workload["spec"], workload["spec"]["template"]
+    if spec.get("replicas") == 0 or has_old_pods(workload) or is_stopped_by_user(workload):
+        return None
+    image, rest = image_of(template, container), digest_without_image(template, container)
+    return HoldRecord(container, image, image, rest, version_labels(template))
 
 
 def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
@@ -91,24 +103,19 @@ def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container
     old, new = before["spec"]["template"], after["spec"]["template"]
     is_held = field.is_held(after)
     if not is_held and is_stopped_by_user(after):
-        return _marked(after, "")
+        return _marked(after, "", FREE)
     resumed = after["kind"] == "Deployment" and is_labelled(after) and not is_held and old == new
     unlabelled = is_held and not is_labelled(after)
     ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
     spec = _merged(after["spec"], field.spec(field.free if ends else field.held))
-    return _marked({**after, "spec": spec}, "" if ends else hot_upgrade)
+    held = FREE if ends or not hot_upgrade else Hold(HoldState.NEW)
+    return _marked({**after, "spec": spec}, hot_upgrade, held)
 
 
-def _marked(
-    workload: Object, hot_upgrade: str, held: Hold | None = None, state: str = ""
-) -> Object:
-    """Removes what is empty. `kubectl rollout undo` may bring the annotations of an old hold."""
-    record = msgspec.json.encode(held).decode() if held else ""
+def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
+    """Also removes the annotations of an old hold, which `kubectl rollout undo` may bring."""
     metadata = dict(workload["metadata"])
-    for part, wanted in (
-        ("labels", {LABEL_HELD: hot_upgrade}),
-        ("annotations", {ANNOTATION_HOLD: record, ANNOTATION_STATE: state}),
-    ):
+    for part, wanted in metadata_patch(hot_upgrade, held).items():
         found = metadata.get(part) or {}
         changed = {k: v for k, v in {**found, **wanted}.items() if v or k not in wanted}
         if changed != found:

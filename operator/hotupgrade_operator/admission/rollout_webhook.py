@@ -25,8 +25,8 @@ from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.delivery.way import Facts, Way
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.field_names import changed_fields
+from hotupgrade_operator.kube.hold import is_labelled
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.rollout_hold import is_labelled
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload

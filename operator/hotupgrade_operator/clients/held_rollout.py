@@ -6,20 +6,23 @@ from typing import Any
 
 from kubernetes.aio import client
 
-from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
+from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_operator.clients.api_call import api_call, decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.clients.replica_set_writer import ReplicaSetWriter
 from hotupgrade_operator.clients.revision_label_writer import RevisionLabelWriter
-from hotupgrade_operator.kube.resource import workloads
-from hotupgrade_operator.kube.rollout_hold import (
-    ANNOTATION_HOLD,
-    ANNOTATION_STATE,
+from hotupgrade_operator.kube.hold import (
+    FREE,
     HOLD_FIELDS,
-    hold_of,
+    Hold,
+    hold_record,
     is_held_by_field,
+    metadata_patch,
+    read_hold,
+    state_annotation,
 )
+from hotupgrade_operator.kube.resource import workloads
 from hotupgrade_operator.kube.template_image import image_of
 from hotupgrade_operator.kube.template_settings import TemplateSettings
 
@@ -51,15 +54,15 @@ class HeldRollout:
         return await self._writer.owned(workload)
 
     @api_call()
-    async def report(self, namespace: str, name: str, image: str, state: str) -> None:
+    async def report(self, namespace: str, name: str, image: str, reported: Hold) -> None:
         """Writes the state of the hold, unless another image is held by now."""
         workload = await self.read(namespace, name)
-        hold = hold_of(workload) if workload else None
+        hold = hold_record(workload) if workload else None
         if workload is None or hold is None or hold.image != image:
             return
         if self._enabled and isinstance(self._writer, ReplicaSetWriter):
             await self._writer.add_revision(workload)
-        await self._patch(workload, {"annotations": {ANNOTATION_STATE: state}}, {})
+        await self._patch(workload, {"annotations": state_annotation(reported)}, {})
 
     @api_call()
     async def release(
@@ -107,9 +110,7 @@ class HeldRollout:
         workload = await self.read(namespace, name)
         if workload is None or image_of(workload["spec"]["template"], container) != image:
             return True
-        if (hold := hold_of(workload)) and hold.new_settings(
-            workload["spec"]["template"]
-        ) != settings:
+        if (hold := read_hold(workload)).record and hold.new_settings != settings:
             return True
         try:
             if self._enabled and not await self._writer.keep_pods(workload, container):
@@ -127,10 +128,7 @@ class HeldRollout:
         spec = field.spec(field.free) if is_held_by_field(workload) else {}
         if token:
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
-        annotations = {ANNOTATION_HOLD: None, ANNOTATION_STATE: None}
-        await self._patch(
-            workload, {"labels": {LABEL_HELD: None}, "annotations": annotations}, spec
-        )
+        await self._patch(workload, metadata_patch("", FREE), spec)
 
     async def _patch(self, workload: Object, metadata: Object, spec: Object) -> None:
         """Raises a conflict if the workload has changed since it was read."""

@@ -9,7 +9,6 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.concurrency.workers import for_each
-from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.kube.template_image import HARMLESS_LABELS
 from hotupgrade_operator.model.actions import (
@@ -58,7 +57,7 @@ class WorkloadActions:
             case ReportHold():
                 held = self._cluster.held_rollouts[ref.kind]
                 with _counted(action, f"cannot write the state of the held rollout of {workload}"):
-                    await held.report(seen.namespace, ref.name, action.image, action.state)
+                    await held.report(seen.namespace, ref.name, action.image, action.hold)
             case MoveTraffic():
                 route = f"{action.patch.resource.plural} {seen.namespace}/{action.patch.name}"
                 with _counted(action, f"cannot patch {route}"):
@@ -80,11 +79,8 @@ class WorkloadActions:
         ref = seen.spec.workload_ref
         held = self._cluster.held_rollouts[ref.kind]
         if action.upgraded and await self._label_pods(seen):
-            names = [container.name for container in seen.workload.containers]
-            container = app_container(names, seen.spec.container)
-            hold, settings = seen.workload.hold, seen.workload.new_settings
-            image = hold.image if hold else seen.followed_image
-            await held.release_upgraded(seen.namespace, ref.name, container, image, settings)
+            image, settings = seen.held_image, seen.workload.hold.new_settings
+            await held.release_upgraded(seen.namespace, ref.name, seen.app.name, image, settings)
         else:
             await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
 

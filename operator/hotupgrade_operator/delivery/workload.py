@@ -91,7 +91,9 @@ def other_configured_containers(facts: Facts) -> Iterator[Finding]:
     """What a new pod would do with new configuration, besides starting the app."""
     workload = facts.workload
     others = workload.init_containers
-    if workload.new_settings and workload.new_settings.annotations:  # they may mean any container
+    if (
+        workload.hold.new_settings and workload.hold.new_settings.annotations
+    ):  # they may mean any container
         app = workload.app(facts.spec.container).name
         others += tuple(each for each in workload.containers if each.name != app and each.objects)
     for each in others if facts.restarts else ():

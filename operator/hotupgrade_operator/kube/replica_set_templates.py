@@ -11,8 +11,8 @@ import json
 from collections.abc import Sequence
 from typing import Any
 
+from hotupgrade_operator.kube.hold import brought_templates, hold_record
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.kube.rollout_hold import brought_templates, hold_of
 from hotupgrade_operator.kube.template_image import differ_only_in_image
 
 Object = dict[str, Any]
@@ -64,7 +64,9 @@ def is_seen(deployment: Object) -> bool:
     status = deployment.get("status") or {}
     generation: int = deployment["metadata"].get("generation", 0)
     # The webhook keeps the observed generation of a complete rollout one behind while it is held.
-    current: bool = status.get("observedGeneration", 0) >= generation - bool(hold_of(deployment))
+    current: bool = status.get("observedGeneration", 0) >= generation - bool(
+        hold_record(deployment)
+    )
     updated: int = status.get("updatedReplicas", 0)
     return current and updated > 0 and updated >= status.get("replicas", 0)
 
@@ -88,7 +90,7 @@ def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container:
 
 def _old_template(deployment: Object, active: Object) -> Object:
     """The hold still knows it if the active ReplicaSet was written already."""
-    template, hold = deployment["spec"]["template"], hold_of(deployment)
+    template, hold = deployment["spec"]["template"], hold_record(deployment)
     if hold is None or not _has(active, template):
         return dict(active["spec"]["template"])
     return hold.good(template)

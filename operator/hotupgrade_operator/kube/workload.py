@@ -8,9 +8,8 @@ import msgspec
 from hotupgrade_api.upgrade_record import Author
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.env_expansion import Environment
+from hotupgrade_operator.kube.hold import FREE, Hold
 from hotupgrade_operator.kube.pod_template import PodTemplate
-from hotupgrade_operator.kube.rollout_hold import Hold
-from hotupgrade_operator.kube.template_settings import TemplateSettings
 
 
 class _ClaimSpec(msgspec.Struct, frozen=True, rename="camel"):
@@ -48,13 +47,8 @@ class Workload:
     """
 
     found: bool = True
-    held: bool = False  # the webhook holds its rollout, so that the pods are upgraded hot
-    hold: Hold | None = None  # None for a hold that commit 5c3b093 made
-    hold_state: str = ""
-    is_edited: bool = False  # more than the image has changed during the hold
-    new_settings: TemplateSettings | None = None  # what the hold has to bring by a restart
+    hold: Hold = FREE
     settings_digest: str = ""  # of its template's variables and checksums
-    has_ended_hold: bool = False  # it has only the label of one
     generation: int = 0
     replicas: int | None = None
     rolling: bool = False
@@ -73,6 +67,10 @@ class Workload:
     fields: frozenset[str] = frozenset()  # see field_names.py
     # The access modes of the claims that the app writes to. None: they were not looked up.
     claims: Mapping[str, tuple[str, ...]] | None = None
+
+    @property
+    def held(self) -> bool:
+        return self.hold.state.is_held
 
     def app(self, container: str) -> Container:
         """Without a name if it is not known. container: spec.container."""

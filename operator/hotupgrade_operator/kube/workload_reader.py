@@ -6,14 +6,14 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
+from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_operator.kube import default_probes, pod_template
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
 from hotupgrade_operator.kube.field_names import present_fields
+from hotupgrade_operator.kube.hold import read_hold
 from hotupgrade_operator.kube.managed_fields import ManagedFields, image_author, template_writers
 from hotupgrade_operator.kube.object_references import object_names
 from hotupgrade_operator.kube.pod_template import Present
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS, hold_of, is_held_by_field, state_of
 from hotupgrade_operator.kube.template_settings import settings_digest
 from hotupgrade_operator.kube.workload import Container, Workload
 
@@ -126,25 +126,18 @@ class _Object(msgspec.Struct):
 def read_workload(raw: bytes, kind: str) -> Workload:
     """Raises msgspec.DecodeError."""
     found = decode(raw, _Object)
-    labelled = kind in HOLD_FIELDS and LABEL_HELD in found.metadata.labels
     whole = {**decode(raw, dict[str, Any]), "kind": kind}
-    hold = hold_of(whole) if labelled else None
-    by_field = labelled and is_held_by_field(whole)
-    held = hold is not None or by_field
+    hold = read_hold(whole)
+    held = hold.state.is_held
     managed, containers = found.metadata.managed_fields, found.spec.template.spec.read()
     pod_spec, used = _objects(whole)
     return Workload(
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else found.spec.replicas,
-        held=held,
         hold=hold,
-        hold_state=state_of(whole) if hold else "",
-        is_edited=hold is not None and hold.is_edited(whole["spec"]["template"]),
-        has_ended_hold=labelled and not held,
         rolling=not held and _rolling(found, kind),
         token=found.spec.template.metadata.annotations.token,
-        unrollable="" if by_field else _unrollable(found.spec, kind),
-        new_settings=hold.new_settings(whole["spec"]["template"]) if hold else None,
+        unrollable="" if held and hold.record is None else _unrollable(found.spec, kind),
         settings_digest=_settings_digest(whole),
         containers=tuple(replace(each, objects=used.get(each.name, ())) for each in containers),
         init_containers=tuple(

@@ -10,6 +10,7 @@ from typing import ClassVar
 
 from hotupgrade_api.restart import Configuration
 from hotupgrade_operator.kube.autoscaler import Autoscaler, Object
+from hotupgrade_operator.kube.hold import Hold
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.twin_pod import ImageChange
 from hotupgrade_operator.model.observation import Comparison, PodObservation
@@ -179,7 +180,7 @@ class ReportHold:
 
     command: ClassVar[str] = "ReportHold"
     image: str
-    state: str
+    hold: Hold
 
 
 @dataclass(frozen=True)

@@ -33,7 +33,7 @@ def questions(seen: Observation) -> list[Question]:
         has_it = pod.image_id.endswith(digest)  # with a twin, it may have another by now
         pull = exact_name(ref, pod.image_id) if has_it else with_image_digest(ref, digest)
         found.append(Question(ref, digest, pull, of_command))
-    if of_command and (hold := seen.workload.hold):  # new pods get it
+    if of_command and (hold := seen.workload.hold.record):  # new pods get it
         found.append(Question(hold.good_image, "", hold.good_image, of_command))
     if seen.workload.held and seen.image.ref == app.image and image_digest(seen.image.image):
         pull = name_to_pull(seen.image.image, app.image)
@@ -88,7 +88,7 @@ def unknown_stop_signal(seen: Observation) -> str:
 def process_change(seen: Observation) -> str:
     """Why running pods would not start or stop the followed image as a new pod does. Empty also
     while that is not known."""
-    hold = seen.workload.hold
+    hold = seen.workload.hold.record
     new = seen.images.find(seen.followed_image, image_digest(seen.image.image))
     if new is None or not seen.images.enabled or (hold and hold.image == hold.good_image):
         return ""

@@ -219,6 +219,11 @@ class Observation:
         return self.app.image
 
     @property
+    def held_image(self) -> str:
+        record = self.workload.hold.record
+        return record.image if record else self.followed_image
+
+    @property
     def min_ready_seconds(self) -> int:
         """For so long a version must be ready before the workload gives up an old pod for it."""
         return self.workload.template.min_ready_seconds if self.workload.template else 0

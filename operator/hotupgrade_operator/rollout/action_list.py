@@ -17,7 +17,7 @@ from hotupgrade_operator.model.revisions import Desired, stable
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.rollout import (
-    held_rollout,
+    hold,
     idle_twin,
     image_copies,
     pod_commands,
@@ -54,7 +54,7 @@ def list_actions(
         actions += image_copies.with_copiers(seen, target, commands)
     elif goal is Goal.ROLL_BACK:
         actions += with_readers([*pod_commands.roll_back(seen, status, state.standings, now)])
-    actions += held_rollout.actions(seen, decision, state, now)
+    actions += hold.actions(seen, decision, state, now)
     actions += image_copies.check_image(seen)
     actions += image_copies.compare_images(seen)
     actions += image_copies.copy_images(seen, status, target, state.standings)

@@ -57,7 +57,7 @@ def configuration(
     restart, revision = status.restart, target.revision
     if not restart.number or not _is_configurable(pod.agent):
         return None
-    app, hold = seen.app, seen.workload.hold
+    app, hold = seen.app, seen.workload.hold.record
     today = {name: app.environment.values.get(name) for name in restart.variables}
     variables = {name: value for name, value in today.items() if value is not None}
     written = hold.good_settings.env if hold and hold.good_settings else {}

@@ -72,7 +72,7 @@ def _is_undone_too_late(seen: Observation, restart: Restart) -> bool:
     """Every pod has the held values of the template, and the template has the old ones again."""
     is_stable = with_restart(restart.program, restart.number) == seen.status.stable_revision
     workload = seen.workload
-    return bool(restart.template) and is_stable and workload.held and not workload.new_settings
+    return bool(restart.template) and is_stable and workload.held and not workload.hold.new_settings
 
 
 def _is_tried_again(seen: Observation) -> bool:
@@ -119,7 +119,7 @@ def _for_program(seen: Observation, restart: Restart) -> Restart:
 
 def _after_hold(seen: Observation, restart: Restart) -> Restart:
     """A held change of the template was brought, undone, or is rolled out."""
-    if not restart.template or seen.workload.new_settings:
+    if not restart.template or seen.workload.hold.new_settings:
         return restart
     revision, status = with_restart(restart.program, restart.number), seen.status
     if not seen.workload.held and revision in (status.stable_revision, status.fallback_revision):
@@ -138,7 +138,7 @@ def _without_restart(seen: Observation, last: Restart) -> Restart:
 
 def _cause(seen: Observation, now: datetime) -> str:
     """Why a restart begins now; empty if none does."""
-    status, settings = seen.status, seen.workload.new_settings
+    status, settings = seen.status, seen.workload.hold.new_settings
     if settings and settings.digest != status.restart.template:
         return (
             "a change of "
@@ -156,13 +156,13 @@ def _cause(seen: Observation, now: datetime) -> str:
 
 
 def _begun(seen: Observation, cause: str, now: datetime) -> Restart:
-    last, settings = seen.status.restart, seen.workload.new_settings or TemplateSettings()
+    last, settings = seen.status.restart, seen.workload.hold.new_settings or TemplateSettings()
     used = (restart_of(each.revision) for each in seen.status.history)
     return Restart(
         number=max(int(now.timestamp()), last.number + 1, max(used, default=0) + 1),
         program=revision_of(seen.spec.artifact),
         cause=cause,
-        template=settings.digest if seen.workload.new_settings else "",
+        template=settings.digest if seen.workload.hold.new_settings else "",
         held_variables=sorted(settings.env),
         held_annotations=sorted(settings.annotations),
         variables=sorted({*last.variables, *settings.env}),

@@ -46,8 +46,8 @@ def stable_version(seen: Observation, status: HotUpgradeStatus) -> UpgradeRecord
         oldest = min(seen.pods, key=lambda pod: pod.created, default=None)
         version = status.image_version or tag_of(oldest.first_image if oldest else "")
         return replace(found, version=version) if workload.found else None
-    if workload.hold is not None:
-        image = workload.hold.good_image
+    if workload.hold.record is not None:
+        image = workload.hold.record.good_image
     elif workload.held or workload.rolling or not seen.pods:
         image = status.stable_images[-1].ref if status.stable_images else ""
     else:
@@ -132,7 +132,10 @@ def author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeRe
 def _author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeRecord) -> Author:
     if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
         return seen.authors.request
-    if plan.status.restart.number > seen.status.restart.number and not seen.workload.new_settings:
+    if (
+        plan.status.restart.number > seen.status.restart.number
+        and not seen.workload.hold.new_settings
+    ):
         return Author()  # the operator does not read who changed a ConfigMap or Secret
     is_again = last.result == Result.REJECTED and (
         wanted.image == last.image if wanted.image else wanted.revision == last.revision
@@ -141,6 +144,6 @@ def _author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeR
         return seen.authors.spec  # any edit tries a rejected version again
     if not seen.follows_workload:
         return seen.authors.artifact
-    hold, written = seen.workload.hold, seen.workload.image_authors
+    hold, written = seen.workload.hold.record, seen.workload.image_authors
     of_image = written.get(seen.template_container, Author())
     return replace(of_image, user=hold.user if hold else "")

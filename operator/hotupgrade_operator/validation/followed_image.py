@@ -10,7 +10,7 @@ import msgspec
 
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.kube.rollout_hold import HOLD_FIELDS
+from hotupgrade_operator.kube.hold import HOLD_FIELDS
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import Observation, Refusal
@@ -29,7 +29,7 @@ def with_followed_image(seen: Observation) -> Observation:
     image = seen.template_image
     if problem := _problem(seen, image):
         return replace(seen, refusal=Refusal(Reason.INVALID_SPEC, problem))
-    hold = seen.workload.hold
+    hold = seen.workload.hold.record
     only_restarts = hold is not None and hold.good_settings and hold.image == hold.good_image
     if (only_restarts or not seen.workload.held) and not _is_stable(seen.status, image):
         return replace(seen, spec=msgspec.structs.replace(seen.spec, artifact=None))

@@ -6,6 +6,7 @@ import pytest
 
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.admission.hold import hold
+from hotupgrade_operator.kube.hold import ANNOTATION_STATE, hold_record
 from hotupgrade_operator.kube.replica_set_templates import (
     can_keep_pods,
     changed_replica_sets,
@@ -19,7 +20,6 @@ from hotupgrade_operator.kube.revision_labels import (
     pods_with,
     update_revision,
 )
-from hotupgrade_operator.kube.rollout_hold import ANNOTATION_STATE, hold_of
 from tests.worlds.held_workloads import (
     EDIT,
     HELD,
@@ -66,7 +66,7 @@ def test_only_a_change_of_nothing_but_the_image_is_held(before, after, held):
     result = stored(before, after)
     assert result["spec"] == after["spec"]
     assert (LABEL_HELD in result["metadata"]["labels"]) is held
-    record = hold_of(result)
+    record = hold_record(result)
     assert (record.good_image if record else None) == ("web:1" if held else None)
 
 
@@ -80,7 +80,7 @@ def test_the_state_is_kept_for_the_same_image_only():
 
 
 def test_an_image_that_was_set_without_the_webhook_is_not_held():
-    assert hold_of(changed(HELD, "spec", template=template("web:3"))) is None
+    assert hold_record(changed(HELD, "spec", template=template("web:3"))) is None
 
 
 def test_another_containers_image_is_rolled() -> None:

@@ -11,9 +11,9 @@ from hotupgrade_operator.admission.hold import hold
 from hotupgrade_operator.admission.inject import inject, without_injection
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.record import record_of
+from hotupgrade_operator.kube.hold import hold_record
 from hotupgrade_operator.kube.replica_set_templates import can_keep_pods, changed_replica_sets
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, labels_to_replace
-from hotupgrade_operator.kube.rollout_hold import hold_of
 from hotupgrade_operator.kube.template_settings import RESTARTED_AT, TemplateSettings
 from tests.worlds.admitted_pods import pod, what
 from tests.worlds.held_workloads import deployment, replica_set
@@ -106,9 +106,9 @@ HELD = {
 @pytest.mark.parametrize("what_", HELD)
 def test_a_change_is_held_and_the_pods_are_kept(what_):
     before, after = release(), HELD[what_]
-    assert hold_of(hold(before, after, "web", "web")) is None, "only if the spec asks for it"
+    assert hold_record(hold(before, after, "web", "web")) is None, "only if the spec asks for it"
     held = stored(before, after)
-    found, template = hold_of(held), held["spec"]["template"]
+    found, template = hold_record(held), held["spec"]["template"]
     assert found.new_settings(template)
     assert not found.is_edited(template)
     assert found.good(template) == before["spec"]["template"]
@@ -142,7 +142,7 @@ ROLLED = {
 
 @pytest.mark.parametrize("what_", ROLLED)
 def test_what_a_restart_cannot_bring_is_not_held(what_):
-    assert hold_of(stored(*ROLLED[what_])) is None
+    assert hold_record(stored(*ROLLED[what_])) is None
 
 
 def test_a_hold_keeps_the_first_values_through_further_changes_and_an_undo():
@@ -151,5 +151,5 @@ def test_a_hold_keeps_the_first_values_through_further_changes_and_an_undo():
         after = copy.deepcopy(held)
         after["spec"]["template"] = release(LEVEL=level)["spec"]["template"]
         held = stored(held, after)
-        assert hold_of(held).good_settings.env == {"LEVEL": "info"}
-        assert hold_of(held).new_settings(held["spec"]["template"]) == settings
+        assert hold_record(held).good_settings.env == {"LEVEL": "info"}
+        assert hold_record(held).new_settings(held["spec"]["template"]) == settings

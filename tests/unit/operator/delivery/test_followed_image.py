@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from hotupgrade_operator.admission.boot_config import boot_config
+from hotupgrade_operator.kube.hold import HoldState
 from hotupgrade_operator.model.observation import Refusal
 from tests.worlds.examples import WORKLOAD
 from tests.worlds.followed_image import (
@@ -119,20 +120,20 @@ def test_a_rejected_image_stays_held(event):
         w.seen = replace(w.seen, pods=())
         w.change_workload(replicas=0)
     elif event == "an edit":
-        w.change_workload(is_edited=True)
+        w.change_hold(is_edited=True)
     elif event == "no launcher":
         w.put(msgspec.structs.replace(w.seen.pods[0], injected=False, agent=None))
     else:
         w.apply(spec(FOLLOWS, container="wbe"))
     w.settle()
     assert w.seen.workload.held
-    assert w.seen.workload.hold_state.startswith("Failed")
+    assert w.seen.workload.hold.state is HoldState.FAILED
     assert w.condition("Ready")[0] == "False"
 
 
 def test_a_retry_after_an_edit_of_the_template_is_a_rolling_update():
     w = rejected()
-    w.change_workload(is_edited=True)
+    w.change_hold(is_edited=True)
     w.request("retry/1")
     w.reconcile()
     assert w.releases == [True, False]
@@ -157,7 +158,7 @@ def test_the_next_image_is_not_stalled_while_it_is_checked():
     w.reconcile()
     assert w.condition("Ready") == ("False", "ResolvingImage")
     assert w.condition("Stalled")[0] == "False"
-    assert w.seen.workload.hold_state == "Waiting"
+    assert w.seen.workload.hold.state == "Waiting"
 
 
 def test_the_way_back_needs_no_registry():
@@ -171,7 +172,7 @@ def test_the_way_back_needs_no_registry():
 
 def test_the_label_of_a_hold_that_has_ended_is_removed():
     w = upgraded()
-    w.change_workload(has_ended_hold=True)
+    w.change_hold(state=HoldState.STALE)
     w.reconcile()
     assert w.releases == [True, False]
 
@@ -201,7 +202,7 @@ def test_a_missing_analysis_template_keeps_the_hold() -> None:
     w.seen = replace(w.seen, refusal=Refusal("InvalidSpec", "no such template", unwatched=True))
     w.settle()
     assert w.condition("Ready") == ("False", "InvalidSpec")
-    assert (w.releases, w.seen.workload.hold_state) == ([True], "Waiting")
+    assert (w.releases, w.seen.workload.hold.state) == ([True], "Waiting")
 
 
 def test_where_pods_cannot_be_upgraded_hot_the_rollout_goes_on_as_usual() -> None:

@@ -121,7 +121,7 @@ def test_a_bad_image_stays_held_and_never_reaches_the_container_of_the_app(
     getattr(w, fault).add(digest(4))
     w.set_image("app:2")
     w.settle()
-    assert w.seen.workload.hold_state == f"Failed: app:2 was rolled back: web-0: {why}"
+    assert w.seen.workload.hold.failure == f"app:2 was rolled back: web-0: {why}"
     assert (w.releases, w.rolls) == ([], [])
     assert [to for _, to, _ in w.changed] == ["web-twin"] * twin_changes
     assert all(pod.twin.ready for pod in w.seen.pods)

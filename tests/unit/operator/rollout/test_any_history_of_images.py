@@ -76,7 +76,7 @@ class Histories(RuleBasedStateMachine):
         if removes_label:
             self.world.release(upgraded=False)
         else:
-            self.world.change_workload(is_edited=True)
+            self.world.change_hold(is_edited=True)
 
     @rule(count=rounds)
     def cluster_works(self, count):

@@ -11,6 +11,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import RestartOn, Values
 from hotupgrade_api.revision import program_of, restart_of, revision_of
 from hotupgrade_operator.admission.boot_config import boot_config
+from hotupgrade_operator.kube.hold import HoldState
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.kube.workload import Container
@@ -285,8 +286,8 @@ def test_a_bad_value_stays_held_until_it_is_undone_or_mended(image, then, comman
     w.set_level("broken", image)
     w.settle()
     assert (w.releases, w.rolls) == ([], [])
-    assert w.seen.workload.hold_state.startswith("Failed: ")
-    assert "LEVEL" in w.seen.workload.hold_state
+    assert w.seen.workload.hold.state is HoldState.FAILED
+    assert "LEVEL" in w.seen.workload.hold.failure
     w.set_level(then, "" if then == "info" else image)
     w.settle()
     assert (w.condition("Ready"), w.releases, len(w.commands)) == (READY, [True], commands)

@@ -210,8 +210,9 @@ def test_the_author_of_a_held_image_is_the_user():
     w.settle()
     w.set_image("app:2")
     written = Author(field_manager="kubectl-set", time="2026-01-01T00:01:00Z")
-    hold = msgspec.structs.replace(w.seen.workload.hold, user="ana")
-    w.change_workload(hold=hold, image_authors={"web": written})
+    hold = msgspec.structs.replace(w.seen.workload.hold.record, user="ana")
+    w.change_hold(record=hold)
+    w.change_workload(image_authors={"web": written})
     w.settle()
     author = w.seen.status.upgrades[-1].author
     assert (author.text, author.field_manager) == ("user ana", "kubectl-set")

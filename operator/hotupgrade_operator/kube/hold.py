@@ -1,0 +1,235 @@
+"""The hold of a rollout: its states, and how it is written on the workload.
+
+While a rollout is held, its controller replaces no pod, and the operator upgrades the pods hot. No
+field of the spec changes, so deploy tools see an ordinary rollout that has not finished.
+
+                    +- held ------------------------------------------+
+         HOT_CHANGE |        +-- PROGRESS --> UPGRADING   These three | DELIVERED,
+    FREE ---------->| NEW ---+-- STUCK -----> WAITING     also follow | MUST_ROLL
+                    |  ^     +-- REJECTED --> FAILED      each other. |-----------> FREE
+                    |  +-------- HOT_CHANGE ----+                     |              ^
+                    +-------------------------------------------------+              |
+                        | the image changes while the webhook does not answer        |
+                        +-----------------------> STALE -----------------------------+
+
+Two functions choose the event: `_event` in admission/hold.py for a change of the workload, and
+`_event` in rollout/hold.py for a reconcile. A hold also ends when a user removes its label, or
+deletes the HotUpgrade.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, StrEnum, auto
+from types import MappingProxyType
+from typing import Any
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.kube.template_image import digest_without_image, image_of, with_version
+from hotupgrade_operator.kube.template_settings import TemplateSettings, with_settings
+
+Object = dict[str, Any]
+
+ANNOTATION_HOLD = "hotupgrade.io/hold"
+ANNOTATION_STATE = "hotupgrade.io/hold-state"
+
+
+class HoldState(StrEnum):
+    """ANNOTATION_STATE has one of the last three, and after FAILED the reason."""
+
+    FREE = "Free"
+    STALE = "Stale"  # only the label is left
+    NEW = "New"  # the operator has not reported yet
+    UPGRADING = "Upgrading"
+    WAITING = "Waiting"  # nothing progresses, so a Deployment's own deadline runs
+    FAILED = "Failed"  # the pods keep the good version, and the pipeline fails
+
+    @property
+    def is_held(self) -> bool:
+        return self not in (HoldState.FREE, HoldState.STALE)
+
+
+class HoldEvent(Enum):
+    HOT_CHANGE = auto()  # the template gets another image, or settings that a restart brings
+    NO_CHANGE = auto()
+    PROGRESS = auto()  # also after `retry`
+    STUCK = auto()  # the spec is refused, or the upgrade is overdue
+    REJECTED = auto()
+    DELIVERED = auto()  # every pod runs the template's version
+    MUST_ROLL = auto()
+
+
+REPORTED = {
+    HoldEvent.PROGRESS: HoldState.UPGRADING,
+    HoldEvent.STUCK: HoldState.WAITING,
+    HoldEvent.REJECTED: HoldState.FAILED,
+}
+
+
+def next_state(state: HoldState, event: HoldEvent) -> HoldState:
+    if event is HoldEvent.HOT_CHANGE:
+        return HoldState.NEW
+    if not state.is_held or event in (HoldEvent.DELIVERED, HoldEvent.MUST_ROLL):
+        return HoldState.FREE
+    return REPORTED.get(event, state)
+
+
+class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """good_image, good_labels: the image and the version labels of the template that the pods had
+    when the hold began. rest: the digest of everything else in that template. good_settings: what
+    that template had where spec.restartOn has let it change."""
+
+    container: str
+    image: str  # that is held
+    good_image: str
+    rest: str
+    good_labels: dict[str, str] = {}
+    user: str = ""  # who set the image
+    good_settings: TemplateSettings | None = None
+
+    def is_edited(self, template: Object) -> bool:
+        """Whether the pods lack more of this template than a hot upgrade brings."""
+        return digest_without_image(self._with_good_settings(template), self.container) != self.rest
+
+    def good(self, template: Object) -> Object:
+        """The template or pod with what it had when the hold began."""
+        before = self._with_good_settings(template)
+        return with_version(before, self.container, self.good_image, self.good_labels)
+
+    def new_settings(self, template: Object) -> TemplateSettings | None:
+        """None if the template has the good ones."""
+        good = self.good_settings
+        found = good and good.found_in(template, self.container)
+        return None if found == good else found
+
+    def _with_good_settings(self, template: Object) -> Object:
+        good = self.good_settings
+        return with_settings(template, self.container, good) if good else template
+
+
+@dataclass(frozen=True)
+class Hold:
+    state: HoldState = HoldState.FREE
+    record: HoldRecord | None = None  # None also for a hold by field
+    failure: str = ""  # why the image was rejected
+    is_edited: bool = False  # the template has changed in more than a hot upgrade brings
+    new_settings: TemplateSettings | None = None  # what a restart has to bring
+
+    @property
+    def has_good_image(self) -> bool:
+        """After an undo, or if only settings have changed."""
+        return self.record is not None and self.record.image == self.record.good_image
+
+
+FREE = Hold()
+
+
+def read_hold(workload: Object) -> Hold:
+    if workload["kind"] not in HOLD_FIELDS or not is_labelled(workload):
+        return FREE
+    if (record := hold_record(workload)) is None:
+        return Hold(HoldState.NEW if is_held_by_field(workload) else HoldState.STALE)
+    name, _, failure = _annotations(workload).get(ANNOTATION_STATE, "").partition(": ")
+    state = HoldState(name) if name in REPORTED.values() else HoldState.NEW
+    template = workload["spec"]["template"]
+    return Hold(state, record, failure, record.is_edited(template), record.new_settings(template))
+
+
+def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
+    """A merge patch that writes the hold, or removes all that is left of one."""
+    record = msgspec.json.encode(hold.record).decode() if hold.record else None
+    return {
+        "labels": {LABEL_HELD: hot_upgrade if hold.state.is_held else None},
+        "annotations": {ANNOTATION_HOLD: record, **state_annotation(hold)},
+    }
+
+
+def state_annotation(hold: Hold) -> dict[str, str | None]:
+    text = f"{hold.state}: {hold.failure}" if hold.state is HoldState.FAILED else hold.state.value
+    return {ANNOTATION_STATE: text if hold.state in REPORTED.values() else None}
+
+
+def hold_record(workload: Object) -> HoldRecord | None:
+    """None also if the image was changed while the webhook did not answer."""
+    if not is_labelled(workload):
+        return None
+    try:
+        hold = decode(_annotations(workload).get(ANNOTATION_HOLD, ""), HoldRecord)
+    except msgspec.DecodeError:
+        return None
+    return hold if image_of(workload["spec"]["template"], hold.container) == hold.image else None
+
+
+def brought_templates(workload: Object) -> list[Object]:
+    """Pods that differ from one of these only in their image have the workload's template after the
+    hot upgrade."""
+    template, hold = workload["spec"]["template"], hold_record(workload)
+    return [template, hold.good(template)] if hold and hold.good_settings else [template]
+
+
+def is_labelled(workload: Object) -> bool:
+    return LABEL_HELD in (workload["metadata"].get("labels") or {})
+
+
+def has_lost_label(workload: Object) -> bool:
+    """Whether a user removed it. A manifest that replaces the object lacks the record, too."""
+    return not is_labelled(workload) and ANNOTATION_HOLD in _annotations(workload)
+
+
+def is_held_by_field(workload: Object) -> bool:
+    """Whether it has the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
+    without_record = is_labelled(workload) and ANNOTATION_HOLD not in _annotations(workload)
+    return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
+
+
+def is_stopped_by_user(workload: Object) -> bool:
+    """Whether its controller would not replace every pod anyway."""
+    strategy = (workload["spec"].get("updateStrategy") or {}).get("type")
+    return strategy == "OnDelete" or not HOLD_FIELDS[workload["kind"]].is_free(workload)
+
+
+@dataclass(frozen=True)
+class HoldField:
+    """A field below `spec` that keeps the controller from replacing pods. free: the value of a
+    workload that replaces its pods, also if the field is missing."""
+
+    path: tuple[str, ...]
+    held: object
+    free: object
+
+    def is_held(self, workload: Object) -> bool:
+        return self._value(workload) == self.held
+
+    def is_free(self, workload: Object) -> bool:
+        return self._value(workload) in (self.free, None)
+
+    def spec(self, value: object) -> Object:
+        """A merge patch for `spec`."""
+        patch: Any = value
+        for name in reversed(self.path):
+            patch = {name: patch}
+        return dict(patch)
+
+    def _value(self, workload: Object) -> object:
+        found: Any = workload["spec"]
+        for name in self.path:
+            found = (found or {}).get(name)
+        return found
+
+
+HOLD_FIELDS: Mapping[str, HoldField] = MappingProxyType(
+    {
+        "Deployment": HoldField(("paused",), held=True, free=False),
+        # Pods with a lower ordinal than the partition are not replaced.
+        "StatefulSet": HoldField(
+            ("updateStrategy", "rollingUpdate", "partition"), held=(1 << 31) - 1, free=0
+        ),
+        "DaemonSet": HoldField(("updateStrategy", "type"), held="OnDelete", free="RollingUpdate"),
+    }
+)
+
+
+def _annotations(workload: Object) -> dict[str, str]:
+    return workload["metadata"].get("annotations") or {}
