@@ -15,7 +15,7 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.admission.webhook import MAX_CONNECTIONS
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.quantity import parse_quantity
-from hotupgrade_operator.validation.accepted_spec import encode_spec
+from hotupgrade_operator.wanted.spec import encode_spec
 from tests.functional.launcher_process import launcher_binary
 from tests.functional.operator_parts import until
 from tests.functional.webhook_client import owner_in, pod, put_hot_upgrade, values, webhook

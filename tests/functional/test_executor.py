@@ -19,8 +19,9 @@ from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.token_review import TokenReviews
 from hotupgrade_operator.controller.executor import MAX_CONCURRENT, Executor
 from hotupgrade_operator.model.actions import PublishRevision, RollBack
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.functional.operator_parts import embedded_api, settings, until
 from tests.worlds.world import pod, world
 
@@ -28,7 +29,7 @@ KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
 
 
 @asynccontextmanager
-async def started(agents: Any = None) -> AsyncIterator[tuple[Executor, ApiServer, Observation]]:
+async def started(agents: Any = None) -> AsyncIterator[tuple[Executor, ApiServer, Wanted]]:
     """With one pod."""
     chosen = settings()
     async with embedded_api() as (server, api):
@@ -41,7 +42,11 @@ async def started(agents: Any = None) -> AsyncIterator[tuple[Executor, ApiServer
         try:
             await until(pods.synced.is_set)
             found = msgspec.structs.replace(pod("web-0"), uid=uid)
-            yield acts, server, replace(world(None).seen, pods=(found,))
+            yield (
+                acts,
+                server,
+                find_wanted(replace(world(None).seen, pods=(found,)), datetime.now(UTC)),
+            )
         finally:
             watch.cancel()
             await asyncio.gather(watch, return_exceptions=True)
@@ -55,36 +60,36 @@ def label(server: ApiServer) -> str | None:
     return value
 
 
-def publish(seen: Observation, revision: str) -> tuple[PublishRevision, ...]:
-    return (PublishRevision(seen.pods[0], revision, "1.0"),)
+def publish(wanted: Wanted, revision: str) -> tuple[PublishRevision, ...]:
+    return (PublishRevision(wanted.pods[0], revision, "1.0"),)
 
 
 async def test_label_is_written_after_the_reconcile() -> None:
-    async with started() as (acts, server, seen):
+    async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(seen, "r2"), seen, ADDRESSES)
+            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
             await asyncio.sleep(0.05)
             assert label(server) is None
         await until(lambda: label(server) == "r2")
 
 
 async def test_label_does_not_wait_for_an_agent_that_hangs() -> None:
-    async with started() as (acts, server, seen):
+    async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(seen, "r2"), seen, ADDRESSES)
+            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
             await until(lambda: label(server) == "r2")
 
 
 async def test_label_of_an_earlier_plan_is_not_written_any_more() -> None:
     """The pod was rolled back before its label was written."""
-    async with started() as (acts, server, seen):
+    async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(seen, "r2"), seen, ADDRESSES)
+            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
             await asyncio.sleep(0)
-            await acts.execute((), seen, ADDRESSES)
+            await acts.execute((), wanted, ADDRESSES)
         await asyncio.sleep(0.1)
         assert label(server) is None
-        await acts.execute(publish(seen, "r1"), seen, ADDRESSES)
+        await acts.execute(publish(wanted, "r1"), wanted, ADDRESSES)
         await until(lambda: label(server) == "r1")
 
 
@@ -107,8 +112,8 @@ async def test_rollbacks_on_kept_connections_come_first_and_wait_for_no_answer()
     many, agents = 3 * MAX_CONCURRENT, SilentAgents()
     addresses = {f"{kind}-{number}": kind for kind in ("new", "kept") for number in range(many)}
     actions = tuple(RollBack(pod(name), "1", "r2", "it failed") for name in addresses)
-    async with started(agents) as (acts, _, seen):
-        executing = asyncio.create_task(acts.execute(actions, seen, addresses))
+    async with started(agents) as (acts, _, wanted):
+        executing = asyncio.create_task(acts.execute(actions, wanted, addresses))
         await until(lambda: len(agents.commanded) >= many + MAX_CONCURRENT)
         assert agents.commanded == ["kept"] * many + ["new"] * MAX_CONCURRENT
         agents.answer.set()

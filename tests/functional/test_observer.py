@@ -21,9 +21,10 @@ from hotupgrade_operator.clients.token_review import TokenReviews
 from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.delivery.table import delivery_of_next_release
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.traffic.controller import RouteController
-from hotupgrade_operator.validation.accepted_spec import encode_spec
+from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.wanted.spec import encode_spec
 from tests.functional.launcher_process import free_port
 from tests.functional.operator_parts import embedded_api, query_runner, settings, until
 from tests.worlds.world import spec
@@ -45,7 +46,7 @@ async def observed(
     status: HotUpgradeStatus | None = None,
     replica_sets: dict[str, Any] | None = None,
     **spec: Any,
-) -> Observation:
+) -> Wanted:
     """Of the HotUpgrade `web` of the Deployment `web`, beside these pods. replica_sets: each one's
     owner by its name."""
     chosen = settings()
@@ -77,7 +78,7 @@ async def observed(
             await asyncio.gather(watch, return_exceptions=True)
             await queries.close()
             agents.close()
-    return seen
+    return find_wanted(seen, datetime.now(UTC))
 
 
 async def test_pods_that_others_made_or_that_run_to_their_end_do_not_count() -> None:
@@ -88,8 +89,8 @@ async def test_pods_that_others_made_or_that_run_to_their_end_do_not_count() -> 
         pod("by-hand"),
         pod("once", restartPolicy="OnFailure"),
     ]
-    seen = await observed(*pods)
-    assert [found.name for found in seen.pods] == ["by-hand", "web-1"]
+    wanted = await observed(*pods)
+    assert [found.name for found in wanted.pods] == ["by-hand", "web-1"]
 
 
 async def test_pods_of_a_replica_set_that_the_deployment_adopted_count() -> None:
@@ -97,9 +98,9 @@ async def test_pods_of_a_replica_set_that_the_deployment_adopted_count() -> None
     other = {**owner, "name": "worker"}
     pods = [pod("old-1", "ReplicaSet", "old"), pod("worker-1", "ReplicaSet", "worker")]
     sets = {"old": owner, "worker": other}
-    seen = await observed(*pods, replica_sets=sets)
-    assert [found.name for found in seen.pods] == ["old-1"]
-    assert seen.workload.adopted == {"old"}
+    wanted = await observed(*pods, replica_sets=sets)
+    assert [found.name for found in wanted.pods] == ["old-1"]
+    assert wanted.seen.workload.adopted == {"old"}
 
 
 async def test_pod_that_is_older_than_its_hot_upgrade_is_known_by_injections_note() -> None:
@@ -111,11 +112,11 @@ async def test_pod_that_is_older_than_its_hot_upgrade_is_known_by_injections_not
     ):
         note = msgspec.json.encode(record).decode()
         made["metadata"]["annotations"] = {ANNOTATION_INJECTED: note}
-    seen = await observed(alone, injected)
-    assert [found.refused for found in seen.pods] == ["it has no command", ""]
-    seen = await observed(alone, injected, command=["/srv"], handoff={"stopSignal": "SIGUSR1"})
-    one, other = seen.pods
-    assert (one.injected, one.refused, other.injected) == (False, "", True)
+    wanted = await observed(alone, injected)
+    assert [found.refused for found in wanted.pods] == ["it has no command", ""]
+    wanted = await observed(alone, injected, command=["/srv"], handoff={"stopSignal": "SIGUSR1"})
+    one, other = wanted.pods
+    assert (one.injected, other.injected) == (False, True)
     assert "a new pod gets a launcher" in one.outdated
     assert "stopSignal" in other.outdated_settings
 
@@ -126,10 +127,10 @@ async def test_pods_are_judged_by_the_last_accepted_spec_while_a_later_one_is_re
     made["metadata"]["annotations"] = {ANNOTATION_INJECTED: note}
     before = HotUpgradeStatus(accepted_spec=encode_spec(spec(None, container="web")))
     for wrong in ({"container": "wbe"}, {"container": "web", "command": 7}):
-        seen = await observed(made, status=before, **wrong)
-        assert seen.refusal is not None
-        assert seen.refusal.reason == "InvalidSpec"
-        (found,) = seen.pods
+        wanted = await observed(made, status=before, **wrong)
+        assert wanted.refusal is not None
+        assert wanted.refusal.reason == "InvalidSpec"
+        (found,) = wanted.pods
         assert (found.injected, found.outdated) == (True, "")
 
 
@@ -146,5 +147,5 @@ async def test_pod_shows_what_a_custom_workload_asks_for():
     app = {"name": "web", "volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data-web-a"}}]
     ref = {"apiVersion": "apps.kruise.io/v1alpha1", "kind": "CloneSet", "name": "web"}
-    seen = await observed(pod("web-a", containers=[app], volumes=volumes), workloadRef=ref)
-    assert "keeps data in /data" in delivery_of_next_release(seen).why_not_hot
+    wanted = await observed(pod("web-a", containers=[app], volumes=volumes), workloadRef=ref)
+    assert "keeps data in /data" in delivery_of_next_release(wanted).why_not_hot

@@ -42,10 +42,10 @@ class ReportedWorld(World):
     events: list[str] = field(default_factory=list)
 
     def decide(self):
-        made = plan.make(self.seen, self.now)
-        seen = self.seen
-        self.write(self.reporter.amend(seen, made, render(seen, made, self.now), self.now))
-        self.reporter.written(seen, self.seen.status)
+        wanted = self.wanted
+        made = plan.make(wanted, self.now)
+        self.write(self.reporter.amend(wanted, made, render(wanted, made, self.now), self.now))
+        self.reporter.written(wanted, self.seen.status)
         return made
 
     def deploy(self, artifact, **more):

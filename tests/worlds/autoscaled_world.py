@@ -99,7 +99,7 @@ class AutoscaledWorld(World):
         quiet = (self.now - self.busy_at).total_seconds()
         view = AutoscalerView(found, "", quiet, any(each.held for each in found))
         self.seen = replace(self.seen, autoscalers=view)
-        return with_held_autoscalers(self.seen, super().decide())
+        return with_held_autoscalers(self.wanted, super().decide())
 
     def carry_out(self, action: Action) -> None:
         match action:

@@ -13,7 +13,10 @@ from hotupgrade_api.resource import (
     Source,
     WorkloadRef,
 )
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.wanted import AssessedPod
+from hotupgrade_operator.wanted.pods import assess
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 GOOD = Artifact(source=Source(http=HttpSource(url="http://a/2")), sha256="2" * 64, version="2")
@@ -43,3 +46,9 @@ def pod(name: str, image: str = "app:1") -> PodObservation:
 SECOND = msgspec.structs.replace(GOOD, sha256="4" * 64, version="4")
 LAST = msgspec.structs.replace(GOOD, sha256="5" * 64, version="5")
 ARTIFACTS = (None, GOOD, SECOND, BAD)
+
+
+def assessed(wanted: HotUpgradeSpec, **changes: object) -> AssessedPod:
+    """changes: of the observed pod."""
+    pods = (msgspec.structs.replace(pod("web-1"), **changes),)
+    return assess(Observation("d", "web", "u", 1, wanted, HotUpgradeStatus(), pods), wanted, NOW)[0]

@@ -22,10 +22,10 @@ from hotupgrade_operator.model.actions import (
     StartRollingUpdate,
 )
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.status.render import render
-from hotupgrade_operator.validation.accepted_spec import with_accepted_spec
-from hotupgrade_operator.validation.image_source import with_resolved_image
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.examples import BAD, GOOD, NOW, pod, spec
 from tests.worlds.simulated_agents import SimulatedAgents
 from tests.worlds.simulated_workload import SimulatedWorkload
@@ -42,17 +42,14 @@ class World(SimulatedAgents, SimulatedWorkload):
 
     def decide(self) -> plan.Plan:
         """Makes a plan and writes the status, like an operator that ends before it acts."""
-        unasked = tuple(msgspec.structs.replace(each, agent=None) for each in self.seen.pods)
-        seen = with_resolved_image(with_accepted_spec(replace(self.seen, pods=unasked)))
-        seen = self.inspected(seen)
-        seen = replace(seen, pods=self.seen.pods)  # the observer reads the agents last
-        made = plan.make(seen, self.now)
-        self.write(render(seen, made, self.now))
+        wanted = self.wanted
+        made = plan.make(wanted, self.now)
+        self.write(render(wanted, made, self.now))
         return made
 
-    def inspected(self, seen: Observation) -> Observation:
-        """This operator may not inspect images."""
-        return seen
+    @property
+    def wanted(self) -> Wanted:
+        return find_wanted(self.seen, self.now)
 
     def reconcile(self) -> plan.Plan:
         made = self.decide()

@@ -8,10 +8,13 @@ from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.request import Request, Verb
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.image_source import follows_workload
-from hotupgrade_operator.model.observation import Observation, Refusal
-from hotupgrade_operator.model.revisions import desired_revision
+from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.resolution import Refusal, Resolution
+from hotupgrade_operator.model.revisions import last_accepted
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.requests import handle
+from hotupgrade_operator.wanted.find import target_of
+from hotupgrade_operator.wanted.image import followed_scope
 
 
 def refusal(request: Request, hot_upgrade: HotUpgrade, now: datetime) -> str:
@@ -29,11 +32,12 @@ def refusal(request: Request, hot_upgrade: HotUpgrade, now: datetime) -> str:
         generation=hot_upgrade.metadata.generation,
         spec=msgspec.structs.replace(hot_upgrade.spec, artifact=hot_upgrade.artifact),
         status=status,
-        refusal=Refusal(Reason.INVALID_SPEC, refused) if refused else None,
         request=str(request),
-        follows_workload=follows_workload(hot_upgrade.spec.artifact),
     )
-    return handle(seen, status, desired_revision(seen, status), now).refused
+    found = Resolution(refusal=Refusal(Reason.INVALID_SPEC, refused) if refused else None)
+    target = last_accepted(status) if refused else target_of(seen, seen.spec, status)
+    wanted = Wanted(seen, seen.spec, status, target, found, scope=followed_scope(hot_upgrade.spec))
+    return handle(wanted, status, now).refused
 
 
 def _refused(hot_upgrade: HotUpgrade) -> str:

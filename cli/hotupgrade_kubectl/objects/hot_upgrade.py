@@ -9,8 +9,8 @@ from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.model.revisions import wanted_artifact, wanted_revision
 from hotupgrade_operator.model.version_name import version_name
 from hotupgrade_operator.rollout import requests
-from hotupgrade_operator.validation.accepted_spec import accepted_spec
 from hotupgrade_operator.validation.spec import decode_problem
+from hotupgrade_operator.wanted.spec import accepted_spec
 
 
 class _Annotations(msgspec.Struct, frozen=True):

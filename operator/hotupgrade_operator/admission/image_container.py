@@ -17,7 +17,7 @@ from hotupgrade_operator.admission.pod_variables import variables_set_by_pod, va
 from hotupgrade_operator.admission.removal import as_written
 from hotupgrade_operator.kube.env_expansion import literal
 from hotupgrade_operator.kube.quantity import parse_quantity
-from hotupgrade_operator.model.observation import Comparison
+from hotupgrade_operator.model.resolution import Comparison
 
 Object = dict[str, Any]
 

@@ -13,13 +13,7 @@ from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.restart import Restart
-from hotupgrade_operator.admission import (
-    container_resources,
-    drift,
-    removal,
-    scale_down,
-    twin,
-)
+from hotupgrade_operator.admission import container_resources, removal, scale_down, twin
 from hotupgrade_operator.admission.app_command import (
     chosen_command,
     command_of_image,
@@ -44,11 +38,13 @@ from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
 from hotupgrade_operator.admission.source_secrets import mounted_secrets
 from hotupgrade_operator.admission.twin_obstacles import TwinSupport
-from hotupgrade_operator.admission.watched_objects import watched_kinds, watches
+from hotupgrade_operator.admission.watched_objects import watches
 from hotupgrade_operator.kube import default_probes, service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
+from hotupgrade_operator.kube.object_references import watched_kinds
 from hotupgrade_operator.kube.template_settings import restart_digest
+from hotupgrade_operator.wanted import drift
 
 Object = dict[str, Any]
 

@@ -10,7 +10,7 @@ from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission.twin_obstacles import RESIZES_WHOLE_PODS, Version
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.limits.agent_resources import DEFAULT, AgentResources
-from hotupgrade_operator.model import image_view
+from hotupgrade_operator.model.image_view import NO_IMAGES, ImageView
 
 NO_PROXIES, NO_RESTART = Proxies(), Restart()
 
@@ -34,6 +34,6 @@ class Injection:
     artifact_ca: str = ""  # PEM
     log_format: str = "text"
     restart: Restart = NO_RESTART  # of the HotUpgrade's status
-    images: image_view.ImageView = image_view.NOTHING
+    images: ImageView = NO_IMAGES
     whole_images: bool = True  # the chart's images.whole
     kubernetes: Version | None = RESIZES_WHOLE_PODS  # None: unknown

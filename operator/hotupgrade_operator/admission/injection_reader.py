@@ -22,8 +22,8 @@ from hotupgrade_operator.kube.workload_reader import read_containers
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.settings import Settings
-from hotupgrade_operator.validation.accepted_spec import spec_for_new_pod
 from hotupgrade_operator.validation.workload import APPS
+from hotupgrade_operator.wanted.spec import spec_for_new_pod
 
 log = logging.getLogger("hotupgrade.operator")
 

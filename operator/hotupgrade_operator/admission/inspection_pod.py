@@ -24,6 +24,7 @@ from hotupgrade_operator.kube.inspection import Program, Question
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.model.image_source import exact_name
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 
 Object = dict[str, Any]
 
@@ -53,11 +54,11 @@ class Surroundings:
 
 
 def inspection_pod(
-    seen: Observation, asked: Question, program: Program | None, around: Surroundings
+    wanted: Wanted, asked: Question, program: Program | None, around: Surroundings
 ) -> Object:
     """program: the result of the first pod."""
     own = around.template.get("containers") or [{}]
-    app = next((each for each in own if each.get("name") == seen.template_container), own[0])
+    app = next((each for each in own if each.get("name") == wanted.app.name), own[0])
     policy = app.get("imagePullPolicy") or AT_NEED
     if policy == "Always" and (program or asked.digest):
         policy = AT_NEED
@@ -70,12 +71,12 @@ def inspection_pod(
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "workingDir": EMPTY,
     }
-    spec = _spec(seen, app, around)
+    spec = _spec(wanted.seen, app, around)
     if asked.of_command and program is None:
         spec["containers"] = [{**common, "name": inspection.PROGRAM, "env": _env(TOO_LONG)}]
     else:
         spec |= _with_launcher(common, program, around)
-    metadata = _metadata(seen, asked, spec["containers"][0]["name"])
+    metadata = _metadata(wanted.seen, asked, spec["containers"][0]["name"])
     return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 
 

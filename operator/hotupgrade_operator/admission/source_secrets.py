@@ -7,12 +7,9 @@ Secrets that its HotUpgrade named when it was created.
 from collections.abc import Mapping
 from typing import Any
 
-import msgspec
-
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import AgentStatus, BootConfig
+from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.artifact import Artifact
-from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.validation.artifact import is_object_name
 
@@ -43,20 +40,6 @@ def secret_mounts(secrets: Secrets) -> list[Object]:
         {"name": volume, "mountPath": f"{layout.SECRET_DIR}/{name}", "readOnly": True}
         for volume, name in secrets.items()
     ]
-
-
-def check_secret(
-    agent: AgentStatus, record: InjectionRecord, artifact: Artifact | None
-) -> AgentStatus:
-    """Not hot capable if the pod does not mount the Secret of this artifact."""
-    name = _secret(artifact)
-    if not name or name in record.secrets or not agent.hot_capable or agent.launcher is None:
-        return agent
-    reason = (
-        f"it was created without Secret {name} of spec.artifact.secretRef; a new pod has it "
-        "(kubectl rollout restart)"
-    )
-    return msgspec.structs.replace(agent, hot_capable=False, reason=reason)
 
 
 def _secret(artifact: Artifact | None) -> str:

@@ -38,10 +38,6 @@ class Watches:
         }
 
 
-def watched_kinds(restart_on: Collection[RestartOn]) -> list[str]:
-    return sorted({kind.value for kind in restart_on if kind is not RestartOn.POD_TEMPLATE})
-
-
 def watches(app: Object, pod_spec: Object, kinds: Collection[str]) -> Watches:
     """app: the pod's container."""
     by_object: dict[str, list[Reference]] = {}

@@ -8,9 +8,7 @@ from kubernetes.aio import client
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.clients.whole_pod import read_pod
 from hotupgrade_operator.kube.inspection import LABEL, InspectionPod
-from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import PODS, workloads
 
 Object = dict[str, Any]
@@ -41,12 +39,8 @@ class InspectionPods:
     async def delete(self, namespace: str, name: str) -> None:
         await self._pods.delete(namespace, name, {"gracePeriodSeconds": 0})
 
-    async def spec_of_pod(self, pod: Pod) -> Object:
-        """Whole: the cache has only a few fields. Empty if it was deleted."""
-        return (await read_pod(self._pods, pod, _WithSpec) or _WithSpec()).spec
-
     async def spec_of_template(self, namespace: str, ref: WorkloadRef) -> Object:
-        """The same for a workload of apps/v1."""
+        """Of a workload of apps/v1, whole: the cache has only a few fields."""
         raw = await ObjectClient(self._api, workloads(ref.kind)).get(namespace, ref.name)
         template = (await decode_answer(raw or b"{}", _WithSpec)).spec.get("template", {})
         return msgspec.convert(template, _WithSpec).spec

@@ -30,22 +30,23 @@ from hotupgrade_operator.model.actions import (
 from hotupgrade_operator.model.image_process import stop_signal
 from hotupgrade_operator.model.memory_headroom import mebibytes
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 
 
-def upgrade_command(action: StartUpgrade, seen: Observation) -> UpgradeCommand:
-    target, early = action.target, seen.spec.strategy.early_start
-    handoff = action.pod.termination.applied_to(seen.spec.handoff)
-    signal = stop_signal(seen, action.pod) or seen.spec.handoff.stop_signal
+def upgrade_command(action: StartUpgrade, wanted: Wanted) -> UpgradeCommand:
+    target, early = action.target, wanted.spec.strategy.early_start
+    handoff = action.pod.termination.applied_to(wanted.spec.handoff)
+    signal = stop_signal(wanted.image_facts, action.pod) or wanted.spec.handoff.stop_signal
     return UpgradeCommand(
         pod_uid=action.pod.uid,
-        hot_upgrade_uid=seen.uid,
+        hot_upgrade_uid=wanted.seen.uid,
         revision=target.revision,
         id=action.id,
         artifact=target.artifact,
         version=target.version,
-        handoff=replace(handoff, stop_signal=signal, rollback_window_seconds=seen.window_seconds),
-        stop_delay_seconds=action.pod.termination.stop_delay(seen.spec.handoff),
-        health=seen.spec.health,
+        handoff=replace(handoff, stop_signal=signal, rollback_window_seconds=wanted.window_seconds),
+        stop_delay_seconds=action.pod.termination.stop_delay(wanted.spec.handoff),
+        health=wanted.spec.health,
         hold=action.hold,
         configuration=action.configuration,
         expected_base=target.base if target.artifact else None,

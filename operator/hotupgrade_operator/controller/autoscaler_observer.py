@@ -7,9 +7,15 @@ from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.autoscalers import Autoscalers
 from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.model.autoscaler_view import AutoscalerView, ObservedAutoscaler, observed
+from hotupgrade_operator.model.autoscaler_view import (
+    NO_AUTOSCALERS,
+    AutoscalerView,
+    ObservedAutoscaler,
+    observed,
+)
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.second_process import has_two_processes
+from hotupgrade_operator.wanted.spec import accepted_spec
 
 
 class AutoscalerObserver:
@@ -18,15 +24,16 @@ class AutoscalerObserver:
         # When a pod had two processes, by the event loop's clock. A restarted operator waits again.
         self._busy_at: dict[ObjectKey, float] = {}
 
-    async def observe(self, seen: Observation) -> Observation:
-        """Returns the observation with the autoscalers. Makes no request if none is to be held.
+    async def observe(self, seen: Observation) -> AutoscalerView:
+        """Makes no request if none is to be held.
         Raises no error of the API server: the upgrade goes on without them."""
         key, now = (seen.namespace, seen.name), asyncio.get_running_loop().time()
-        wanted = seen.spec.autoscaling.mode is AutoscalingMode.HOLD
+        specs = (seen.spec, accepted_spec(seen.status))  # either may be in force
+        wanted = any(each and each.autoscaling.mode is AutoscalingMode.HOLD for each in specs)
         held = bool(self._autoscalers.held.names_of(*key))
         if not self._autoscalers.enabled or not (wanted or held):
             self._busy_at.pop(key, None)
-            return seen
+            return NO_AUTOSCALERS
         if busy := any(map(has_two_processes, seen.pods)):
             self._busy_at[key] = now
         quiet = now - self._busy_at.setdefault(key, now)
@@ -34,11 +41,11 @@ class AutoscalerObserver:
             found = await self._find(key, seen.spec.workload_ref)
         except ApiError as error:
             problem = f"cannot read the autoscalers: {error}"
-            return replace(seen, autoscalers=AutoscalerView((), problem, quiet, held))
+            return AutoscalerView((), problem, quiet, held)
         held = any(each.held for each in found)
         if not (held or busy):
             del self._busy_at[key]
-        return replace(seen, autoscalers=AutoscalerView(found, "", quiet, held))
+        return AutoscalerView(found, "", quiet, held)
 
     async def _find(self, key: ObjectKey, ref: WorkloadRef) -> tuple[ObservedAutoscaler, ...]:
         namespace, name = key

@@ -21,7 +21,7 @@ from hotupgrade_operator.model.actions import (
     RollBack,
     WorkloadAction,
 )
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.traffic.controller import RouteController
 
 MAX_CONCURRENT = 50  # pods of one HotUpgrade
@@ -67,7 +67,7 @@ class Executor:
             del self._reconciled[hot_upgrade]
 
     async def execute(
-        self, actions: tuple[Action, ...], seen: Observation, addresses: dict[str, str]
+        self, actions: tuple[Action, ...], wanted: Wanted, addresses: dict[str, str]
     ) -> dict[str, AgentStatus]:
         """addresses: of the agents, by the pod's name. Returns the status of those that answered
         their last command with it, by the same.
@@ -76,16 +76,16 @@ class Executor:
         the next observation, and so a rollback, does not wait for them. Raises nothing: an action
         that failed is planned again from the next observation.
         """
-        self._orphans.forget(seen.namespace, seen.name)
+        self._orphans.forget(wanted.seen.namespace, wanted.seen.name)
         published = {each.pod.uid for each in actions if isinstance(each, PublishRevision)}
-        self._give_up_labels({pod.uid for pod in seen.pods} - published)
+        self._give_up_labels({pod.uid for pod in wanted.pods} - published)
         by_pod: dict[str, list[PodAction]] = {}
         for action in actions:
             if isinstance(action, WorkloadAction):
-                await self._workload_actions.execute(action, seen)
+                await self._workload_actions.execute(action, wanted)
                 continue
             if isinstance(action, PublishRevision):
-                self._publish(action, seen, addresses[action.pod.name])
+                self._publish(action, wanted, addresses[action.pod.name])
                 continue
             by_pod.setdefault(action.pod.name, []).append(action)
 
@@ -94,7 +94,7 @@ class Executor:
         async def execute(name: str) -> None:
             answer = None
             for action in by_pod[name]:
-                answer = await self._pod_actions.execute(action, seen, addresses[name])
+                answer = await self._pod_actions.execute(action, wanted, addresses[name])
             if answer is not None:
                 answers[name] = answer
 
@@ -110,34 +110,34 @@ class Executor:
         )
         return answers
 
-    def _publish(self, action: PublishRevision, seen: Observation, address: str) -> None:
-        uid, pod = action.pod.uid, self._pods.find(seen.namespace, action.pod.name)
-        wanted, publishing = (action.revision, action.version), uid in self._publishing
-        written = pod is not None and pod.published == wanted
+    def _publish(self, action: PublishRevision, wanted: Wanted, address: str) -> None:
+        uid, pod = action.pod.uid, self._pods.find(wanted.seen.namespace, action.pod.name)
+        planned, publishing = (action.revision, action.version), uid in self._publishing
+        written = pod is not None and pod.published == planned
         if written and not publishing:
             return  # since the observation
         before, self._revisions[uid] = self._revisions.get(uid), action
-        if before is not None and (before.revision, before.version) != wanted:
+        if before is not None and (before.revision, before.version) != planned:
             self._pods.report_label(uid)
         if publishing:
             return  # planned again, because the label is not written yet
 
         async def publish() -> None:
             try:
-                await self._write_label(uid, seen, address)
+                await self._write_label(uid, wanted, address)
             finally:
                 del self._publishing[uid]
                 self._revisions.pop(uid, None)
 
         self._publishing[uid] = asyncio.create_task(publish())
 
-    async def _write_label(self, pod_uid: str, seen: Observation, address: str) -> None:
+    async def _write_label(self, pod_uid: str, wanted: Wanted, address: str) -> None:
         while True:
             async with self._label_limit:
-                reconciled = self._reconciled.get((seen.namespace, seen.name))
+                reconciled = self._reconciled.get((wanted.seen.namespace, wanted.seen.name))
                 if reconciled is None or reconciled.is_set():
                     if action := self._revisions.get(pod_uid):
-                        await self._pod_actions.execute(action, seen, address)
+                        await self._pod_actions.execute(action, wanted, address)
                     return
             await reconciled.wait()
 

@@ -17,9 +17,11 @@ from hotupgrade_operator.model.condition import ConditionType, Reason
 from hotupgrade_operator.model.network_condition import NetworkCondition
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import plan as planner
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.render import render
+from hotupgrade_operator.wanted.find import find_wanted
 
 IDLE_RECONCILES = 2  # in a row make it idle: the watches may be behind at the first one
 CONFIRM_SECONDS = 3.0  # until the second one
@@ -33,7 +35,7 @@ MISSING = (Reason.WORKLOAD_NOT_FOUND, Reason.ROUTE_NOT_FOUND)
 @dataclass(frozen=True)
 class _Idle:
     reconciles: int  # in a row that found nothing to do
-    seen: Observation  # without its pods
+    seen: Observation
     network: NetworkCondition | None
     agents_are_idle: bool
     until: float  # of the event loop's clock; then a full reconcile is due
@@ -50,15 +52,15 @@ class IdleTracker:
         """The next reconcile is a full one."""
         self._idle.pop(key, None)
 
-    def record(self, seen: Observation, plan: Plan) -> None:
+    def record(self, wanted: Wanted, plan: Plan) -> None:
         """Call it after a full reconcile that found nothing to do."""
-        key, now = (seen.namespace, seen.name), asyncio.get_running_loop().time()
+        key, now = (wanted.seen.namespace, wanted.seen.name), asyncio.get_running_loop().time()
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
-        seconds = full_reconcile_seconds(seen, plan, len(self._idle))
+        seconds = full_reconcile_seconds(wanted, plan, len(self._idle))
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)
         retries = plan.overdue or plan.count(Standing.WAITING, Standing.FAILED)
-        idle = not retries and all(_is_idle(pod) for pod in seen.pods)
-        self._idle[key] = _Idle(reconciles, replace(seen, pods=()), plan.network, idle, until)
+        idle = not retries and all(_is_idle(pod) for pod in wanted.pods)
+        self._idle[key] = _Idle(reconciles, wanted.seen, plan.network, idle, until)
 
     def next_seconds(self, key: ObjectKey) -> float:
         """Until the next reconcile, if nothing changes."""
@@ -77,22 +79,25 @@ class IdleTracker:
             return False
         if asyncio.get_running_loop().time() >= idle.until:
             return False
-        seen, now = await self._observer.observe_agents(idle.seen), datetime.now(UTC)
-        plan = replace(planner.make(seen, now), network=idle.network)
-        return nothing_to_do(seen, plan, render(seen, plan, now))
+        observed, now = await self._observer.observe_agents(idle.seen), datetime.now(UTC)
+        wanted = find_wanted(observed, now)
+        plan = replace(planner.make(wanted, now), network=idle.network)
+        return nothing_to_do(wanted.seen, plan, render(wanted, plan, now))
 
 
 def _is_idle(pod: PodObservation) -> bool:
     return not pod.agent_error and (pod.agent is None or is_idle(pod.agent))
 
 
-def full_reconcile_seconds(seen: Observation, plan: Plan, hot_upgrades: int) -> float:
+def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> float:
     """How often an idle HotUpgrade gets a full reconcile. hot_upgrades: how many are idle."""
-    missing = seen.refusal is not None and seen.refusal.reason in MISSING
+    missing = wanted.refusal is not None and wanted.refusal.reason in MISSING
     unrollable = plan.fallback is not None and plan.fallback.by_user  # its rollouts may be paused
-    if seen.workload.held and (seen.refusal or not all(pod.started for pod in seen.pods)):
+    if wanted.seen.workload.held and (
+        wanted.refusal or not all(pod.started for pod in wanted.pods)
+    ):
         return POLL_SECONDS  # the hold may end after a while
-    if seen.refusal is not None and seen.refusal.unwatched:
+    if wanted.refusal is not None and wanted.refusal.unwatched:
         return POLL_SECONDS
     if missing or unrollable:
         return BLOCKED_SECONDS
@@ -106,10 +111,12 @@ def nothing_to_do(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> bo
     return no_work and not is_reconciling(status) and status == seen.status
 
 
-def waits_for_pods(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> bool:
+def waits_for_pods(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> bool:
     """Whether only a watch can report something new: no agent has to be called. status: the one to
     write."""
-    return not seen.pods and not plan.actions and plan.route is None and status == seen.status
+    return (
+        not wanted.pods and not plan.actions and plan.route is None and status == wanted.seen.status
+    )
 
 
 def is_reconciling(status: HotUpgradeStatus) -> bool:

@@ -2,7 +2,6 @@
 
 import logging
 import time
-from dataclasses import replace
 from datetime import UTC, datetime
 
 import msgspec
@@ -13,10 +12,11 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.kube.inspection import Question, failure
-from hotupgrade_operator.model import image_process, inspections
+from hotupgrade_operator.kube.inspection import InspectionPod, Question, failure
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.settings import Settings
+from hotupgrade_operator.wanted import inspections
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -38,45 +38,48 @@ class ImageInspector:
         self._turns = Expiring[tuple[str, float]](MEMORY_SECONDS)  # whose, and since when
         self._errors = Expiring[tuple[str, float]](MEMORY_SECONDS)  # which, and since when
 
-    async def observe(self, seen: Observation) -> Observation:
+    async def observe(self, seen: Observation) -> tuple[InspectionPod, ...]:
         """Calls the API server only during an inspection. Raises ApiError."""
-        asked, now = image_process.questions(seen), datetime.now(UTC)
-        seen = inspections.with_results(seen, asked)
-        if seen.images.open or seen.status.inspecting:
-            # The status says so before the first pod is created.
-            has_pods = seen.status.inspecting
-            pods = await self._client.list(seen.namespace, seen.uid) if has_pods else ()
-            known = [found for each in seen.images.open if (found := self._known(seen, each))]
-            results = inspections.results_of(pods, now)
-            for each in results:
-                self._share(seen, each)
-            seen = inspections.with_results(seen, asked, [*known, *results])
-            seen = replace(seen, images=inspections.with_next_pods(seen.images, pods, now))
-        return seen
+        if not seen.status.inspecting:  # the status says so before the first pod is created
+            return ()
+        pods = await self._client.list(seen.namespace, seen.uid)
+        for each in inspections.results_of(pods, datetime.now(UTC)):
+            self._share(seen, each)
+        return pods
 
-    async def act(self, seen: Observation) -> None:
+    async def act(self, wanted: Wanted) -> None:
         """Call it after the status is written. Raises nothing."""
-        for name in seen.images.to_delete:
+        for name in wanted.images.to_delete:
             try:
-                await self._client.delete(seen.namespace, name)
+                await self._client.delete(wanted.seen.namespace, name)
             except ApiError as error:
-                log.warning("cannot delete the pod %s/%s: %s", seen.namespace, name, error)
-        for asked, program in seen.images.to_create:
-            if not (program or self._has_turn(seen, asked)):
+                log.warning("cannot delete the pod %s/%s: %s", wanted.seen.namespace, name, error)
+        for asked, program in wanted.images.to_create:
+            if not (program or self._has_turn(wanted.seen, asked)):
                 continue
-            key = f"{seen.uid} {asked.ref}"
+            key = f"{wanted.seen.uid} {asked.ref}"
             try:
-                around = await self._surroundings(seen, self._settings)
-                log.info("audit: %s/%s: inspect image %s", seen.namespace, seen.name, asked.ref)
-                pod = inspection_pod(seen, asked, program, around)
-                await self._client.create(seen.namespace, pod)
+                around = await self._surroundings(wanted, self._settings)
+                log.info(
+                    "audit: %s/%s: inspect image %s",
+                    wanted.seen.namespace,
+                    wanted.seen.name,
+                    asked.ref,
+                )
+                pod = inspection_pod(wanted, asked, program, around)
+                await self._client.create(wanted.seen.namespace, pod)
                 self._errors.forget(key)
             except ApiError as error:
-                log.warning("%s/%s: cannot inspect an image: %s", seen.namespace, seen.name, error)
+                log.warning(
+                    "%s/%s: cannot inspect an image: %s",
+                    wanted.seen.namespace,
+                    wanted.seen.name,
+                    error,
+                )
                 _, since = self._errors.get(key) or ("", time.monotonic())
                 self._errors.put(key, (f"cannot create a pod that inspects it: {error}", since))
 
-    def _known(self, seen: Observation, asked: Question) -> ImageConfig | None:
+    def known(self, seen: Observation, asked: Question) -> ImageConfig | None:
         for key in (f"{seen.namespace} {asked.digest or asked.ref}", asked.digest):
             found = self._shared.get(key)
             if found is not None and inspections.answers(found, asked):
@@ -106,17 +109,20 @@ class ImageInspector:
             self._turns.put(key, turn := (seen.uid, now))
         return turn[0] == seen.uid or now - turn[1] > TURN_SECONDS
 
-    async def _surroundings(self, seen: Observation, settings: Settings) -> Surroundings:
+    async def _surroundings(self, wanted: Wanted, settings: Settings) -> Surroundings:
         """Only a pod has the pull secrets of its ServiceAccount."""
-        pod = self._pods.find(seen.namespace, seen.pods[-1].name) if seen.pods else None
-        template = running = await self._client.spec_of_pod(pod) if pod else {}
-        if seen.workload.containers:
-            template = await self._client.spec_of_template(seen.namespace, seen.spec.workload_ref)
+        pod = self._pods.find(wanted.seen.namespace, wanted.pods[-1].name) if wanted.pods else None
+        whole = await self._cluster.read_whole_pod(pod) if pod else None
+        template = running = (whole or {}).get("spec", {})
+        if wanted.seen.workload.containers:
+            template = await self._client.spec_of_template(
+                wanted.seen.namespace, wanted.spec.workload_ref
+            )
         secrets = [*template.get("imagePullSecrets", ()), *running.get("imagePullSecrets", ())]
         return Surroundings(
             template,
             [*(each["name"] for each in secrets if each.get("name")), *settings.agent_pull_secrets],
             settings.agent_image,
             settings.agent_pull_policy,
-            await self._cluster.read_limit_ranges(seen.namespace),
+            await self._cluster.read_limit_ranges(wanted.seen.namespace),
         )

@@ -1,11 +1,12 @@
 """Reads all that one reconcile decides by: HotUpgrade, workload, routes, pods and their agents."""
 
+from collections.abc import Iterable
 from dataclasses import replace
 
 import msgspec
 
 from hotupgrade_api.agent_messages import trust_digest
-from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
+from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.admission.inject import without_injection
 from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.certs.rotation import CertificateRotation
@@ -18,18 +19,17 @@ from hotupgrade_operator.controller.image_inspector import ImageInspector
 from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.kube.inspection import Question
 from hotupgrade_operator.kube.object_key import ObjectKey
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_view import ImageView
-from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation, Refusal
+from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.traffic.controller import RouteController
-from hotupgrade_operator.validation.accepted_spec import accepted_spec, with_accepted_spec
-from hotupgrade_operator.validation.analysis_templates import template_names, with_templates
-from hotupgrade_operator.validation.image_source import with_inspected_image, with_resolved_image
+from hotupgrade_operator.validation.analysis_templates import template_names
 from hotupgrade_operator.validation.spec import decode_problem
 from hotupgrade_operator.validation.workload import APPS
+from hotupgrade_operator.wanted.spec import accepted_spec
 
 
 class Observer:
@@ -62,14 +62,10 @@ class Observer:
         """Returns also the address of each pod's agent, by the pod's name. Raises ApiError."""
         meta, (namespace, name) = resource.metadata, resource.key
         status = resource.read_status()
-        refusal = None
         try:
-            spec = resource.read_spec()
+            spec, unreadable = resource.read_spec(), ""
         except msgspec.DecodeError as error:
-            spec, refusal = (
-                accepted_spec(status) or UNREAD,
-                Refusal(Reason.INVALID_SPEC, decode_problem(error)),
-            )
+            spec, unreadable = accepted_spec(status) or UNREAD, decode_problem(error)
         workload = await self._workload(namespace, name, spec.workload_ref)
         workload = await self._cluster.claims.added_to(workload, namespace, spec)
         seen = Observation(
@@ -81,33 +77,37 @@ class Observer:
             status=status,
             pods=self._observe_pods(resource.key, spec.workload_ref, workload),
             workload=workload,
-            refusal=refusal,
+            unreadable=unreadable,
+            templates=await self._cluster.templates.read(namespace, template_names(spec)),
             request=meta.annotations.request,
             authors=resource.read_authors(),
             measurements=self._queries.take((namespace, name)),
             prometheus_allowed=self._queries.measurer.prometheus.allowed,
             webhook_allowed=self._queries.measurer.webhooks.allowed,
             trust=self._trust_digest(),
-            images=ImageView.stored(resource, status, self.inspector is not None),
+            stored_images=ImageView.stored(resource, status, self.inspector is not None),
             can_follow=self._cluster.held_workloads.enabled,
             can_change_images=self._cluster.twins.enabled,
             can_hold_autoscalers=self._cluster.autoscalers.enabled,
         )
-        templates = await self._cluster.templates.read(namespace, template_names(spec))
-        seen = with_templates(seen, templates)
-        # The agents come last: whether a pod can be upgraded depends on the spec that is in force.
-        seen = with_resolved_image(with_accepted_spec(await self._routes.observe(seen)))
-        if self.inspector is not None:
-            seen = with_inspected_image(await self.inspector.observe(seen))
-        pods = self._pod_observers[resource.key]
-        seen = replace(seen, pods=await pods.with_agents(_as_chosen(seen)))
-        return await self._autoscalers.observe(seen), pods.addresses()
+        traffic, pods = await self._routes.observe(seen), self._pod_observers[resource.key]
+        inspections = await self.inspector.observe(seen) if self.inspector else ()
+        # The agents come late, because their answers are the first to be outdated.
+        seen = replace(seen, pods=await pods.with_agents())
+        autoscalers = await self._autoscalers.observe(seen)
+        seen = replace(seen, traffic=traffic, inspection_pods=inspections, autoscalers=autoscalers)
+        return seen, pods.addresses()
+
+    def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
+        """The same observation with the answers that the operator has in memory."""
+        known = (self.inspector.known(seen, each) for each in asked if self.inspector)
+        return replace(seen, shared_images=tuple(filter(None, known)))
 
     async def observe_agents(self, seen: Observation) -> Observation:
         """The same observation with the agents' new status. Does not call the API server."""
         key = (seen.namespace, seen.name)
         self._observe_pods(key, seen.spec.workload_ref, seen.workload)
-        pods = await self._pod_observers[key].with_agents(_as_chosen(seen))
+        pods = await self._pod_observers[key].with_agents()
         return replace(seen, pods=pods, trust=self._trust_digest())
 
     def forget(self, key: ObjectKey) -> None:
@@ -150,10 +150,3 @@ class Observer:
 
     def _trust_digest(self) -> str:
         return trust_digest(self._certificates.identity.bundle.decode())
-
-
-def _as_chosen(seen: Observation) -> HotUpgradeSpec:
-    """Without a command that only repeats an image's: a pod with another one is not outdated."""
-    if seen.images.own_command(seen.spec) == seen.spec.command:
-        return seen.spec
-    return msgspec.structs.replace(seen.spec, command=[])

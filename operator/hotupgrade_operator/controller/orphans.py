@@ -24,8 +24,7 @@ from hotupgrade_operator.clients.twins import Twins
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.model.memory_headroom import live_processes
-from hotupgrade_operator.rollout.idle_twin import cpu_to_give_back
-from hotupgrade_operator.rollout.twin_images import return_change
+from hotupgrade_operator.ways.twin import cpu_to_give_back, return_change
 
 log = logging.getLogger("hotupgrade.operator")
 

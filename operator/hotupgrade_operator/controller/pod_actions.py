@@ -38,7 +38,7 @@ from hotupgrade_operator.model.actions import (
     StartUpgrade,
     TwinAction,
 )
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.telemetry import metrics
 
 log = logging.getLogger("hotupgrade.operator")
@@ -53,18 +53,16 @@ class PodActions:
         self._pods = pods
         self._certificates = certificates
 
-    async def execute(
-        self, action: PodAction, seen: Observation, address: str
-    ) -> AgentStatus | None:
+    async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
         """address: of the agent. Returns its status, if it has answered with that. Raises nothing:
         a failure is logged and counted."""
         if isinstance(action, Enlarge | GiveBack) and action.pod.resizing:
             return None  # it was sent, and the kubelet needs a moment
         answer, result, why = None, "ok", ""
-        text = agent_commands.audit_text(action, seen)
-        log.info("audit: %s/%s: %s", seen.namespace, action.pod.name, text)
+        text = agent_commands.audit_text(action, wanted.seen)
+        log.info("audit: %s/%s: %s", wanted.seen.namespace, action.pod.name, text)
         try:
-            answer = await self._send(action, seen, address)
+            answer = await self._send(action, wanted, address)
         except AgentRefused as error:
             result, why = "refused", str(error)
         except AgentUnreachable as error:
@@ -73,37 +71,43 @@ class PodActions:
             if not error.not_found:  # else the pod was deleted: nothing is left to do
                 result, why = "error", str(error)
         if why:
-            log.warning("%s/%s: %s: %s", seen.namespace, action.pod.name, action.command, why)
+            log.warning(
+                "%s/%s: %s: %s", wanted.seen.namespace, action.pod.name, action.command, why
+            )
         metrics.COMMANDS.labels(action.command, result).inc()
         return answer
 
-    async def _send(self, action: PodAction, seen: Observation, address: str) -> AgentStatus | None:
+    async def _send(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
         agents = self._agents
         match action:
             case StartUpgrade():
-                command = agent_commands.upgrade_command(action, seen)
+                command = agent_commands.upgrade_command(action, wanted)
                 return await agents.put_upgrade(address, command)
             case RollBack():
                 return await agents.roll_back(
-                    address, agent_commands.rollback_request(action, seen)
+                    address, agent_commands.rollback_request(action, wanted.seen)
                 )
             case SetWeight():
-                return await agents.set_weight(address, agent_commands.weight_request(action, seen))
+                return await agents.set_weight(
+                    address, agent_commands.weight_request(action, wanted.seen)
+                )
             case Promote():
-                return await agents.promote(address, agent_commands.promote_request(action, seen))
+                return await agents.promote(
+                    address, agent_commands.promote_request(action, wanted.seen)
+                )
             case Adopt():
-                await agents.adopt(address, agent_commands.owner_update(action, seen))
+                await agents.adopt(address, agent_commands.owner_update(action, wanted.seen))
             case PushTrust():
                 ca_bundle = self._certificates.identity.bundle.decode()
                 await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
             case PublishRevision():
-                await self._publish_revision(seen.namespace, action)
+                await self._publish_revision(wanted.seen.namespace, action)
             case AddImageContainer():
-                await self._add_image_container(seen.namespace, action)
+                await self._add_image_container(wanted.seen.namespace, action)
             case Enlarge() | GiveBack():
-                await self._resize(seen.namespace, action)
+                await self._resize(wanted.seen.namespace, action)
             case CheckImage() | ChangeImage() | RequestCpu():
-                await self._change_twin(seen.namespace, action)
+                await self._change_twin(wanted.seen.namespace, action)
         return None
 
     async def _publish_revision(self, namespace: str, action: PublishRevision) -> None:

@@ -6,26 +6,25 @@ from, and used again.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
+from functools import lru_cache
 
 import msgspec
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_api.resource import HotUpgradeSpec, OnFetchFailure
-from hotupgrade_operator.admission import drift
 from hotupgrade_operator.admission.record import read_record
-from hotupgrade_operator.admission.source_secrets import check_secret
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.agent_poller import NOT_CALLED, AgentPoller, Answer
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.pod_conditions import unready_since
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
-from hotupgrade_operator.model.observation import UNREAD, PodObservation
+from hotupgrade_operator.model.observation import PodObservation
 
 # What came of the operator's last changes of a pod: the error of an image's container, why it
 # cannot be resized, whether it has just been, and why an image cannot be changed.
 _Writes = tuple[ApiError | None, str, bool, str]
+_shared_record = lru_cache(maxsize=16)(read_record)  # thousands of pods have the same
 
 
 @dataclass(slots=True)
@@ -34,8 +33,6 @@ class _Observed:
     writes: _Writes
     address: str  # of its agent
     without_agent: PodObservation
-    # By the spec in force; None until the agents are called:
-    with_spec: PodObservation | None = None
     answer: Answer = NOT_CALLED
     with_agent: PodObservation | None = None
 
@@ -47,8 +44,6 @@ class PodObserver:
     cluster: Cluster
     agents: AgentPoller
     _pods: dict[str, _Observed] = field(default_factory=dict)  # by name
-    _spec: HotUpgradeSpec = UNREAD
-    _drifts: dict[str, drift.Drift] = field(default_factory=dict)  # by the injection's record
 
     def update(self, pods: Sequence[Pod]) -> tuple[PodObservation, ...]:
         """Returns what the API server knows of them."""
@@ -59,12 +54,11 @@ class PodObserver:
         """Of the agents, by the pod's name."""
         return {name: each.address for name, each in self._pods.items()}
 
-    async def with_agents(self, spec: HotUpgradeSpec) -> tuple[PodObservation, ...]:
-        """spec: the one in force. Raises ApiError."""
-        self._use(spec)
+    async def with_agents(self) -> tuple[PodObservation, ...]:
+        """Raises ApiError."""
         called = []
         for each in self._pods.values():
-            seen = self._with_spec(each)
+            seen = each.without_agent
             if seen.injected and seen.started and not seen.terminating:
                 called.append(each.pod)
                 resized = seen.enlargement or seen.resizing
@@ -73,7 +67,7 @@ class PodObserver:
         answers = await self.agents.statuses(called)
         return tuple(
             [
-                self._with_agent(each, answers.get(each.pod.metadata.uid, NOT_CALLED))
+                _with_agent(each, answers.get(each.pod.metadata.uid, NOT_CALLED))
                 for each in self._pods.values()
             ]
         )
@@ -88,55 +82,20 @@ class PodObserver:
             return before
         return _Observed(pod, writes, pod.agent_address, _without_agent(pod, writes))
 
-    def _use(self, spec: HotUpgradeSpec) -> None:
-        if spec != self._spec and self._changes_pods(spec):
-            for each in self._pods.values():
-                each.with_spec = each.with_agent = None
-        self._spec, self._drifts = spec, {}
 
-    def _changes_pods(self, spec: HotUpgradeSpec) -> bool:
-        """Whether a pod is observed differently with this spec; not if only the version is new."""
-        texts = {each.pod.metadata.annotations.injected for each in self._pods.values()}
-        return _other_spec_fields(spec) != _other_spec_fields(self._spec) or any(
-            drift.find_drift(record, spec) != drift.find_drift(record, self._spec)
-            for record in map(read_record, texts)
+def _with_agent(each: _Observed, answer: Answer) -> PodObservation:
+    if each.with_agent is None or each.answer != answer:
+        (agent, error), each.answer = answer, answer
+        error = error or each.without_agent.agent_error
+        each.with_agent = msgspec.structs.replace(
+            each.without_agent, agent=agent, agent_error=error
         )
-
-    def _drift(self, pod: Pod) -> drift.Drift:
-        text = pod.metadata.annotations.injected
-        if text not in self._drifts:
-            self._drifts[text] = drift.find_drift(read_record(text), self._spec)
-        return self._drifts[text]
-
-    def _with_spec(self, each: _Observed) -> PodObservation:
-        if each.with_spec is None:
-            each.with_spec = _with_spec(each, self._spec, self._drift(each.pod))
-        return each.with_spec
-
-    def _with_agent(self, each: _Observed, answer: Answer) -> PodObservation:
-        if each.with_agent is None or each.answer != answer:
-            (agent, error), found, spec = answer, self._drift(each.pod), self._spec
-            if agent is not None and spec is not UNREAD:
-                agent = drift.check_mode(agent, spec.handoff)
-                agent = drift.check_handover(agent, found.for_handover)
-                agent = check_secret(agent, found.record, spec.artifact)
-            seen = self._with_spec(each)
-            each.answer = answer
-            each.with_agent = msgspec.structs.replace(
-                seen, agent=agent, agent_error=error or seen.agent_error
-            )
-        return each.with_agent
-
-
-def _other_spec_fields(spec: HotUpgradeSpec) -> tuple[object, ...]:
-    """What else `_with_spec` and `_with_agent` read of a spec."""
-    secret = spec.artifact.secret_ref if spec.artifact else None
-    return spec is UNREAD, spec.new_pods, spec.handoff.mode, secret
+    return each.with_agent
 
 
 def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
     error, resize_refused, resizing, image_change_refused = writes
-    record = read_record(pod.metadata.annotations.injected)
+    record = _shared_record(pod.metadata.annotations.injected)
     twin = read_twin_pod(pod, record.container, record.twin) if record.twin else None
     app = (each for each in pod.status.container_statuses if each.name == record.container)
     # With a twin, the agent's container has the app's probe, and an upgrade restarts the others.
@@ -154,6 +113,15 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         terminating=bool(pod.metadata.deletion_timestamp),
         started=pod.started,
         injected=pod.has_init_container(AGENT_CONTAINER),
+        record=record,
+        refused=record.refused,
+        boot_revision=record.revision,
+        crash_looping=record.container in pod.crashing,
+        lacks_image=record.container in pod.without_image,
+        probe_note=record.health,
+        liveness_note=record.liveness,
+        startup_note=record.startup,
+        agent_error=pod.boot_problem,
         restart=record.restart,
         watches=tuple(record.restart_on),
         first_image=record.image,
@@ -174,24 +142,4 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         twin=twin,
         no_twin=record.no_twin,
         image_change_refused=image_change_refused,
-    )
-
-
-def _with_spec(observed: _Observed, spec: HotUpgradeSpec, found: drift.Drift) -> PodObservation:
-    pod, record = observed.pod, found.record
-    waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
-    return msgspec.structs.replace(
-        observed.without_agent,
-        injected=observed.without_agent.injected and not found.missing,
-        refused="" if found.missing else record.refused,
-        outdated=found.missing,
-        command_of_image=record.command_of_image and spec.container in ("", record.container),
-        outdated_settings=found.settings,
-        boot_revision=record.revision if waits else "",
-        crash_looping=record.container in pod.crashing,
-        lacks_image=record.container in pod.without_image,
-        probe_note=record.health,
-        liveness_note=record.liveness,
-        startup_note=record.startup,
-        agent_error=pod.boot_problem,
     )

@@ -1,4 +1,4 @@
-"""One reconcile of one HotUpgrade: observe -> plan -> write the status -> act."""
+"""One reconcile of one HotUpgrade: observe, find what is wanted, plan, write the status, act."""
 
 from datetime import UTC, datetime
 
@@ -18,6 +18,7 @@ from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.model.actions import AgentCommand, PublishRevision
 from hotupgrade_operator.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
 from hotupgrade_operator.reporting.reporter import Reporter
 from hotupgrade_operator.rollout import plan as planner
@@ -27,6 +28,7 @@ from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.status.metrics import hot_upgrade_metrics
 from hotupgrade_operator.status.render import render
 from hotupgrade_operator.telemetry import metrics
+from hotupgrade_operator.wanted.find import find_wanted
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
 LABELS_SECONDS = 2.0  # the same while only labels are written; the last one may have failed
@@ -79,50 +81,53 @@ class Reconciler:
 
     async def _reconcile(self, resource: HotUpgradeObject) -> float:
         """Returns the seconds until the next reconcile."""
-        seen, addresses = await self._observer.observe(resource)
+        observed, addresses = await self._observer.observe(resource)
         now = datetime.now(UTC)
-        plan = await self._network.prepare(seen, planner.make(seen, now))
-        plan = with_held_autoscalers(seen, plan)
-        status = self._reporter.amend(seen, plan, render(seen, plan, now), now)
-        if status != seen.status:
-            await self._write(seen, plan, status, resource.metadata.resource_version, now)
-        self._reporter.written(seen, status)
-        _update_metrics(seen, plan, status)
+        wanted = find_wanted(observed, now)
+        if asked := wanted.images.open:  # another HotUpgrade may have asked the same
+            wanted = find_wanted(self._observer.observe_images(observed, asked), now)
+        plan = await self._network.prepare(wanted, planner.make(wanted, now))
+        plan = with_held_autoscalers(wanted, plan)
+        status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
+        if status != wanted.seen.status:
+            await self._write(wanted.seen, plan, status, resource.metadata.resource_version, now)
+        self._reporter.written(wanted, status)
+        _update_metrics(wanted, plan, status)
         for query in plan.queries:
             self._queries.start(resource.key, query, now)
-        watched = await self._act(seen, plan, addresses)
-        if seen.images.is_busy and self._observer.inspector is not None:
-            await self._observer.inspector.act(seen)
+        watched = await self._act(wanted, plan, addresses)
+        if wanted.images.is_busy and self._observer.inspector is not None:
+            await self._observer.inspector.act(wanted)
             self._idle.reset(resource.key)
             return CHANGING_SECONDS  # no watch reports those pods
-        if nothing_to_do(seen, plan, status):
-            self._idle.record(seen, plan)
+        if nothing_to_do(wanted.seen, plan, status):
+            self._idle.record(wanted, plan)
             return self._idle.next_seconds(resource.key)
         self._idle.reset(resource.key)
-        if waits_for_pods(seen, plan, status):
+        if waits_for_pods(wanted, plan, status):
             return self._idle.next_seconds(resource.key)
         changing = any(not isinstance(action, PublishRevision) for action in plan.actions)
         reported = watched and plan.route is None  # nothing reports that proxies know a change
-        least = min(len(seen.pods) * POD_SECONDS, MAX_WATCHED_SECONDS) if reported else 0.0
+        least = min(len(wanted.pods) * POD_SECONDS, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
             # The first wave may be as short as this pause, so the next one does not wait for both.
-            wave = first_wave_left(seen, status, datetime.now(UTC)) or CHANGING_SECONDS
+            wave = first_wave_left(wanted, status, datetime.now(UTC)) or CHANGING_SECONDS
             return max(min(CHANGING_SECONDS, wave), least)
         return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
 
-    async def _act(self, seen: Observation, plan: Plan, addresses: dict[str, str]) -> bool:
+    async def _act(self, wanted: Wanted, plan: Plan, addresses: dict[str, str]) -> bool:
         """Returns whether every agent is idle or watched afterwards."""
         agents = self._observer.agents
         commanded = [each.pod.uid for each in plan.actions if isinstance(each, AgentCommand)]
         for uid in commanded:
             agents.forget(uid)
-        answers = await self._executor.execute(plan.actions, seen, addresses)
+        answers = await self._executor.execute(plan.actions, wanted, addresses)
         for uid in commanded:
             agents.forget(uid)  # a call that was under way may have brought an earlier status
         for name, answer in answers.items():
-            agents.commanded((seen.namespace, name), answer)
-        responding = (pod.uid for pod in seen.pods if pod.agent is not None)
-        return agents.watch(responding, reports_fetch=acts_on_fetches(seen))
+            agents.commanded((wanted.seen.namespace, name), answer)
+        responding = (pod.uid for pod in wanted.pods if pod.agent is not None)
+        return agents.watch(responding, reports_fetch=acts_on_fetches(wanted))
 
     async def _write(
         self,
@@ -140,7 +145,9 @@ class Reconciler:
         await self._cluster.hot_upgrades.write_status(key, version, status)
 
 
-def _update_metrics(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> None:
+def _update_metrics(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> None:
     if plan.rejection is not None:
         metrics.REJECTIONS.labels(plan.rejection.reason).inc()
-    metrics.HOT_UPGRADES.put(seen.namespace, seen.name, hot_upgrade_metrics(seen, plan, status))
+    metrics.HOT_UPGRADES.put(
+        wanted.seen.namespace, wanted.seen.name, hot_upgrade_metrics(wanted, plan, status)
+    )

@@ -22,6 +22,7 @@ from hotupgrade_operator.model.actions import (
     WorkloadAction,
 )
 from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.traffic.controller import RouteController
 
@@ -40,70 +41,80 @@ class WorkloadActions:
         self._routes = routes
         self._label_limit = labels
 
-    async def execute(self, action: WorkloadAction, seen: Observation) -> None:
+    async def execute(self, action: WorkloadAction, wanted: Wanted) -> None:
         """Raises nothing: a failure is logged and counted."""
-        ref = seen.spec.workload_ref
-        workload = f"{ref.kind} {seen.namespace}/{ref.name}"
+        ref = wanted.spec.workload_ref
+        workload = f"{ref.kind} {wanted.seen.namespace}/{ref.name}"
         match action:
             case StartRollingUpdate():
-                token = f"{seen.namespace}/{action.token}"
+                token = f"{wanted.seen.namespace}/{action.token}"
                 log.info("audit: %s: roll %s %s", token, ref.kind, ref.name)
                 with _counted(action, f"cannot start a rolling update of {workload}"):
-                    await self._start_rolling_update(action, seen)
+                    await self._start_rolling_update(action, wanted)
             case ReleaseWorkload():
                 log.info("audit: release the held rollout of %s", workload)
                 with _counted(action, f"cannot release the held rollout of {workload}"):
-                    await self._release_workload(action, seen)
+                    await self._release_workload(action, wanted)
             case ReportHold():
                 held = self._cluster.held_rollouts[ref.kind]
                 with _counted(action, f"cannot write the state of the held rollout of {workload}"):
-                    await held.report(seen.namespace, ref.name, action.image, action.hold)
+                    await held.report(wanted.seen.namespace, ref.name, action.image, action.hold)
             case MoveTraffic():
-                route = f"{action.patch.resource.plural} {seen.namespace}/{action.patch.name}"
+                route = (
+                    f"{action.patch.resource.plural} {wanted.seen.namespace}/{action.patch.name}"
+                )
                 with _counted(action, f"cannot patch {route}"):
-                    await self._routes.apply(seen.namespace, action.patch)
+                    await self._routes.apply(wanted.seen.namespace, action.patch)
             case _:
-                await self._patch_autoscaler(action, seen)
+                await self._patch_autoscaler(action, wanted.seen)
         if isinstance(action, StartRollingUpdate | ReleaseWorkload | ReportHold):
-            self._cluster.workloads.forget(seen.namespace, ref)
+            self._cluster.workloads.forget(wanted.seen.namespace, ref)
 
-    async def _start_rolling_update(self, action: StartRollingUpdate, seen: Observation) -> None:
-        ref = seen.spec.workload_ref
-        if seen.workload.held:
+    async def _start_rolling_update(self, action: StartRollingUpdate, wanted: Wanted) -> None:
+        ref = wanted.spec.workload_ref
+        if wanted.seen.workload.held:
             held = self._cluster.held_rollouts[ref.kind]
-            await held.release(seen.namespace, ref.name, action.token, seen.workload.generation)
+            await held.release(
+                wanted.seen.namespace, ref.name, action.token, wanted.seen.workload.generation
+            )
         else:
-            await self._cluster.start_rolling_update(seen.namespace, ref, action.token)
+            await self._cluster.start_rolling_update(wanted.seen.namespace, ref, action.token)
 
-    async def _release_workload(self, action: ReleaseWorkload, seen: Observation) -> None:
-        ref = seen.spec.workload_ref
+    async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
+        ref = wanted.spec.workload_ref
         held = self._cluster.held_rollouts[ref.kind]
-        if action.upgraded and await self._label_pods(seen):
-            image, settings = seen.held_image, seen.workload.hold.new_settings
-            await held.release_upgraded(seen.namespace, ref.name, seen.app.name, image, settings)
+        if action.upgraded and await self._label_pods(wanted):
+            image, settings = wanted.held_image, wanted.seen.workload.hold.new_settings
+            await held.release_upgraded(
+                wanted.seen.namespace, ref.name, wanted.app.name, image, settings
+            )
         else:
-            await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
+            await held.release(
+                wanted.seen.namespace, ref.name, generation=wanted.seen.workload.generation
+            )
 
-    async def _label_pods(self, seen: Observation) -> bool:
+    async def _label_pods(self, wanted: Wanted) -> bool:
         """Gives them the version labels of the template. Returns False if that is not allowed: then
         only new pods get them. Raises ApiError."""
-        template = seen.workload.template
-        wanted = template.template.metadata.labels if template else {}
+        template = wanted.seen.workload.template
+        labels = template.template.metadata.labels if template else {}
 
         async def label(observed: PodObservation) -> None:
-            pod = self._pods.find(seen.namespace, observed.name)
-            own = pod.metadata.labels if pod else wanted
-            changed = {k: wanted.get(k) for k in HARMLESS_LABELS if own.get(k) != wanted.get(k)}
+            pod = self._pods.find(wanted.seen.namespace, observed.name)
+            own = pod.metadata.labels if pod else labels
+            changed = {k: labels.get(k) for k in HARMLESS_LABELS if own.get(k) != labels.get(k)}
             if pod and changed and not observed.is_ending:
                 async with self._label_limit:
                     self._pods.update(await self._cluster.label_pod(pod.key, changed))
 
         try:
-            await for_each(seen.pods, label, MAX_CONCURRENT_LABELS)
+            await for_each(wanted.pods, label, MAX_CONCURRENT_LABELS)
         except ApiError as error:
             if not error.refused:
                 raise
-            log.warning("%s/%s: cannot label the pods: %s", seen.namespace, seen.name, error)
+            log.warning(
+                "%s/%s: cannot label the pods: %s", wanted.seen.namespace, wanted.seen.name, error
+            )
             return False
         return True
 

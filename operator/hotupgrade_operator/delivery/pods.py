@@ -1,6 +1,9 @@
 """Checks running pods. Each check returns why a pod cannot go hot, or an empty text."""
 
+from collections.abc import Iterable
+
 from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_operator.kube.image_container import NO_PERMISSION, reader_name
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
@@ -9,26 +12,30 @@ from hotupgrade_operator.model.standing import (
     fetch_failed,
     found_other_libraries,
 )
+from hotupgrade_operator.model.wanted import AssessedPod
 
+MAY_NOT_ADD = "the operator may not add a container to running pods"
 CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
+# Kubernetes never removes one, and their results share 12 KiB.
+MOST_CONTAINERS = 100
 
 
 def no_launcher(_: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{pod.name} has no launcher"
 
 
-def not_capable(_: HotUpgradeSpec, pod: PodObservation) -> str:
-    return f"{pod.name}: {pod.agent.reason if pod.agent else ''}"
+def not_capable(_: HotUpgradeSpec, pod: AssessedPod) -> str:
+    return f"{pod.name}: {pod.reason}"
 
 
-def no_response(_: HotUpgradeSpec, pod: PodObservation) -> str:
-    why = pod.agent.reason if pod.agent else pod.agent_error
+def no_response(_: HotUpgradeSpec, pod: AssessedPod) -> str:
+    why = pod.reason
     if pod.lacks_image:
         why = f"its container cannot restart, because the node cannot pull {pod.first_image}"
     return f"{pod.name} does not respond: {why}" if pod.needs_replacement else ""
 
 
-def no_memory(spec: HotUpgradeSpec, pod: PodObservation) -> str:
+def no_memory(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     if not second_process.is_short(pod, spec.handoff):
         return ""
     # Without figures, which change all the time: the preflight check has them.
@@ -37,12 +44,17 @@ def no_memory(spec: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{text}; {why}" if why else text
 
 
-def failed_in_pod(spec: HotUpgradeSpec, pod: PodObservation) -> str:
+def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """An upgrade that failed because of the pod or its old process. The version may be good."""
     failed = failed_hand_over(pod) or found_other_libraries(pod)
     if failed is None and image_source(spec.artifact) is not None:
         failed = fetch_failed(pod)
     return f"{pod.name}: {failed.message}" if failed else ""
+
+
+def forbidden_container(pods: Iterable[PodObservation]) -> str:
+    """Why the cluster allows no ephemeral containers."""
+    return next((pod.image_container_error for pod in pods if pod.image_container_forbidden), "")
 
 
 def no_copy(spec: HotUpgradeSpec, pod: PodObservation) -> str:
@@ -65,6 +77,24 @@ def missing_twin(pod: PodObservation) -> str:
     if pod.twin is not None or not pod.injected:
         return ""
     return f"it has no twin: {pod.no_twin or CREATED_BEFORE}"
+
+
+def no_restart(pod: PodObservation, revision: str, kinds: set[str]) -> str:
+    """kinds: of the objects that its agent must watch."""
+    if not kinds <= {*pod.watches}:
+        return "it was created before spec.restartOn, and would miss the next change"
+    if not pod.is_configurable:
+        return "its agent or launcher is of an earlier release"
+    if pod.image_container_forbidden:
+        advice = "; install the chart with images.enabled: true"
+        error = pod.image_container_error
+        return f"the operator may not add a container that reads the values: {error}" + (
+            advice if NO_PERMISSION in error else ""
+        )
+    own = [each for each in pod.image_containers if each.name.startswith(reader_name(revision))]
+    if not own and len(pod.image_containers) >= MOST_CONTAINERS:
+        return f"it has {MOST_CONTAINERS} ephemeral containers, which Kubernetes never removes"
+    return own[-1].problem if own else ""
 
 
 def _why_no_image_change(pod: PodObservation, ref: str) -> str:

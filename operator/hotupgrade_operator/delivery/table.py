@@ -4,10 +4,10 @@ A release goes hot only if no check excludes the hot way of its spec. Otherwise 
 the pods, unless spec.strategy.type is HotOnly.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
 from hotupgrade_operator.delivery import lifecycle, overlap, pods, workload
 from hotupgrade_operator.delivery.way import (
@@ -20,9 +20,11 @@ from hotupgrade_operator.delivery.way import (
     Obstacles,
     Way,
 )
-from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.image_source import image_source
+from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 
 @dataclass(frozen=True)
@@ -33,6 +35,7 @@ class Check:
     excludes: frozenset[Way] = HOT
 
 
+WAY_OF_SCOPE = {OciScope.PATH: Way.SIDE_BY_SIDE, OciScope.IMAGE: Way.TWIN}
 # For all pods. The first obstacle is the one that the status names.
 CHECKS = (
     Check(workload.rolling_strategy, cause=Cause.ROLLING_UPDATE),
@@ -59,7 +62,7 @@ CHECKS = (
 # For each pod, while a followed image is held. An obstacle in one pod applies to all.
 IMAGE_CHECKS = {Way.SIDE_BY_SIDE: pods.no_copy, Way.TWIN: pods.no_image_change}
 # For each pod with this standing. One with another standing keeps the way that it began.
-POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, PodObservation], str], Cause]]] = {
+POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Cause]]] = {
     Standing.WAITING: [
         (lifecycle.unhonoured_in_pod, Cause.NOT_CAPABLE),
         (pods.no_memory, Cause.MEMORY_HEADROOM),
@@ -73,7 +76,7 @@ POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, PodObservation],
 
 def delivery(facts: Facts, hot: Way | None = None) -> Delivery:
     """hot: the way to try; by default that of the spec's artifact."""
-    hot = hot or _hot_way(facts.spec)
+    hot = hot or hot_way(facts.spec)
     found = [
         Obstacle(check.cause, finding, check.reported_as)
         for check in CHECKS
@@ -90,51 +93,53 @@ def may_roll(spec: HotUpgradeSpec) -> bool:
     return spec.strategy.type is not StrategyType.HOT_ONLY
 
 
-def facts_of(seen: Observation, *, restarts: bool = False) -> Facts:
+def facts_of(wanted: Wanted) -> Facts:
     return Facts(
-        seen.spec,
-        seen.workload,
-        refused_image=seen.image.refused,
-        unknown_stop_signal=seen.images.unknown_stop_signal,
-        restarts=restarts,
+        wanted.spec,
+        wanted.seen.workload,
+        refused_image=wanted.image.refused,
+        unknown_stop_signal=wanted.images.unknown_stop_signal,
     )
 
 
-def delivery_of_next_release(seen: Observation) -> Delivery:
+def delivery_of_next_release(wanted: Wanted) -> Delivery:
     """Between two followed images, the spec in force has no artifact that names the scope."""
-    return delivery(facts_of(seen), Way.TWIN if seen.whole_image else Way.SIDE_BY_SIDE)
+    return delivery(facts_of(wanted), WAY_OF_SCOPE[wanted.scope or OciScope.PATH])
 
 
-def image_obstacle(seen: Observation) -> str:
+def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
     """Why a pod cannot get the followed image; empty if each may. The agents are not needed."""
-    check = IMAGE_CHECKS[_hot_way(seen.spec)]
-    return next((why for p in seen.pods if not p.is_ending and (why := check(seen.spec, p))), "")
+    check = IMAGE_CHECKS[hot_way(spec)]
+    return next((why for p in observed if not p.terminating and (why := check(spec, p))), "")
 
 
-def pod_obstacles(seen: Observation, standings: Standings) -> Obstacles:
+def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     """Of the pods that have not begun, and cannot go hot."""
     left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
-    if left and (of_all := delivery(facts_of(seen)).obstacles):
+    if left and (of_all := delivery(facts_of(wanted)).obstacles):
         return {pod.name: of_all[0] for pod, _ in left}
-    found = {pod.name: why for pod, standing in left if (why := _of_pod(seen.spec, pod, standing))}
+    found = {
+        pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
+    }
     failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]
     if not failed:
         return found
     text = f"in {len(failed)} pods, {found[failed[0]].message}"
     counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text))
     found |= dict.fromkeys(failed, counted)
-    if len(failed) < seen.spec.strategy.fallback_after:
+    if len(failed) < wanted.spec.strategy.fallback_after:
         return found
     return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
 
 
-def _of_pod(spec: HotUpgradeSpec, pod: PodObservation, standing: Standing) -> Obstacle | None:
+def _of_pod(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obstacle | None:
     for check, cause in POD_CHECKS[standing]:
         if why := check(spec, pod):
-            lasting = cause is Cause.NOT_INJECTED and bool(pod.refused)
+            lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
             return Obstacle(cause, Finding("", why), lasting=lasting)
     return None
 
 
-def _hot_way(spec: HotUpgradeSpec) -> Way:
-    return Way.TWIN if is_whole_image(spec.artifact) else Way.SIDE_BY_SIDE
+def hot_way(spec: HotUpgradeSpec) -> Way:
+    source = image_source(spec.artifact)
+    return WAY_OF_SCOPE[source.scope if source else OciScope.PATH]

@@ -17,7 +17,7 @@ class Way(Enum):
     ROLLING = "rolling"  # new pods
 
 
-HOT = frozenset({Way.SIDE_BY_SIDE, Way.TWIN})
+HOT = frozenset(Way) - {Way.ROLLING}
 
 
 class Cause(Enum):

@@ -9,6 +9,8 @@ from dataclasses import dataclass
 
 import msgspec
 
+from hotupgrade_api.revision import restart_of
+
 PREFIX = "hotupgrade-image-"  # of their names
 WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
 SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
@@ -20,6 +22,7 @@ PULL_ERROR = "ErrImagePull: "
 # As registries and container runtimes say it.
 NOT_FOUND = re.compile(r"not found|manifest unknown|name unknown", re.IGNORECASE)
 NOT_ALLOWED = re.compile(r"\b40[13]\b|unauthorized|forbidden|denied|no basic auth", re.IGNORECASE)
+NO_PERMISSION = 'cannot patch resource "pods/ephemeralcontainers"'  # in the words of RBAC
 
 
 class _Waiting(msgspec.Struct, frozen=True):
@@ -112,3 +115,8 @@ def pull_problem(reason: str, message: str) -> str:
     if NOT_FOUND.search(text):
         return f"the registry does not have the image: {text}"
     return f"the node cannot pull the image: {text}"
+
+
+def reader_name(revision: str) -> str:
+    """Begins the name of the container that reads the values for a restart."""
+    return f"{PREFIX}settings-{restart_of(revision)}-"

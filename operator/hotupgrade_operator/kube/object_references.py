@@ -1,6 +1,6 @@
 """The ConfigMaps and Secrets that a container uses, as variables or as files."""
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -36,6 +36,10 @@ def references_of(container: Object, pod_spec: Object) -> list[Reference]:
 
 def object_names(container: Object, pod_spec: Object) -> tuple[str, ...]:
     return tuple(dict.fromkeys(each.object_name for each in references_of(container, pod_spec)))
+
+
+def watched_kinds(restart_on: Collection[RestartOn]) -> list[str]:
+    return sorted({kind.value for kind in restart_on if kind is not RestartOn.POD_TEMPLATE})
 
 
 def _of_variables(container: Object) -> Iterator[Reference]:

@@ -72,6 +72,11 @@ class Workload:
     def held(self) -> bool:
         return self.hold.state.is_held
 
+    @property
+    def min_ready_seconds(self) -> int:
+        """For so long a version must be ready before the workload gives up an old pod for it."""
+        return self.template.min_ready_seconds if self.template else 0
+
     def app(self, container: str) -> Container:
         """Without a name if it is not known. container: spec.container."""
         name = app_container([each.name for each in self.containers], container)

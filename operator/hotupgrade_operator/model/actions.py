@@ -8,13 +8,17 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import ClassVar
 
+from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
 from hotupgrade_operator.kube.autoscaler import Autoscaler, Object
 from hotupgrade_operator.kube.hold import Hold
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.twin_pod import ImageChange
-from hotupgrade_operator.model.observation import Comparison, PodObservation
+from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.resolution import Comparison
 from hotupgrade_operator.model.revisions import Target
+from hotupgrade_operator.model.standing import Standings
+from hotupgrade_operator.model.wanted import AssessedPod
 
 
 @dataclass(frozen=True)
@@ -22,7 +26,7 @@ class StartUpgrade:
     """PUT an upgrade to the pod's agent."""
 
     command: ClassVar[str] = "StartUpgrade"
-    pod: PodObservation
+    pod: AssessedPod
     id: str
     target: Target
     hold: bool
@@ -214,3 +218,13 @@ PodAction = AgentCommand | PublishRevision | AddImageContainer | Enlarge | GiveB
 AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
 WorkloadAction = StartRollingUpdate | ReleaseWorkload | ReportHold | MoveTraffic | AutoscalerAction
 Action = PodAction | WorkloadAction
+
+
+@dataclass(frozen=True)
+class PlanSoFar:
+    """What a way of delivery adds its actions to."""
+
+    status: HotUpgradeStatus
+    target: Target  # the stable one during a rollback
+    standings: Standings
+    actions: tuple[Action, ...]

@@ -7,8 +7,8 @@ from hotupgrade_api.resource import NetworkPolicyMode
 from hotupgrade_api.twin import Part
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.memory_headroom import headroom_of
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.second_process import reports_two_processes
+from hotupgrade_operator.model.wanted import Wanted
 
 # A plan does the same in all of these.
 PASSING = (
@@ -33,10 +33,10 @@ def is_watchable(status: AgentStatus) -> bool:
     return status.watchable and upgrading and _launcher_runs(status)
 
 
-def acts_on_fetches(seen: Observation) -> bool:
+def acts_on_fetches(wanted: Wanted) -> bool:
     """Whether pods get something while they fetch: a container for an image, or a network path."""
-    artifacts = (seen.spec.artifact, *(entry.artifact for entry in seen.status.history))
-    opens = seen.spec.network_policy.mode is NetworkPolicyMode.MANAGE
+    artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.status.history))
+    opens = wanted.spec.network_policy.mode is NetworkPolicyMode.MANAGE
     return opens or any(image_source(each) is not None for each in artifacts)
 
 

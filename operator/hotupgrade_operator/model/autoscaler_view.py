@@ -38,4 +38,4 @@ def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> Obse
     )
 
 
-NOTHING = AutoscalerView()
+NO_AUTOSCALERS = AutoscalerView()

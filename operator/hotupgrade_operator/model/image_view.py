@@ -60,4 +60,4 @@ class ImageView:
         return signal if is_set else ""
 
 
-NOTHING = ImageView()
+NO_IMAGES = ImageView()

@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod
 
 
 def none_is_ready(standings: Standings) -> bool:
@@ -14,7 +14,7 @@ def none_is_ready(standings: Standings) -> bool:
     return bool(done) and not any(done)
 
 
-def turned_unready(standings: Standings, revision: str) -> PodObservation | None:
+def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
     """A pod that has turned unready since the revision got its users. One that was unready before
     does not count: the revision may be the cure.
 

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.resource import IMAGE_REVISION, Artifact
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
-from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_api.revision import program_of, revision_of, with_restart
 from hotupgrade_operator.model.image_source import follows_workload, with_digest
-from hotupgrade_operator.model.observation import Observation, Refusal
+from hotupgrade_operator.model.observation import Observation
 
 STABLE = "Stable"  # HistoryEntry.result
 REJECTED = "Rejected"
@@ -30,29 +30,6 @@ class Target:
 
 
 IMAGE = Target(IMAGE_REVISION)
-
-
-@dataclass(frozen=True)
-class Desired:
-    """What the spec in force asks for. The last accepted spec is in force while the present one is
-    refused."""
-
-    target: Target
-    generation: int  # of the spec in force
-    refusal: Refusal | None = None  # of the present spec
-
-    def is_rejected(self, status: HotUpgradeStatus) -> bool:
-        return is_rejected(status, self.target.revision, self.generation)
-
-    def is_under_way(self, status: HotUpgradeStatus) -> bool:
-        """Whether the revision is neither rejected nor stable."""
-        return not self.is_rejected(status) and self.target.revision != status.stable_revision
-
-
-def desired_revision(seen: Observation, status: HotUpgradeStatus) -> Desired:
-    if seen.refusal is not None:
-        return Desired(last_accepted(status), status.accepted_generation, seen.refusal)
-    return Desired(_of_spec(seen, status), seen.generation)
 
 
 def last_accepted(status: HotUpgradeStatus) -> Target:
@@ -109,26 +86,6 @@ def current_base(seen: Observation) -> Base | None:
     known = [pod for pod in seen.pods if pod.agent and pod.agent.base.image and not pod.terminating]
     newest = max(known, key=lambda pod: pod.created, default=None)
     return Base(image=newest.agent.base.image) if newest and newest.agent else None
-
-
-def _of_spec(seen: Observation, status: HotUpgradeStatus) -> Target:
-    """An upgrade keeps the image that it began with. One that begins now takes the current one."""
-    artifact = seen.spec.artifact
-    revision = wanted_revision(artifact, status)
-    if seen.followed_image:
-        return Target(
-            revision, artifact.version if artifact else "", artifact, None, seen.followed_image
-        )
-    has_begun = revision in (status.update_revision, status.stable_revision)
-    known = entry(status, revision) if has_begun else None
-    if (
-        not known
-        and restart_of(revision)
-        and program_of(status.stable_revision) == program_of(revision)
-    ):
-        known = entry(status, status.stable_revision)  # a restart brings it to no other image
-    base = known.base if known and known.base else current_base(seen)
-    return Target(revision, artifact.version if artifact else "", artifact, base)
 
 
 def from_history(status: HotUpgradeStatus, revision: str, version: str) -> Target:

@@ -4,12 +4,16 @@ Their next pods start with the new revision. With steps or an analysis they star
 one, because both need pods of the stable revision to compare with.
 """
 
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 
 
-def is_scaled_to_zero(seen: Observation) -> bool:
-    return seen.workload.replicas == 0 and not seen.pods
+def is_scaled_to_zero(wanted: Wanted) -> bool:
+    return wanted.seen.workload.replicas == 0 and not wanted.pods
 
 
-def boots_new_revision(seen: Observation) -> bool:
-    return is_scaled_to_zero(seen) and not seen.spec.strategy.steps and seen.spec.analysis is None
+def boots_new_revision(wanted: Wanted) -> bool:
+    return (
+        is_scaled_to_zero(wanted)
+        and not wanted.spec.strategy.steps
+        and wanted.spec.analysis is None
+    )

@@ -10,7 +10,7 @@ from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progre
 from hotupgrade_api.command_order import command_id
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.model.wanted import AssessedPod
 
 UNFETCHED = (PodState.IDLE, PodState.FETCHING)
 SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
@@ -33,7 +33,7 @@ class Standing(Enum):
     DONE = "Done"
 
 
-Standings = tuple[tuple[PodObservation, Standing], ...]  # of every pod
+Standings = tuple[tuple[AssessedPod, Standing], ...]  # of every pod
 
 
 class Attempt(msgspec.Struct, frozen=True, dict=True):
@@ -54,7 +54,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         """A restarted operator sends the same ID, so the agent acts on it once."""
         return command_id(self.revision, self.owner, self.number, tries)
 
-    def has_failed(self, pod: PodObservation, progress: Progress) -> bool:
+    def has_failed(self, pod: AssessedPod, progress: Progress) -> bool:
         """Also where an earlier attempt started the upgrade, and it failed only now. An upgrade
         that we stopped, or that lacked resources, has not failed."""
         if progress.state is not PodState.FAILED or lacked_resources(pod):
@@ -63,9 +63,9 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         failed_now = pod.uid in self.in_flight and progress.revision == self.revision
         return (failed_now and not requested) or self.tries_of(pod) > 0
 
-    def tries_of(self, pod: PodObservation) -> int:
+    def tries_of(self, pod: AssessedPod) -> int:
         """How many tries of this attempt have failed in the pod, from its agent's last command."""
-        progress = pod.agent.progress if pod.agent else None
+        progress = pod.progress
         if progress is None or progress.state is not PodState.FAILED:
             return 0
         prefix, _, tries = progress.id.rpartition(".")
@@ -74,7 +74,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return int(tries) + 1
 
 
-def standing_of(pod: PodObservation, attempt: Attempt) -> Standing:
+def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
     revision, base_image = attempt.revision, attempt.base_image
     agent = pod.agent
     if pod.is_ending or not (pod.started or pod.needs_replacement):
@@ -94,12 +94,12 @@ def standing_of(pod: PodObservation, attempt: Attempt) -> Standing:
         return Standing.DONE if pod.ready else Standing.BOOTED
     if base_image and agent.base.image and agent.base.image != base_image:
         return Standing.SUPERSEDED
-    if agent.revision == revision and agent.committed_revision == revision:
+    if pod.revision == revision and pod.committed_revision == revision:
         upgraded_hot = progress is not None and progress.revision == revision
         return Standing.DONE if pod.ready or upgraded_hot else Standing.BOOTED
-    if agent.superseded and agent.committed_revision == revision:
+    if agent.superseded and pod.committed_revision == revision:
         return Standing.SUPERSEDED  # the launcher found another base than the revision's
-    if not agent.hot_capable:
+    if not pod.hot_capable:
         return Standing.NOT_CAPABLE
     if progress is not None and attempt.has_failed(pod, progress):
         superseded = progress.reason is FailureReason.SUPERSEDED
@@ -107,7 +107,7 @@ def standing_of(pod: PodObservation, attempt: Attempt) -> Standing:
     return Standing.WAITING
 
 
-def _without_launcher(pod: PodObservation, attempt: Attempt) -> Standing:
+def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
     """A release has arrived in a pod that has its image, and lacks the launcher only because the
     image's command was not known."""
     is_own = pod.first_image == attempt.image or program_of(attempt.revision) == IMAGE_REVISION
@@ -116,27 +116,25 @@ def _without_launcher(pod: PodObservation, attempt: Attempt) -> Standing:
     return Standing.NOT_INJECTED
 
 
-def runs_its_image(pod: PodObservation, image: str) -> bool:
+def runs_its_image(pod: AssessedPod, image: str) -> bool:
     """Whether the pod has this image, and runs the program in it."""
     agent = pod.agent
     if agent is None or agent.base.image != image:
         return False
-    return (
-        agent.revision == agent.committed_revision and program_of(agent.revision) == IMAGE_REVISION
-    )
+    return pod.revision == pod.committed_revision and program_of(pod.revision) == IMAGE_REVISION
 
 
-def has_restart(pod: PodObservation, revision: str) -> bool:
+def has_restart(pod: AssessedPod, revision: str) -> bool:
     """Whether the pod's configuration is at least that of the revision's restart."""
     return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
 
 
-def holds(pod: PodObservation) -> bool:
+def holds(pod: AssessedPod) -> bool:
     """Whether its new process is healthy, and waits for a weight or to be promoted."""
-    return bool(pod.agent and pod.agent.progress and pod.agent.progress.state is PodState.HOLDING)
+    return bool(pod.progress and pod.progress.state is PodState.HOLDING)
 
 
-def reported(pod: PodObservation, standing: Standing) -> Standing:
+def reported(pod: AssessedPod, standing: Standing) -> Standing:
     """For status and metrics: a pod that is done but does not respond is reported unreachable."""
     unresponsive = not pod.responds and standing is Standing.DONE
     if unresponsive and not pod.injected:
@@ -144,30 +142,45 @@ def reported(pod: PodObservation, standing: Standing) -> Standing:
     return Standing.UNREACHABLE if unresponsive else standing
 
 
-def failed_hand_over(pod: PodObservation) -> Progress | None:
+def failed_hand_over(pod: AssessedPod) -> Progress | None:
     """The pod's last upgrade, where the old process could not hand over. That says nothing about
     the new version."""
     return _failed_with(pod, FailureReason.NOT_HOT_CAPABLE)
 
 
-def found_other_libraries(pod: PodObservation) -> Progress | None:
+def found_other_libraries(pod: AssessedPod) -> Progress | None:
     """The pod's last upgrade, where the program needs libraries that only its own image has."""
     return _failed_with(pod, FailureReason.OTHER_LIBRARIES)
 
 
-def fetch_failed(pod: PodObservation) -> Progress | None:
+def fetch_failed(pod: AssessedPod) -> Progress | None:
     """The pod's last upgrade, where it did not get the program."""
     return _failed_with(pod, FailureReason.FETCH_FAILED, FailureReason.STORE_FULL)
 
 
-def lacked_resources(pod: PodObservation) -> Progress | None:
+def lacked_resources(pod: AssessedPod) -> Progress | None:
     """The pod's last upgrade, where the launcher had no memory or kernel resources for a second
     process. That says nothing about the new version."""
     return _failed_with(pod, *SHORTAGES)
 
 
-def _failed_with(pod: PodObservation, *reasons: FailureReason) -> Progress | None:
-    progress = pod.agent.progress if pod.agent else None
+def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
+    """Whether a restart of this followed image needs no copy of it in the pod."""
+    return bool(restart_of(revision) and image and pod.agent and pod.agent.base.image == image)
+
+
+def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
+    """The same, also if the pod runs a copy of it already."""
+    running = pod.committed_revision
+    is_restart = running != revision and program_of(running) == program_of(revision)
+    return is_restart or uses_own_program(pod, revision, image)
+
+
+IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
+
+
+def _failed_with(pod: AssessedPod, *reasons: FailureReason) -> Progress | None:
+    progress = pod.progress
     if progress is None or progress.reason not in reasons:
         return None
     return progress if progress.state is PodState.FAILED else None

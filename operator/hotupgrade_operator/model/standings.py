@@ -1,21 +1,30 @@
 """Where all pods of a HotUpgrade are on their way to a revision."""
 
+from collections.abc import Iterable
+
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
-from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import IMAGE, Target, stable
 from hotupgrade_operator.model.standing import Attempt, Standing, Standings, standing_of
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 # An upgrade to the revision needs no artifact in these pods.
 NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
 
 
-def find_standings(seen: Observation, status: HotUpgradeStatus, target: Target) -> Standings:
+def find_standings(
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    target: Target,
+    only: Iterable[AssessedPod] | None = None,
+) -> Standings:
     """The way forward: every pod goes to the same target."""
-    this = attempt(seen, status, target)
-    found = tuple((pod, _standing(pod, target, this)) for pod in seen.pods)
-    if seen.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
+    this = attempt(wanted.seen, status, target)
+    pods = wanted.pods if only is None else only
+    found = tuple((pod, _standing(pod, target, this)) for pod in pods)
+    if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
         found = tuple((pod, Standing.RUNNING if _is_dark(pod, s) else s) for pod, s in found)
     if target.revision != status.stable_revision:
         return found
@@ -23,14 +32,14 @@ def find_standings(seen: Observation, status: HotUpgradeStatus, target: Target) 
     return tuple((pod, Standing.DONE if s is Standing.BOOTED else s) for pod, s in found)
 
 
-def find_rollback_standings(seen: Observation, status: HotUpgradeStatus) -> Standings:
+def find_rollback_standings(wanted: Wanted, status: HotUpgradeStatus) -> Standings:
     """The way back: each pod goes to the stable target for its image."""
-    attempts = {t.revision: attempt(seen, status, t) for t in (IMAGE, stable(status))}
-    targets = ((pod, stable_target(status, pod)) for pod in seen.pods)
+    attempts = {t.revision: attempt(wanted.seen, status, t) for t in (IMAGE, stable(status))}
+    targets = ((pod, stable_target(status, pod)) for pod in wanted.pods)
     return tuple((pod, _standing(pod, t, attempts[t.revision])) for pod, t in targets)
 
 
-def stable_target(status: HotUpgradeStatus, pod: PodObservation) -> Target:
+def stable_target(status: HotUpgradeStatus, pod: AssessedPod) -> Target:
     """The stable revision, or the image's own where the stable one was made for another image."""
     target = stable(status)
     image = pod.agent.base.image if pod.agent else ""
@@ -50,7 +59,7 @@ def attempt(seen: Observation, status: HotUpgradeStatus, target: Target) -> Atte
     return Attempt(target.revision, seen.uid, status.attempt, image, target.image, status.in_flight)
 
 
-def _standing(pod: PodObservation, target: Target, this: Attempt) -> Standing:
+def _standing(pod: AssessedPod, target: Target, this: Attempt) -> Standing:
     found = standing_of(pod, this)
     is_own = program_of(target.revision) == IMAGE_REVISION
     if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
@@ -59,12 +68,12 @@ def _standing(pod: PodObservation, target: Target, this: Attempt) -> Standing:
     return found if _ran_before(pod, target.revision) else Standing.ABSENT
 
 
-def _is_dark(pod: PodObservation, standing: Standing) -> bool:
-    progress = pod.agent.progress if pod.agent else None
+def _is_dark(pod: AssessedPod, standing: Standing) -> bool:
+    progress = pod.progress
     return standing is Standing.HELD and progress is not None and not progress.weight
 
 
-def _ran_before(pod: PodObservation, revision: str) -> bool:
+def _ran_before(pod: AssessedPod, revision: str) -> bool:
     """Whether the pod's last upgrade was one from or to the revision."""
-    progress = pod.agent.progress if pod.agent else None
+    progress = pod.progress
     return progress is not None and revision in (progress.previous_revision, progress.revision)

@@ -63,4 +63,4 @@ class TrafficView:
     problem: str = ""  # why the routes cannot be read
 
 
-NOTHING = TrafficView()
+NO_TRAFFIC = TrafficView()

@@ -3,13 +3,13 @@
 from hotupgrade_api.resource import IMAGE_REVISION, NewPodsRevision
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.model.actions import Enlarge, StartUpgrade
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.standing import UNFETCHED, Standing
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 
 
-def fetching_pods(seen: Observation, plan: Plan, booting: frozenset[str]) -> frozenset[str]:
+def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozenset[str]:
     """booting: the pods whose init container `boot` runs; it fetches the artifact of a new pod."""
     moving = (Standing.RUNNING, Standing.OTHER)
     running = {
@@ -20,10 +20,10 @@ def fetching_pods(seen: Observation, plan: Plan, booting: frozenset[str]) -> fro
         and pod.agent.progress
         and pod.agent.progress.state in UNFETCHED
     }
-    latest = seen.spec.new_pods.revision is NewPodsRevision.LATEST
-    revisions = (seen.status.stable_revision, seen.status.fallback_revision)
+    latest = wanted.spec.new_pods.revision is NewPodsRevision.LATEST
+    revisions = (wanted.seen.status.stable_revision, wanted.seen.status.fallback_revision)
     booted = set(map(program_of, revisions)) - {IMAGE_REVISION, ""}
-    boots = bool(booted) or (latest and seen.spec.artifact is not None)
+    boots = bool(booted) or (latest and wanted.spec.artifact is not None)
     return frozenset(running | _told_to_fetch(plan) | (booting if boots else frozenset()))
 
 

@@ -18,7 +18,7 @@ from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.upgrade_record import FailureLog
 from hotupgrade_operator.kube.timestamps import format_exact_time
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.rejection import Rejection
 
 MAX_LINE_CHARACTERS = 500
@@ -45,14 +45,14 @@ class Line:
 
 
 def with_failure_log(
-    seen: Observation, rejection: Rejection | None, after: HotUpgradeStatus, now: datetime
+    wanted: Wanted, rejection: Rejection | None, after: HotUpgradeStatus, now: datetime
 ) -> HotUpgradeStatus:
     """Names the log to read after a rejection. The next upgrade removes it."""
     last = after.upgrades[-1].number if after.upgrades else 0
     log = after.failure_log
     if rejection is not None:
-        log = replace(_failed_pod(seen, rejection, now), upgrade=last)
-    is_kept = seen.spec.failure_log_lines and log.pod and log.upgrade == last
+        log = replace(_failed_pod(wanted, rejection, now), upgrade=last)
+    is_kept = wanted.spec.failure_log_lines and log.pod and log.upgrade == last
     return replace(after, failure_log=log if is_kept else FailureLog())
 
 
@@ -105,12 +105,12 @@ def last_line(lines: Sequence[Line], since: str) -> str:
     return "".join(with_lines(FailureLog(since=since, until=until), lines, lines, 1).lines)
 
 
-def _failed_pod(seen: Observation, rejection: Rejection, now: datetime) -> FailureLog:
+def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureLog:
     """If the analysis or the deadline is the reason, any pod that has run the revision."""
     if rejection.pod and rejection.reason not in OF_PROCESS:
         return FailureLog()
-    for pod in seen.pods:
-        progress = pod.agent.progress if pod.agent else None
+    for pod in wanted.pods:
+        progress = pod.progress
         if rejection.pod not in ("", pod.name):
             continue
         if progress is not None and progress.revision == rejection.revision:
@@ -119,7 +119,7 @@ def _failed_pod(seen: Observation, rejection: Rejection, now: datetime) -> Failu
             twin = pod.twin.twin if pod.twin else None
             name = twin.name if twin and twin.version.upgrade == progress.id else ""
             return FailureLog(pod=pod.name, twin=name, since=since, until=until)
-        if pod.boot_revision == rejection.revision and pod.created and not pod.ready:
+        if pod.booted == rejection.revision and pod.created and not pod.ready:
             return FailureLog(pod=pod.name, since=pod.created, until=format_exact_time(now))
     return FailureLog()
 

@@ -15,6 +15,7 @@ from hotupgrade_api.resource_status import Condition, HotUpgradeStatus
 from hotupgrade_api.upgrade_record import Method, Result, UpgradeRecord
 from hotupgrade_operator.model.condition import ConditionType, Reason
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.wanted import Wanted
 
 MAX_UNSENT = 50
 MAX_TEXT_CHARACTERS = 500
@@ -60,24 +61,31 @@ def with_trace_ids(seen: Observation, after: HotUpgradeStatus) -> HotUpgradeStat
 
 
 def with_unsent(
-    seen: Observation, after: HotUpgradeStatus, done: Container[str], tracing: bool, time: str
+    wanted: Wanted, after: HotUpgradeStatus, done: Container[str], tracing: bool, time: str
 ) -> HotUpgradeStatus:
     """done: the IDs of messages that were sent or given up. time: RFC 3339."""
-    secrets = {each.secret_ref.name for each in seen.spec.notifications}
+    secrets = {each.secret_ref.name for each in wanted.spec.notifications}
     messages = {
         each.id: each
-        for each in (*after.unsent, *_new_messages(seen, after, time))
+        for each in (*after.unsent, *_new_messages(wanted, after, time))
         if each.id not in done and (tracing if each.event == TRACE else each.secret in secrets)
     }
     return replace(after, unsent=list(messages.values())[-MAX_UNSENT:])
 
 
-def _new_messages(seen: Observation, after: HotUpgradeStatus, time: str) -> Iterator[UnsentMessage]:
-    for each in happened(seen.status, after):
-        for receiver in seen.spec.notifications:
+def _new_messages(wanted: Wanted, after: HotUpgradeStatus, time: str) -> Iterator[UnsentMessage]:
+    for each in happened(wanted.seen.status, after):
+        for receiver in wanted.spec.notifications:
             if each.event in (receiver.events or UpgradeEvent):
                 secret, number = receiver.secret_ref.name, each.record.number
-                identity = (seen.uid, number, each.event, after.current_step_index, time, secret)
+                identity = (
+                    wanted.seen.uid,
+                    number,
+                    each.event,
+                    after.current_step_index,
+                    time,
+                    secret,
+                )
                 yield UnsentMessage(
                     id=f"msg_{_digest(*identity)}",
                     upgrade=number,
@@ -86,7 +94,7 @@ def _new_messages(seen: Observation, after: HotUpgradeStatus, time: str) -> Iter
                     secret=secret,
                     text=each.text[:MAX_TEXT_CHARACTERS],
                 )
-    ended = _ended(seen.status)
+    ended = _ended(wanted.seen.status)
     for record in after.upgrades:
         if record.trace_id and record.result and record.number not in ended:
             yield UnsentMessage(id=record.trace_id, upgrade=record.number, event=TRACE, time=time)

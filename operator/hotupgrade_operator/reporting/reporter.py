@@ -18,6 +18,7 @@ from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.upgrade_records import duration_seconds, numbered
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.reporting import outbox
 from hotupgrade_operator.reporting.delivery import Delivery, Send
 from hotupgrade_operator.reporting.failure_log import with_failure_log
@@ -60,17 +61,17 @@ class Reporter:
         self._listeners.append(listener)
 
     def amend(
-        self, seen: Observation, plan: Plan, status: HotUpgradeStatus, now: datetime
+        self, wanted: Wanted, plan: Plan, status: HotUpgradeStatus, now: datetime
     ) -> HotUpgradeStatus:
         """The status to write. Changes nothing else, because the write may fail."""
-        work = self._work_of(seen)
-        status = with_failure_log(seen, plan.rejection, status, now)
+        work = self._work_of(wanted.seen)
+        status = with_failure_log(wanted, plan.rejection, status, now)
         if _log_name(status.failure_log) == _log_name(work.log) != "":
             status = replace(status, failure_log=work.log)
         if self._tracer is not None:
-            status = outbox.with_trace_ids(seen, status)
+            status = outbox.with_trace_ids(wanted.seen, status)
         done = {name for name, task in work.tasks.items() if task.done()}
-        return outbox.with_unsent(seen, status, done, self._tracer is not None, format_time(now))
+        return outbox.with_unsent(wanted, status, done, self._tracer is not None, format_time(now))
 
     async def record_events(
         self, seen: Observation, plan: Plan, status: HotUpgradeStatus, now: datetime
@@ -83,24 +84,24 @@ class Reporter:
         record = partial(self._events.record, seen.namespace, seen.name, seen.uid)
         await asyncio.gather(*(record(event, now) for event in found))
 
-    def written(self, seen: Observation, status: HotUpgradeStatus) -> None:
+    def written(self, wanted: Wanted, status: HotUpgradeStatus) -> None:
         """Call it with the status that the API server has now."""
-        key, work = (seen.namespace, seen.name), self._work_of(seen)
+        key, work = (wanted.seen.namespace, wanted.seen.name), self._work_of(wanted.seen)
         if key in self._work and self._work[key] is not work:
             self.forget(key)  # it was created again
-        for each in outbox.happened(seen.status, status):
+        for each in outbox.happened(wanted.seen.status, status):
             _log(Notice(*key, each.event, each.record, text=each.text))
         unread = "" if status.failure_log.note else _log_name(status.failure_log)
         dropped = work.keep({unread, *(message.id for message in status.unsent)})
-        for message in (each for each in seen.status.unsent if each.id in dropped):
-            Delivery(*key, seen.uid, message, self._events).dropped()
+        for message in (each for each in wanted.seen.status.unsent if each.id in dropped):
+            Delivery(*key, wanted.seen.uid, message, self._events).dropped()
         if unread and unread not in work.tasks:
-            self._start(key, work, unread, self._read_log(seen, work, status.failure_log))
+            self._start(key, work, unread, self._read_log(wanted, work, status.failure_log))
         earlier: dict[str, asyncio.Task[None]] = {}  # by receiver: its messages keep their order
         for message in status.unsent:
             if message.id not in work.tasks:
-                send, first = self._sender(seen, status, message), earlier.get(message.secret)
-                delivery = Delivery(*key, seen.uid, message, self._events)
+                send, first = self._sender(wanted, status, message), earlier.get(message.secret)
+                delivery = Delivery(*key, wanted.seen.uid, message, self._events)
                 self._start(key, work, message.id, delivery.run(send, first))
             earlier[message.secret] = work.tasks[message.id]
         if work.tasks:
@@ -140,26 +141,28 @@ class Reporter:
         work.tasks[name] = asyncio.create_task(job)
         work.tasks[name].add_done_callback(ended)
 
-    async def _read_log(self, seen: Observation, work: _Work, wanted: FailureLog) -> None:
+    async def _read_log(self, wanted: Wanted, work: _Work, unread: FailureLog) -> None:
         container, most = (
-            seen.template_container or seen.spec.container,
-            seen.spec.failure_log_lines,
+            wanted.app.name or wanted.spec.container,
+            wanted.spec.failure_log_lines,
         )
-        work.log = await self._logs.read(seen.namespace, container, wanted, most)
+        work.log = await self._logs.read(wanted.seen.namespace, container, unread, most)
 
     def _sender(
-        self, seen: Observation, status: HotUpgradeStatus, message: UnsentMessage
+        self, wanted: Wanted, status: HotUpgradeStatus, message: UnsentMessage
     ) -> Send | None:
         """Takes the content now: a rollback replaces what the agents report. None if the status
         was edited, or is that of a later release."""
         record = numbered(status, message.upgrade)
         if record is not None and message.event == outbox.TRACE and self._tracer is not None:
-            return partial(self._tracer.send, record.trace_id, spans_of(seen, record))
+            return partial(self._tracer.send, record.trace_id, spans_of(wanted, record))
         if record is None or message.event not in set(UpgradeEvent):
             return None
         event = UpgradeEvent(message.event)
-        notice = Notice(seen.namespace, seen.name, event, record, message.time, message.text)
-        receiver = next(x for x in seen.spec.notifications if x.secret_ref.name == message.secret)
+        notice = Notice(
+            wanted.seen.namespace, wanted.seen.name, event, record, message.time, message.text
+        )
+        receiver = next(x for x in wanted.spec.notifications if x.secret_ref.name == message.secret)
         return partial(self._notifier.send, receiver, message.id, notice)
 
 
@@ -182,5 +185,5 @@ def _log(notice: Notice) -> None:
     log.info("%s", "; ".join((notice.title, *notice.details)), extra={"fields": fields})
 
 
-def _log_name(wanted: FailureLog) -> str:
-    return f"{wanted.pod} {wanted.until}" if wanted.pod else ""
+def _log_name(unread: FailureLog) -> str:
+    return f"{unread.pod} {unread.until}" if unread.pod else ""

@@ -12,8 +12,8 @@ from datetime import datetime
 from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.upgrade_record import Result, UpgradeRecord
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.upgrade_records import why_text
+from hotupgrade_operator.model.wanted import Wanted
 
 MAX_PODS = 1000  # Jaeger shows larger traces badly
 CLOCK_SECONDS = 60.0  # by which the clock of a node may differ
@@ -32,7 +32,7 @@ class Span:
     error: str = ""
 
 
-def spans_of(seen: Observation, record: UpgradeRecord) -> list[Span]:
+def spans_of(wanted: Wanted, record: UpgradeRecord) -> list[Span]:
     """The root comes first."""
     start, end = _seconds(record.started_at), _seconds(record.ended_at)
     root, spans = _id(record, "upgrade"), list[Span]()
@@ -42,12 +42,12 @@ def spans_of(seen: Observation, record: UpgradeRecord) -> list[Span]:
     for number, time in enumerate(map(_seconds, record.steps_ended_at), 1):
         spans.append(Span(_id(record, "step", str(number)), root, f"step {number}", began, time))
         began = time
-    pods = _upgraded_pods(seen, record)
+    pods = _upgraded_pods(wanted, record)
     for name, progress in pods[:MAX_PODS]:
         spans += _of_pod(record, name, progress)
     attributes: dict[str, str | int | float] = {
-        "k8s.namespace.name": seen.namespace,
-        "hotupgrade.name": seen.name,
+        "k8s.namespace.name": wanted.seen.namespace,
+        "hotupgrade.name": wanted.seen.name,
         "hotupgrade.upgrade": record.number,
         "hotupgrade.revision": record.revision,
         "hotupgrade.version": record.name,
@@ -67,12 +67,12 @@ def spans_of(seen: Observation, record: UpgradeRecord) -> list[Span]:
     return [Span(root, 0, "upgrade", first, last, known, error), *spans]
 
 
-def _upgraded_pods(seen: Observation, record: UpgradeRecord) -> list[tuple[str, Progress]]:
+def _upgraded_pods(wanted: Wanted, record: UpgradeRecord) -> list[tuple[str, Progress]]:
     """The failed ones first."""
     earliest = _seconds(record.started_at) - CLOCK_SECONDS
     found = [
         (pod.name, progress)
-        for pod in seen.pods
+        for pod in wanted.pods
         if pod.agent and (progress := pod.agent.progress)
         if progress.revision == record.revision and progress.started_at >= earliest
     ]

@@ -7,75 +7,69 @@ from hotupgrade_operator.model.actions import (
     Action,
     Adopt,
     MoveTraffic,
+    PlanSoFar,
     PodAction,
     PublishRevision,
     PushTrust,
     StartRollingUpdate,
 )
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired, stable
+from hotupgrade_operator.model.revisions import stable
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
-from hotupgrade_operator.rollout import (
-    hold,
-    idle_twin,
-    image_copies,
-    pod_commands,
-    resizes,
-    twin_images,
-)
+from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.rollout import hold, pod_commands, resizes
+from hotupgrade_operator.rollout.configuration import with_readers
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.desired_traffic import desired_traffic, has_third_revision
-from hotupgrade_operator.rollout.image_rollout import after_moved_tag
-from hotupgrade_operator.rollout.restarted_pods import with_readers
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
 from hotupgrade_operator.traffic import weights
+from hotupgrade_operator.ways.hot import HOT_WAYS
+from hotupgrade_operator.ways.rolling import after_moved_tag
 
 
 def list_actions(
-    seen: Observation, desired: Desired, decision: Decision, state: UpgradeState, now: datetime
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> tuple[Action, ...]:
     goal, target = decision.goal, decision.target
     status, fallback = state.status, state.fallback
-    traffic = desired_traffic(seen, desired, decision, state)
+    traffic = desired_traffic(wanted, decision, state)
     actions: list[Action] = []
     # Routes come first: on an abort, requests leave the new revision before its pods do.
     if goal is not Goal.REFUSE or target.revision == status.stable_revision:
-        actions += [MoveTraffic(patch) for patch in weights.patches(seen, traffic)]
-    actions += _connect_agents(seen, state.standings)
+        actions += [MoveTraffic(patch) for patch in weights.patches(wanted.seen, traffic)]
+    actions += _connect_agents(wanted.seen, state.standings)
     if goal is not Goal.WAIT:
         actions += pod_commands.stop_other_upgrades(status, target, state.standings)
     if goal in (Goal.UPGRADE, Goal.ROLL_BACK) and fallback is not None and fallback.is_due:
         actions.append(StartRollingUpdate(fallback.token))
     elif goal is not Goal.ROLL_BACK and fallback is None:
-        actions += after_moved_tag(seen)
+        actions += after_moved_tag(wanted)
     if goal is Goal.UPGRADE:
-        commands = with_readers(_upgrade(seen, decision, state, now))
-        actions += image_copies.with_copiers(seen, target, commands)
+        commands = with_readers(_upgrade(wanted, decision, state, now))
+        for way in HOT_WAYS.values():
+            commands = way.prepare(wanted, target, commands)
+        actions += commands
     elif goal is Goal.ROLL_BACK:
-        actions += with_readers([*pod_commands.roll_back(seen, status, state.standings, now)])
-    actions += hold.actions(seen, decision, state, now)
-    actions += image_copies.check_image(seen)
-    actions += image_copies.compare_images(seen)
-    actions += image_copies.copy_images(seen, status, target, state.standings)
-    actions += twin_images.check_image(seen)
-    actions += twin_images.change_images(seen, status, target, state.standings, now)
-    actions += idle_twin.restore(actions, state.standings, now)
+        actions += with_readers([*pod_commands.roll_back(wanted, status, state.standings, now)])
+    actions += hold.actions(wanted, decision, state, now)
+    for way in HOT_WAYS.values():
+        actions += way.actions(wanted, PlanSoFar(status, target, state.standings, (*actions,)), now)
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
-    keep = weights.pods_that_keep_their_label(seen, traffic)
+    keep = weights.pods_that_keep_their_label(wanted.seen, traffic)
     actions += _publish_revisions(state.standings, keep)
     return tuple(actions)
 
 
 def _upgrade(
-    seen: Observation, decision: Decision, state: UpgradeState, now: datetime
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> list[Action]:
     status, target, standings = state.status, decision.target, state.standings
-    if has_third_revision(seen, status, target, standings):
+    if has_third_revision(wanted, status, target, standings):
         target = stable(status)
-        standings = find_standings(seen, status, target)
-    return [*pod_commands.upgrade(seen, status, target, standings, now)]
+        standings = find_standings(wanted, status, target)
+    return [*pod_commands.upgrade(wanted, status, target, standings, now)]
 
 
 def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:
@@ -98,6 +92,6 @@ def _publish_revisions(standings: Standings, keep: Set[str]) -> list[PodAction]:
         agent = pod.agent
         if agent is None or not pod.responds or standing is Standing.ABSENT or pod.name in keep:
             continue
-        if (agent.revision, agent.version) != (pod.revision_label, pod.version_annotation):
-            actions.append(PublishRevision(pod, agent.revision, agent.version))
+        if (pod.revision, agent.version) != (pod.revision_label, pod.version_annotation):
+            actions.append(PublishRevision(pod, pod.revision, agent.version))
     return actions

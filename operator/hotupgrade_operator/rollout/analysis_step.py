@@ -11,9 +11,9 @@ from hotupgrade_operator.analysis import metric_status, schedule
 from hotupgrade_operator.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.analysis.metric_kinds import gates, scraped
 from hotupgrade_operator.analysis.queries import MetricQuery, metric_query
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired, Target
+from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.measured_pods import measured
 from hotupgrade_operator.rollout.pod_counts import SERVING
 
@@ -26,23 +26,22 @@ UNPROVEN = Evaluation(
 
 
 def record(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
-    desired: Desired,
     standings: Standings,
     now: datetime,
 ) -> HotUpgradeStatus:
     """The analysis starts when the first pod serves the new revision, or with a gate."""
-    if desired.refusal is not None or status.going_back or not _has_begun(status, desired):
+    if wanted.refusal is not None or status.going_back or not _has_begun(status, wanted):
         return status
-    spec, serving = seen.spec, any(standing in SERVING for _, standing in standings)
+    spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
     if not (status.analysis or serving or gates(spec)):
         return status
-    if status.observed_generation != seen.generation:
+    if status.observed_generation != wanted.seen.generation:
         # An edit of the spec may fix what a metric waits for.
         restarted = metric_status.restarted(status.analysis, now)
         status = msgspec.structs.replace(status, analysis=restarted)
-    of_old, measurements = scraped(spec), seen.measurements
+    of_old, measurements = scraped(spec), wanted.seen.measurements
     if _must_wait(standings):
         others = [each for each in measurements if each.metric not in of_old]
         updated = metric_status.updated(spec, status, others, now, serving)
@@ -65,30 +64,30 @@ def record(
     )
 
 
-def result(status: HotUpgradeStatus, desired: Desired) -> metric_status.Result:
-    """Of the upgrade to the desired revision. Before it begins, the status has the measurements of
+def result(status: HotUpgradeStatus, wanted: Wanted) -> metric_status.Result:
+    """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
     the one before."""
-    if not _has_begun(status, desired):
+    if not _has_begun(status, wanted):
         return metric_status.NOTHING_MEASURED
     return metric_status.result(status.analysis)
 
 
 def due(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
     target: Target,
     standings: Standings,
     now: datetime,
 ) -> tuple[MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
-    analysis = seen.spec.analysis
+    analysis = wanted.spec.analysis
     if analysis is None or target.revision == status.stable_revision:
         return ()
-    waiting = scraped(seen.spec) if _must_wait(standings) else set()
-    metrics = [each for each in schedule.due(seen.spec, status, now) if each.name not in waiting]
+    waiting = scraped(wanted.spec) if _must_wait(standings) else set()
+    metrics = [each for each in schedule.due(wanted.spec, status, now) if each.name not in waiting]
     if not metrics:
         return ()
-    upgrade = measured(seen, status, target, standings, now)
+    upgrade = measured(wanted.seen, status, target, standings, now)
     return tuple(metric_query(analysis, metric, status, upgrade) for metric in metrics)
 
 
@@ -103,5 +102,5 @@ def _held(standings: Standings) -> list[Progress]:
     return [agent.progress for agent in agents if agent and agent.progress]
 
 
-def _has_begun(status: HotUpgradeStatus, desired: Desired) -> bool:
-    return desired.is_under_way(status) and status.update_revision == desired.target.revision
+def _has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
+    return wanted.is_under_way(status) and status.update_revision == wanted.target.revision

@@ -1,9 +1,9 @@
 """Which weight the routes of spec.trafficRouting need in the current step."""
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired, Target
+from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Decision, Goal
 from hotupgrade_operator.rollout.pod_counts import upgradable
 from hotupgrade_operator.rollout.stage import changes_routes, current_stage
@@ -12,25 +12,25 @@ from hotupgrade_operator.traffic.weights import DesiredTraffic
 
 
 def desired_traffic(
-    seen: Observation, desired: Desired, decision: Decision, state: UpgradeState
+    wanted: Wanted, decision: Decision, state: UpgradeState
 ) -> DesiredTraffic | None:
     """None: the routes get back the weights that they had before the upgrade."""
-    if seen.spec.traffic_routing is None:
+    if wanted.spec.traffic_routing is None:
         return None
     status, target, standings = state.status, decision.target, state.standings
-    if state.is_rolling_update or has_third_revision(seen, status, target, standings):
+    if state.is_rolling_update or has_third_revision(wanted, status, target, standings):
         return None
     if any(standing is Standing.SUPERSEDED for _, standing in standings):
         return None  # pods of a new image have neither revision: no route would select them
-    pods = upgradable(seen, standings)
+    pods = upgradable(wanted, standings)
     if decision.goal is Goal.ROLL_BACK:
         there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
         if all(pod.revision_label == target.revision for pod in there):
             return None
         return DesiredTraffic(
-            target.revision, desired.target.revision, 0, 0, pods, may_increase=False
+            target.revision, wanted.target.revision, 0, 0, pods, may_increase=False
         )
-    stage = current_stage(seen, status, target, standings)
+    stage = current_stage(wanted, status, target, standings)
     if stage.route is None:
         return None
     may_increase = decision.goal is Goal.UPGRADE
@@ -39,17 +39,17 @@ def desired_traffic(
 
 
 def has_third_revision(
-    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
 ) -> bool:
     """Whether pods serve neither the stable nor the new revision, as after an upgrade that was
     replaced by the next. No route selects them, so they go back to the stable revision first."""
-    if not changes_routes(seen.spec):
+    if not changes_routes(wanted.spec):
         return False
-    if current_stage(seen, status, target, standings).route is None:
+    if current_stage(wanted, status, target, standings).route is None:
         return False
     routed = (status.stable_revision, target.revision)
     return any(
-        pod.agent is not None and pod.agent.revision not in routed
+        pod.agent is not None and pod.revision not in routed
         for pod, standing in standings
         if standing in (Standing.WAITING, Standing.OTHER)
     )

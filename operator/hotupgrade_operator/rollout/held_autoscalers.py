@@ -14,8 +14,8 @@ from hotupgrade_operator.model.actions import (
     RollBack,
     StartUpgrade,
 )
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.second_process import has_two_processes
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
 
 # The metrics of autoscalers are averages, which contain the second process for a while.
@@ -25,28 +25,28 @@ SETTLE_SECONDS = 60.0
 FORGOTTEN_SECONDS = SETTLE_SECONDS + 300.0
 
 
-def with_held_autoscalers(seen: Observation, plan: Plan) -> Plan:
+def with_held_autoscalers(wanted: Wanted, plan: Plan) -> Plan:
     """Call it for the final plan: upgrades that have to wait need no hold. If pods are rolled back,
     the next plan patches the autoscalers."""
     if any(isinstance(action, RollBack) for action in plan.actions):
         return plan
     starts = any(isinstance(action, StartUpgrade) for action in plan.actions)
-    patches = tuple(_patches(seen, starts or any(map(has_two_processes, seen.pods))))
+    patches = tuple(_patches(wanted, starts or any(map(has_two_processes, wanted.pods))))
     return replace(plan, actions=(*patches, *plan.actions)) if patches else plan
 
 
-def _patches(seen: Observation, two_processes: bool) -> Iterator[AutoscalerAction]:
-    view = seen.autoscalers
+def _patches(wanted: Wanted, two_processes: bool) -> Iterator[AutoscalerAction]:
+    view = wanted.seen.autoscalers
     settled = not two_processes and view.quiet_seconds >= SETTLE_SECONDS
     forgotten = settled and view.quiet_seconds >= FORGOTTEN_SECONDS
     for each in view.found:
-        wanted = each.scales and seen.spec.autoscaling.mode is AutoscalingMode.HOLD
+        must_hold = each.scales and wanted.spec.autoscaling.mode is AutoscalingMode.HOLD
         if each.retry_later:
             continue
         found = each.autoscaler
-        if each.held and (forgotten or not wanted):
+        if each.held and (forgotten or not must_hold):
             yield ReleaseAutoscaler(found, found.release())
         elif each.held and settled and not found.is_resumed:
             yield ReleaseAutoscaler(found, found.resume() or found.release())
-        elif wanted and two_processes and each.may_hold:
+        elif must_hold and two_processes and each.may_hold:
             yield HoldAutoscaler(found)

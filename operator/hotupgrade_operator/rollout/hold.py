@@ -14,26 +14,26 @@ from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import ReleaseWorkload, ReportHold
 from hotupgrade_operator.model.condition import ConditionType, Reason
 from hotupgrade_operator.model.image_process import process_change
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.decision import Decision, Goal
-from hotupgrade_operator.rollout.image_copies import PULL_SECONDS
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState
+from hotupgrade_operator.ways.side_by_side import PULL_SECONDS
 
 MAX_REASON_CHARACTERS = 500
 START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is upgraded when it runs
 
 
 def actions(
-    seen: Observation, decision: Decision, state: UpgradeState, now: datetime
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> list[ReleaseWorkload | ReportHold]:
-    hold = seen.workload.hold
+    hold = wanted.seen.workload.hold
     if hold.state is HoldState.FREE:
         return []
-    failure = one_line(_failure(seen, decision, state.status))[:MAX_REASON_CHARACTERS]
-    event = _event(seen, decision, state, failure, now)
+    failure = one_line(_failure(wanted, decision, state.status))[:MAX_REASON_CHARACTERS]
+    event = _event(wanted, decision, state, failure, now)
     after = next_state(hold.state, event)
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
@@ -44,109 +44,109 @@ def actions(
 
 
 def _event(
-    seen: Observation, decision: Decision, state: UpgradeState, failure: str, now: datetime
+    wanted: Wanted, decision: Decision, state: UpgradeState, failure: str, now: datetime
 ) -> HoldEvent:
-    if not seen.workload.held:
+    if not wanted.seen.workload.held:
         return HoldEvent.NO_CHANGE
     if failure:  # it stays held, whatever happens to the pods or to the rest of the template
         return HoldEvent.REJECTED
-    if _cannot_be_pulled(seen, now):
+    if _cannot_be_pulled(wanted, now):
         return HoldEvent.MUST_ROLL
     # Helm creates an analysis template after the HotUpgrade; its gate must apply.
-    if not (seen.pods and seen.refusal is not None and seen.refusal.unwatched):
-        if _nothing_goes_hot(seen):
+    if not (wanted.pods and wanted.refusal is not None and wanted.refusal.unwatched):
+        if _nothing_goes_hot(wanted):
             return HoldEvent.MUST_ROLL
-        if _is_left_to_rollout(seen, state.standings):
-            if not _awaits_command(seen):
+        if _is_left_to_rollout(wanted, state.standings):
+            if not _awaits_command(wanted):
                 return HoldEvent.MUST_ROLL
-        elif _has_arrived(seen, decision, state) and not seen.images.open:
+        elif _has_arrived(wanted, decision, state) and not wanted.images.open:
             # The node may report another stop signal when the pods have the image already.
-            if process_change(seen):
+            if process_change(wanted.image_facts, wanted.followed_image, wanted.image):
                 return HoldEvent.MUST_ROLL
-            return HoldEvent.NO_CHANGE if _old_pod_starts(seen, now) else HoldEvent.DELIVERED
-    overdue = is_overdue(seen, state.status, seen.generation, state.standings, now)
-    is_stuck = seen.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
+            return HoldEvent.NO_CHANGE if _old_pod_starts(wanted, now) else HoldEvent.DELIVERED
+    overdue = is_overdue(wanted, state.status, wanted.seen.generation, state.standings, now)
+    is_stuck = wanted.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
     return HoldEvent.STUCK if is_stuck else HoldEvent.PROGRESS
 
 
-def _failure(seen: Observation, decision: Decision, status: HotUpgradeStatus) -> str:
+def _failure(wanted: Wanted, decision: Decision, status: HotUpgradeStatus) -> str:
     """Why the held image was rejected; empty if it was not."""
-    new, image = decision.rejection, seen.held_image
+    new, image = decision.rejection, wanted.held_image
     known = entry(status, new.revision if new else status.rejected_revision)
-    if decision.goal is not Goal.ROLL_BACK or known is None or not seen.can_follow:
+    if decision.goal is not Goal.ROLL_BACK or known is None or not wanted.seen.can_follow:
         return ""
     # While the next image is checked, the rejection of the one before is still in force.
-    if not image or (known.image != image and seen.refusal is not None):
+    if not image or (known.image != image and wanted.refusal is not None):
         return ""
     what = f"{image} with {status.restart.cause}" if restart_of(known.revision) else image
     return f"{what} was rolled back: {new.message if new else known.message}"
 
 
-def _old_pod_starts(seen: Observation, now: datetime) -> bool:
+def _old_pod_starts(wanted: Wanted, now: datetime) -> bool:
     """After the release it would count as updated, and serve the old version for a while."""
-    restart = seen.status.restart.number if seen.workload.hold.new_settings else 0
+    restart = wanted.status.restart.number if wanted.seen.workload.hold.new_settings else 0
     return any(
         not (pod.started or pod.terminating)
-        and (pod.first_image != seen.held_image or pod.restart < restart)
+        and (pod.first_image != wanted.held_image or pod.restart < restart)
         and seconds_since(pod.created, now) < START_SECONDS
-        for pod in seen.pods
+        for pod in wanted.pods
     )
 
 
-def _cannot_be_pulled(seen: Observation, now: datetime) -> bool:
+def _cannot_be_pulled(wanted: Wanted, now: datetime) -> bool:
     """New pods may get the image all the same: from a mirror that a webhook sets, or because their
     nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
-    if seen.refusal is None or seen.refusal.reason is not Reason.IMAGE_UNAVAILABLE:
+    if wanted.refusal is None or wanted.refusal.reason is not Reason.IMAGE_UNAVAILABLE:
         return False
-    if not may_roll(seen.spec) or seen.workload.hold.has_good_image:
+    if not may_roll(wanted.spec) or wanted.seen.workload.hold.has_good_image:
         return False
     return any(
         (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
         and seconds_since(each.last_transition_time, now) >= PULL_SECONDS
-        for each in seen.status.conditions
+        for each in wanted.status.conditions
     )
 
 
-def _nothing_goes_hot(seen: Observation) -> bool:
+def _nothing_goes_hot(wanted: Wanted) -> bool:
     """Without a followed image, the HotUpgrade names another artifact, or its spec is refused."""
-    hold = seen.workload.hold
-    restarts = seen.follows_workload and hold.record and hold.record.good_settings
-    return not seen.pods or not (seen.followed_image or restarts) or hold.is_edited
+    hold = wanted.seen.workload.hold
+    restarts = wanted.follows_workload and hold.record and hold.record.good_settings
+    return not wanted.pods or not (wanted.followed_image or restarts) or hold.is_edited
 
 
-def _awaits_command(seen: Observation) -> bool:
+def _awaits_command(wanted: Wanted) -> bool:
     """New pods need the image's command to get a launcher."""
-    may_wait = seen.status.ready_pods or (seen.refusal and seen.refusal.ends_hold)
-    return bool(may_wait) and any(each.of_command for each in seen.images.open)
+    may_wait = wanted.status.ready_pods or (wanted.refusal and wanted.refusal.ends_hold)
+    return bool(may_wait) and any(each.of_command for each in wanted.images.open)
 
 
-def _has_arrived(seen: Observation, decision: Decision, state: UpgradeState) -> bool:
+def _has_arrived(wanted: Wanted, decision: Decision, state: UpgradeState) -> bool:
     """Whether every pod runs the template's image with its settings, and that is stable."""
-    hold, target, restart = seen.workload.hold, decision.target, seen.status.restart
+    hold, target, restart = wanted.seen.workload.hold, decision.target, wanted.status.restart
     present = {standing for _, standing in state.standings} - {Standing.ABSENT}
     if present != {Standing.DONE} or target.revision != state.status.stable_revision:
         return False
     is_restarted = restart_of(target.revision) == restart.number
     if hold.new_settings and not (is_restarted and hold.new_settings.digest == restart.template):
         return False
-    if seen.refusal is None:
-        return decision.goal is Goal.UPGRADE and target.image == seen.followed_image
+    if wanted.refusal is None:
+        return decision.goal is Goal.UPGRADE and target.image == wanted.followed_image
     # The way back needs no registry: the pods run this image already.
-    is_back = hold.has_good_image and target.image in ("", seen.held_image)
-    return is_back and not seen.refusal.temporary
+    is_back = hold.has_good_image and target.image in ("", wanted.held_image)
+    return is_back and not wanted.refusal.temporary
 
 
-def _is_left_to_rollout(seen: Observation, standings: Standings) -> bool:
+def _is_left_to_rollout(wanted: Wanted, standings: Standings) -> bool:
     """Whether an image that no pod has checked yet comes by the workload's own rollout. That is so
     if two processes must not overlap, or if no pod has a launcher that responds: it may be the
     fix for that."""
-    if seen.refusal is None or not seen.refusal.temporary:
+    if wanted.refusal is None or not wanted.refusal.temporary:
         return False
-    if seen.refusal.ends_hold:
+    if wanted.refusal.ends_hold:
         return True
     started = [(pod, where) for pod, where in standings if where is not Standing.ABSENT]
     if not started:
         return True
-    if not may_roll(seen.spec) or any(pod.responds for pod, _ in started):
+    if not may_roll(wanted.spec) or any(pod.responds for pod, _ in started):
         return False
     return any(not pod.injected or pod.needs_replacement for pod, _ in started)

@@ -9,9 +9,10 @@ from hotupgrade_operator.analysis.queries import Upgrade
 from hotupgrade_operator.analysis.webhook import WebhookPod, WebhookVersion
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.memory_headroom import live_processes
-from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod
 from hotupgrade_operator.rollout.pod_counts import SERVING, weight_of
 
 MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable one
@@ -47,12 +48,12 @@ def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSa
 
 
 def _sample(
-    pod: PodObservation, standing: Standing, target: Target, now: datetime
+    pod: AssessedPod, standing: Standing, target: Target, now: datetime
 ) -> PodSample | None:
     """None if its restarts are not known. A pod that began with the new version counts anyway:
     its launcher does not respond while it crashes."""
-    launcher = pod.agent.launcher if pod.agent else None
-    born = pod.boot_revision == pod.committed_revision == target.revision
+    launcher = pod.launcher
+    born = pod.first_revision == pod.committed_revision == target.revision
     if standing is Standing.ABSENT or (launcher is None and not born):
         return None
     sample = PodSample(

@@ -1,4 +1,4 @@
-"""Observation -> Plan: what one reconcile does, and the status that it writes first.
+"""Wanted -> Plan: what one reconcile does, and the status that it writes first.
 
 A plan depends only on what is observed and on the time. An operator that restarts in the middle of
 a plan makes the rest of it again.
@@ -12,25 +12,20 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.queries import MetricQuery
 from hotupgrade_operator.model.actions import Action
 from hotupgrade_operator.model.network_condition import NetworkCondition
-from hotupgrade_operator.model.observation import Observation, Refusal
-from hotupgrade_operator.model.revisions import Desired, Target
+from hotupgrade_operator.model.resolution import Refusal
+from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
-from hotupgrade_operator.rollout import (
-    analysis_step,
-    requests,
-    resizes,
-    restarts,
-    unresponsive_pods,
-)
+from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.rollout import analysis_step, requests
 from hotupgrade_operator.rollout.action_list import list_actions
 from hotupgrade_operator.rollout.deadline import is_overdue
 from hotupgrade_operator.rollout.decision import Decision, Goal, decide
-from hotupgrade_operator.rollout.fallback import Fallback
 from hotupgrade_operator.rollout.rejection import Rejection
-from hotupgrade_operator.rollout.spec_in_force import read_spec
+from hotupgrade_operator.rollout.status_recovery import current_status
 from hotupgrade_operator.rollout.upgrade_state import UpgradeState, advance_upgrade
 from hotupgrade_operator.traffic import weights
+from hotupgrade_operator.ways.rolling import Fallback
 
 
 @dataclass(frozen=True)
@@ -41,7 +36,7 @@ class Plan:
     generation: int = 0  # of the spec in force
     standings: Standings = ()  # of the pods on their way to the target
     actions: tuple[Action, ...] = ()
-    rejection: Rejection | None = None  # of the desired revision, new in this plan
+    rejection: Rejection | None = None  # of the wanted revision, new in this plan
     refusal: Refusal | None = None  # of the present spec; a version that fails still rolls back
     fallback: Fallback | None = None  # the rolling update that some pods need
     waits_for_rollout: bool = False  # a rollout of another image comes first
@@ -64,44 +59,40 @@ class Plan:
         return [standing for _, standing in self.standings]
 
 
-def make(observation: Observation, now: datetime) -> Plan:
-    """Runs the phases. Each gets the status from the one before; the observation never changes."""
-    seen = resizes.mark(unresponsive_pods.mark(observation, now), now)
-    seen = restarts.mark(seen, now)
-    # 1. The spec in force, and the revision that it asks for.
-    desired, status = read_spec(seen, now)
+def make(wanted: Wanted, now: datetime) -> Plan:
+    """Runs the phases. Each gets the status from the one before."""
+    # 1. What the status has missed.
+    status = current_status(wanted, now)
     # 2. A request: promote, pause, resume, abort, retry or undo.
-    request = requests.handle(seen, status, desired, now)
-    # 3. Where the pods are on their way to that revision, and what the analysis measured.
-    standings = find_standings(seen, request.status, desired.target)
-    status = analysis_step.record(seen, request.status, desired, standings, now)
+    request = requests.handle(wanted, status, now)
+    # 3. Where the pods are on their way to the target, and what the analysis measured.
+    standings = find_standings(wanted, request.status, wanted.target)
+    status = analysis_step.record(wanted, request.status, standings, now)
     # 4. Upgrade, wait or roll back.
-    decision = decide(seen, status, desired, standings, now)
+    decision = decide(wanted, status, standings, now)
     # 5. The current step, and whether a rolling update is needed.
-    state = advance_upgrade(seen, status, desired, decision, now)
+    state = advance_upgrade(wanted, status, decision, now)
     # 6. The actions.
-    actions = list_actions(seen, desired, decision, state, now)
+    actions = list_actions(wanted, decision, state, now)
     return Plan(
         goal=decision.goal,
         target=decision.target,
         status=state.status,
-        generation=desired.generation,
+        generation=wanted.generation,
         standings=state.standings,
         actions=actions,
         rejection=decision.rejection,
-        refusal=desired.refusal,
+        refusal=wanted.refusal,
         fallback=state.fallback,
         waits_for_rollout=decision.waits_for_rollout,
-        overdue=_is_overdue(seen, desired, decision, state, now),
+        overdue=_is_overdue(wanted, decision, state, now),
         request=request,
-        queries=_due_queries(seen, decision, state, now),
-        route=weights.canary_weight(seen),
+        queries=_due_queries(wanted, decision, state, now),
+        route=weights.canary_weight(wanted.seen),
     )
 
 
-def _is_overdue(
-    seen: Observation, desired: Desired, decision: Decision, state: UpgradeState, now: datetime
-) -> bool:
+def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime) -> bool:
     status, fallback = state.status, state.fallback
     if decision.goal not in (Goal.UPGRADE, Goal.ROLL_BACK):
         return False
@@ -109,12 +100,12 @@ def _is_overdue(
     if state.is_rolling_update and fallback and fallback.token != status.rolled_token:
         return False
     rollback = decision.goal is Goal.ROLL_BACK
-    return is_overdue(seen, status, desired.generation, state.standings, now, rollback)
+    return is_overdue(wanted, status, wanted.generation, state.standings, now, rollback)
 
 
 def _due_queries(
-    seen: Observation, decision: Decision, state: UpgradeState, now: datetime
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> tuple[MetricQuery, ...]:
     if decision.goal is Goal.REFUSE:
         return ()
-    return analysis_step.due(seen, state.status, decision.target, state.standings, now)
+    return analysis_step.due(wanted, state.status, decision.target, state.standings, now)

@@ -9,10 +9,10 @@ from hotupgrade_operator.delivery.table import delivery, facts_of, pod_obstacles
 from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.kube.timestamps import EPOCH
 from hotupgrade_operator.model.actions import PodAction, Promote, RollBack, SetWeight
-from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings, holds
 from hotupgrade_operator.model.standings import stable_target
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout import waves
 from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, weight_of
 from hotupgrade_operator.rollout.resizes import start_with_room
@@ -28,7 +28,7 @@ STARTED = (Standing.RUNNING, Standing.HELD, Standing.BOOTED, Standing.DONE)
 
 
 def upgrade(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
     target: Target,
     standings: Standings,
@@ -36,51 +36,53 @@ def upgrade(
 ) -> list[PodAction]:
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit."""
-    stage = current_stage(seen, status, target, standings)
-    promotes = window_is_over(seen, status, now) or not stage.held
-    obstacles = pod_obstacles(seen, standings)
+    stage = current_stage(wanted, status, target, standings)
+    promotes = window_is_over(wanted, status, now) or not stage.held
+    obstacles = pod_obstacles(wanted, standings)
     pods = counted(standings) - len(obstacles)
-    at_once = status.going_back or seen.spec.strategy.early_start is not None
-    free = _free_places(status, stage, standings, pods if at_once else wave_size(seen.spec, pods))
+    at_once = status.going_back or wanted.spec.strategy.early_start is not None
+    free = _free_places(status, stage, standings, pods if at_once else wave_size(wanted.spec, pods))
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
-    wave = dark if promotes else waves.next_flips(seen, status, standings, dark, now)
+    wave = dark if promotes else waves.next_flips(wanted, status, standings, dark, now)
     flips = {pod.name for pod in wave}
-    may_overlap = delivery(facts_of(seen)).may_overlap
+    may_overlap = delivery(facts_of(wanted)).may_overlap
     actions: list[PodAction] = []
     for pod, standing in standings:
         if standing is Standing.HELD or pod.name in flips:
             actions += (
                 _promote(pod, target, status)
                 if promotes
-                else _set_weight(seen, status, pod, target, stage)
+                else _set_weight(wanted, status, pod, target, stage)
             )
-        elif not may_start(seen, status, pod, standing, target, now):
+        elif not may_start(wanted, status, pod, standing, target, now):
             continue
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap:
-                actions += start_with_room(seen, status, pod, target, stage.held)
+                actions += start_with_room(wanted, status, pod, target, stage.held)
         elif free > 0 and pod.name not in obstacles:
             free -= 1
-            actions += start_with_room(seen, status, pod, target, stage.held)
+            actions += start_with_room(wanted, status, pod, target, stage.held)
     return actions
 
 
 def roll_back(
-    seen: Observation, status: HotUpgradeStatus, standings: Standings, now: datetime
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """All pods at once. A blocked pod that is not ready is rolled back hot all the same: it has
     nothing to lose, and a StatefulSet would wait for it before it replaces others. That does
     not apply where a second process could damage data."""
-    obstacles = pod_obstacles(seen, standings)
-    alone = not delivery(facts_of(seen)).may_overlap
-    if seen.workload.held and not alone:  # no rolling update can take the rejected image away
+    obstacles = pod_obstacles(wanted, standings)
+    alone = not delivery(facts_of(wanted)).may_overlap
+    if (
+        wanted.seen.workload.held and not alone
+    ):  # no rolling update can take the rejected image away
         obstacles = {name: o for name, o in obstacles.items() if o.cause not in OF_RELEASES}
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(status, pod)
-        may = may_start(seen, status, pod, standing, target, now)
+        may = may_start(wanted, status, pod, standing, target, now)
         if may and (pod.name not in obstacles or not (pod.ready or alone)):
-            actions += start_with_room(seen, status, pod, target, hold=False)
+            actions += start_with_room(wanted, status, pod, target, hold=False)
     return actions
 
 
@@ -91,7 +93,7 @@ def stop_other_upgrades(
     message = f"replaced by version {target.version or target.revision}"
     actions: list[PodAction] = []
     for pod, standing in standings:
-        progress = pod.agent.progress if pod.agent else None
+        progress = pod.progress
         if standing is not Standing.OTHER or progress is None:
             continue
         if progress.state is PodState.RETURNING:
@@ -110,22 +112,22 @@ def _free_places(status: HotUpgradeStatus, stage: Stage, standings: Standings, m
     return min(most - busy, stage.pods - started)
 
 
-def _promote(pod: PodObservation, target: Target, status: HotUpgradeStatus) -> list[PodAction]:
+def _promote(pod: AssessedPod, target: Target, status: HotUpgradeStatus) -> list[PodAction]:
     """A probation may follow a window that ran out, but not one that a person ended."""
-    progress = pod.agent.progress if pod.agent else None
+    progress = pod.progress
     prove = status.window_started_at not in ("", EPOCH)
     return [Promote(pod, progress.id, target.revision, prove)] if progress else []
 
 
 def _set_weight(
-    seen: Observation, status: HotUpgradeStatus, pod: PodObservation, target: Target, stage: Stage
+    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, stage: Stage
 ) -> list[PodAction]:
     """An analysis cannot measure a pod whose old process may still answer Prometheus, so that
     process is drained. From then on the pod stays at weight 100."""
-    progress = pod.agent.progress if pod.agent else None
+    progress = pod.progress
     if progress is None or progress.retired:
         return []
-    measured = progress.old_in_use and not status.going_back and scraped(seen.spec)
+    measured = progress.old_in_use and not status.going_back and scraped(wanted.spec)
     if measured and progress.weight == stage.weight == 100:
         return [SetWeight(pod, progress.id, target.revision, 100, retire=True)]
     if weight_of(pod) != stage.weight:

@@ -2,17 +2,16 @@
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import pod_obstacles
-from hotupgrade_operator.model.observation import Observation, PodObservation
-from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.standing import IN_FLIGHT, Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 SERVING = (Standing.DONE, Standing.HELD)
-IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
 NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 
 
-def upgradable(seen: Observation, standings: Standings) -> int:
+def upgradable(wanted: Wanted, standings: Standings) -> int:
     """How many pods can be upgraded hot, or were."""
-    return counted(standings) - len(pod_obstacles(seen, standings))
+    return counted(standings) - len(pod_obstacles(wanted, standings))
 
 
 def counted(standings: Standings) -> int:
@@ -25,14 +24,14 @@ def updated(standings: Standings) -> int:
     return sum(1 for _, standing in standings if standing in SERVING)
 
 
-def weight_of(pod: PodObservation) -> int:
+def weight_of(pod: AssessedPod) -> int:
     """The share of new connections that a held pod gives to the new process."""
     return pod.agent.progress.weight if pod.agent and pod.agent.progress else 0
 
 
-def has_weight(pod: PodObservation, weight: int) -> bool:
+def has_weight(pod: AssessedPod, weight: int) -> bool:
     """Whether a held pod has this weight, or can no longer go back to it."""
-    progress = pod.agent.progress if pod.agent else None
+    progress = pod.progress
     return weight_of(pod) == weight or (progress is not None and progress.retired)
 
 
@@ -45,7 +44,7 @@ def pods_in_flight(status: HotUpgradeStatus, standings: Standings) -> list[str]:
     )
 
 
-def lost_in_flight(status: HotUpgradeStatus, pod: PodObservation, standing: Standing) -> bool:
+def lost_in_flight(status: HotUpgradeStatus, pod: AssessedPod, standing: Standing) -> bool:
     """Whether the pod stopped responding during its upgrade: the upgrade may still go on."""
     lost = standing is Standing.UNREACHABLE and not pod.upgrade_has_ended
     return lost and pod.uid in status.in_flight

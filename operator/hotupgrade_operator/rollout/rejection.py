@@ -7,9 +7,7 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.readiness import turned_unready
-from hotupgrade_operator.model.revisions import Desired
 from hotupgrade_operator.model.standing import (
     Standing,
     Standings,
@@ -17,11 +15,11 @@ from hotupgrade_operator.model.standing import (
     fetch_failed,
     found_other_libraries,
 )
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import analysis_step
 from hotupgrade_operator.rollout.deadline import is_overdue
-from hotupgrade_operator.rollout.fallback import token_of
-from hotupgrade_operator.rollout.image_copies import copy_problem
-from hotupgrade_operator.rollout.twin_images import start_problem
+from hotupgrade_operator.ways.hot import HOT_WAYS
+from hotupgrade_operator.ways.rolling import token_of
 
 
 @dataclass(frozen=True)
@@ -33,62 +31,60 @@ class Rejection:
 
 
 def find_rejection(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
-    desired: Desired,
     standings: Standings,
     now: datetime,
 ) -> Rejection | None:
     """The first failed pod, then the analysis, then the deadline."""
-    revision = desired.target.revision
-    hot_only = not may_roll(seen.spec)
-    rolls_instead = bool(seen.followed_image) and not hot_only  # a new pod needs no copy
+    revision = wanted.target.revision
+    hot_only = not may_roll(wanted.spec)
+    rolls_instead = bool(wanted.followed_image) and not hot_only  # a new pod needs no copy
     for pod, standing in standings:
-        progress = pod.agent.progress if pod.agent else None
+        progress = pod.progress
         # Only a workload with the program's image gives its new pods the libraries of that.
-        lasting = found_other_libraries(pod) is not None and not seen.followed_image
+        lasting = found_other_libraries(pod) is not None and not wanted.followed_image
         by_pod = failed_hand_over(pod) or found_other_libraries(pod)
         if standing is Standing.FAILED and by_pod and not (hot_only or lasting):
             continue  # the new version may be good: a rolling update brings it to the pod
         if standing is Standing.FAILED and rolls_instead and fetch_failed(pod):
             continue
-        if standing is Standing.RUNNING and not rolls_instead and (why := copy_problem(pod, now)):
-            return Rejection(revision, pod.name, FailureReason.FETCH_FAILED.value, why)
-        if standing is Standing.RUNNING and (why := start_problem(pod, desired.target, now)):
-            return Rejection(revision, pod.name, FailureReason.START_FAILED.value, why)
+        for way in HOT_WAYS.values() if standing is Standing.RUNNING else ():
+            if failed := way.failure(wanted, pod, now):
+                return Rejection(revision, pod.name, failed[0].value, failed[1])
         if standing is Standing.FAILED and progress is not None:
             reason = progress.reason.value if progress.reason else Reason.FAILED
             return Rejection(revision, pod.name, reason, progress.message)
     if (unready := turned_unready(standings, revision)) is not None:
         message = "the pod turned unready after the new process got its users"
         return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
-    analysis = analysis_step.result(status, desired)
+    analysis = analysis_step.result(status, wanted)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
-    stuck = _ends_at_deadline(seen, status, desired, standings)
-    if stuck and is_overdue(seen, status, desired.generation, standings, now):
-        message = f"the {stuck} made no progress for {seen.spec.progress_deadline_seconds} s"
+    stuck = _ends_at_deadline(wanted, status, standings)
+    if stuck and is_overdue(wanted, status, wanted.generation, standings, now):
+        message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
 
 
-def _ends_at_deadline(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, standings: Standings
-) -> str:
+def _ends_at_deadline(wanted: Wanted, status: HotUpgradeStatus, standings: Standings) -> str:
     """What is rolled back at the deadline; empty if that is only reported. Pods that started with
     the revision and are not ready do not serve, unlike those of a hot upgrade without progress."""
-    token = seen.workload.token
+    token = wanted.seen.workload.token
     # The deadline of a rolling update starts when the operator has seen it begin.
-    rolled = token == token_of(seen.uid, status, desired.target) and status.rolled_token == token
+    rolled = (
+        token == token_of(wanted.seen.uid, status, wanted.target) and status.rolled_token == token
+    )
     booted = any(
         standing is Standing.BOOTED
         # The launcher of a pod that crashes does not respond.
-        or (standing is Standing.UNREACHABLE and pod.committed_revision == desired.target.revision)
+        or (standing is Standing.UNREACHABLE and pod.committed_revision == wanted.target.revision)
         for pod, standing in standings
     )
     if rolled or booted:
         return "rolling update"
     # Before the upgrade begins, the status has the progress of the one before.
-    runs = status.update_revision == desired.target.revision
-    aborts = seen.spec.progress_deadline_abort and not (seen.spec.paused or status.paused)
+    runs = status.update_revision == wanted.target.revision
+    aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or status.paused)
     return "upgrade" if runs and aborts else ""

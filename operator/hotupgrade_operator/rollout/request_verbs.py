@@ -10,32 +10,27 @@ from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.history import became_stable, rejected
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import (
-    Desired,
-    Target,
-    current_base,
-    from_history,
-    previous_stable,
-)
+from hotupgrade_operator.model.revisions import Target, current_base, from_history, previous_stable
 from hotupgrade_operator.model.version_name import version_name
-from hotupgrade_operator.rollout import restarts, steps, waves
+from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.rollout import steps, waves
 from hotupgrade_operator.rollout.stable_versions import named, stable_revisions
+from hotupgrade_operator.wanted.restart import why_no_restart
 
 
 class CannotDo(Exception):
     """The message says why, and what can be done instead."""
 
 
-def pause(status: HotUpgradeStatus, desired: Desired) -> HotUpgradeStatus:
-    if not desired.is_under_way(status):
+def pause(status: HotUpgradeStatus, wanted: Wanted) -> HotUpgradeStatus:
+    if not wanted.is_under_way(status):
         raise CannotDo("cannot pause: no upgrade is under way")
     return msgspec.structs.replace(status, paused=True)
 
 
-def resume(status: HotUpgradeStatus, desired: Desired, now: datetime) -> HotUpgradeStatus:
+def resume(status: HotUpgradeStatus, wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     """Metrics that paused the upgrade are measured again from the beginning."""
-    by_metric = desired.is_under_way(status) and metric_status.pausing(status.analysis)
+    by_metric = wanted.is_under_way(status) and metric_status.pausing(status.analysis)
     if not status.paused and not by_metric:
         raise CannotDo("cannot resume: no request has paused it; for spec.paused edit the spec")
     analysis = metric_status.restarted(status.analysis, now)
@@ -43,21 +38,21 @@ def resume(status: HotUpgradeStatus, desired: Desired, now: datetime) -> HotUpgr
 
 
 def promote(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, full: bool, now: datetime
+    wanted: Wanted, status: HotUpgradeStatus, full: bool, now: datetime
 ) -> HotUpgradeStatus:
     """Goes past what the upgrade waits for: a metric, the current step, the first wave, or the
     rollback window. full: past all steps."""
-    spec = seen.spec
-    if not desired.is_under_way(status):
+    spec = wanted.spec
+    if not wanted.is_under_way(status):
         raise CannotDo("cannot promote: no upgrade is under way")
-    status = msgspec.structs.replace(steps.begin(seen, status, desired.target, now), paused=False)
+    status = msgspec.structs.replace(steps.begin(wanted, status, wanted.target, now), paused=False)
     pausing = metric_status.pausing(status.analysis)
     status = msgspec.structs.replace(status, analysis=metric_status.waived(status.analysis))
     index, count = status.current_step_index, len(spec.strategy.steps)
     if index >= count:
         if status.window_started_at:
             return steps.end_window(status)
-        if waves.first_wave_left(seen, status, now):
+        if waves.first_wave_left(wanted, status, now):
             return waves.end_first_wave(status)
         if pausing:
             return status
@@ -68,99 +63,92 @@ def promote(
     return steps.go_to_step(status, count if full else index + 1, now)
 
 
-def abort(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime
-) -> HotUpgradeStatus:
-    if desired.is_rejected(status):
+def abort(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
+    if wanted.is_rejected(status):
         raise CannotDo(
-            f"cannot abort: no upgrade is under way; {_rolled_back(status, desired.target)}"
+            f"cannot abort: no upgrade is under way; {_rolled_back(status, wanted.target)}"
         )
-    if not desired.is_under_way(status):
-        instead = _no_undo(seen, status, desired) or "`undo` restores the previous version"
+    if not wanted.is_under_way(status):
+        instead = _no_undo(wanted, status) or "`undo` restores the previous version"
         raise CannotDo(f"cannot abort: no upgrade is under way; {instead}")
     why = _reason(Reason.ABORTED, "aborted by request", now)
-    return rejected(status, desired.target.revision, desired.generation, why)
+    return rejected(status, wanted.target.revision, wanted.generation, why)
 
 
-def retry(status: HotUpgradeStatus, desired: Desired) -> HotUpgradeStatus:
+def retry(status: HotUpgradeStatus, wanted: Wanted) -> HotUpgradeStatus:
     """The upgrade begins again, with its first step."""
     # A followed image that a user rolled out in spite of its rejection is no longer the target.
-    if not status.rejected_revision or status.rejected_generation != desired.generation:
-        name = version_name(desired.target.revision, desired.target.version, status)
+    if not status.rejected_revision or status.rejected_generation != wanted.generation:
+        name = version_name(wanted.target.revision, wanted.target.version, status)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
     return msgspec.structs.replace(
         status, rejected_revision="", rejected_generation=0, update_revision=""
     )
 
 
-def restart(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
-    """restarts.mark has begun it, because it changes the revision that the spec asks for."""
-    if why := restarts.refusal(seen):
+def restart(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """wanted/restart.py has begun it, because it changes the revision that the spec asks for."""
+    if why := why_no_restart(wanted.seen, wanted.spec, wanted.status):
         raise CannotDo(f"cannot restart: {why}")
     return status
 
 
-def undo(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime
-) -> HotUpgradeStatus:
+def undo(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
     """Makes the previous stable revision the stable one again."""
-    if desired.is_rejected(status):
+    if wanted.is_rejected(status):
         raise CannotDo(
-            "cannot undo: the spec's revision is not stable; "
-            f"{_rolled_back(status, desired.target)}"
+            f"cannot undo: the spec's revision is not stable; {_rolled_back(status, wanted.target)}"
         )
-    if desired.is_under_way(status):
+    if wanted.is_under_way(status):
         raise CannotDo("cannot undo: the spec's revision is not stable yet; `abort` it")
-    if nothing := _no_undo(seen, status, desired):
+    if nothing := _no_undo(wanted, status):
         raise CannotDo(f"cannot undo: {nothing}")
     before = previous_stable(status)
-    status = _undone(status, desired, from_history(status, before.revision, before.version), now)
+    status = _undone(status, wanted, from_history(status, before.revision, before.version), now)
     return msgspec.structs.replace(
         status, stable_revision=before.revision, stable_version=before.version
     )
 
 
-def undo_to(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, name: str, now: datetime
-) -> HotUpgradeStatus:
+def undo_to(wanted: Wanted, status: HotUpgradeStatus, name: str, now: datetime) -> HotUpgradeStatus:
     """Makes the version with this name the stable one again. An upgrade in progress ends."""
-    if seen.follows_workload:
-        raise CannotDo(f"cannot undo: {_no_undo(seen, status, desired)}")
+    if wanted.follows_workload:
+        raise CannotDo(f"cannot undo: {_no_undo(wanted, status)}")
     try:
         target = from_history(status, named(stable_revisions(status), name).key, "")
     except LookupError as error:
         raise CannotDo(f"cannot undo: {error}") from None
-    settled = not desired.is_under_way(status) and target.revision == status.stable_revision
-    if settled or program_of(target.revision) == program_of(desired.target.revision):
+    settled = not wanted.is_under_way(status) and target.revision == status.stable_revision
+    if settled or program_of(target.revision) == program_of(wanted.target.revision):
         raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
-    base = current_base(seen)
+    base = current_base(wanted.seen)
     if target.artifact and base and target.base_image not in ("", base.image):
         raise CannotDo(
             f"cannot undo: version {name} ran with the image {target.base_image}, and the pods "
             f"have {base.image}; roll out that image, or put the version into spec.artifact"
         )
-    if not desired.is_rejected(status):
-        status = _undone(status, desired, target, now)
-    return became_stable(status, target, format_time(now), seen.spec.revision_history_limit)
+    if not wanted.is_rejected(status):
+        status = _undone(status, wanted, target, now)
+    return became_stable(status, target, format_time(now), wanted.spec.revision_history_limit)
 
 
 def _undone(
-    status: HotUpgradeStatus, desired: Desired, back_to: Target, now: datetime
+    status: HotUpgradeStatus, wanted: Wanted, back_to: Target, now: datetime
 ) -> HotUpgradeStatus:
     name = version_name(back_to.revision, back_to.version, status)
     why = _reason(Reason.UNDONE, f"undone by request, back to version {name}", now)
-    return rejected(status, desired.target.revision, desired.generation, why)
+    return rejected(status, wanted.target.revision, wanted.generation, why)
 
 
-def _no_undo(seen: Observation, status: HotUpgradeStatus, desired: Desired) -> str:
+def _no_undo(wanted: Wanted, status: HotUpgradeStatus) -> str:
     """Why `undo` has nothing to restore while no upgrade is under way; empty if it has."""
-    if seen.follows_workload:
-        workload = f"{seen.spec.workload_ref.kind.lower()}/{seen.spec.workload_ref.name}"
+    if wanted.follows_workload:
+        workload = f"{wanted.spec.workload_ref.kind.lower()}/{wanted.spec.workload_ref.name}"
         return (
-            f"the pods follow the image of their workload; `kubectl hotupgrade undo {seen.name}` "
-            f"or `kubectl rollout undo {workload}` sets the one before"
+            "the pods follow the image of their workload; `kubectl hotupgrade undo "
+            f"{wanted.seen.name}` or `kubectl rollout undo {workload}` sets the one before"
         )
-    if program_of(previous_stable(status).revision) == program_of(desired.target.revision):
+    if program_of(previous_stable(status).revision) == program_of(wanted.target.revision):
         return "there is no revision before it"
     return ""
 

@@ -10,8 +10,7 @@ import msgspec
 
 from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import request_verbs
 from hotupgrade_operator.rollout.request_verbs import CannotDo
 
@@ -26,51 +25,51 @@ class Handled:
     done: str = ""  # the verb
 
 
-def handle(seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime) -> Handled:
-    text = seen.request[:MOST_CHARACTERS]
+def handle(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> Handled:
+    text = wanted.seen.request[:MOST_CHARACTERS]
     if not text or text == status.handled_request:
         return Handled(status)
     status = msgspec.structs.replace(status, handled_request=text, request_refused="")
     if not status.observed_generation:
         return Handled(status)  # the HotUpgrade was restored from a copy, with an old request
     try:
-        request = _read(text, desired)
-        return Handled(_change(request, seen, status, desired, now), done=request.verb.value)
+        request = _read(text, wanted)
+        return Handled(_change(request, wanted, status, now), done=request.verb.value)
     except CannotDo as error:
         refused = str(error)
         return Handled(msgspec.structs.replace(status, request_refused=refused), refused)
 
 
-def _read(text: str, desired: Desired) -> Request:
+def _read(text: str, wanted: Wanted) -> Request:
     request = parse(text)
     if request is None:
         raise CannotDo(
             f"cannot read the request {text[:80]!r}: must be VERB/TOKEN; the verbs are "
             f"{', '.join(Verb)}"
         )
-    if desired.refusal is not None and request.verb in NEEDS_VALID_SPEC:
-        raise CannotDo(f"cannot {request.verb}: {desired.refusal.message}")
+    if wanted.refusal is not None and request.verb in NEEDS_VALID_SPEC:
+        raise CannotDo(f"cannot {request.verb}: {wanted.refusal.message}")
     return request
 
 
 def _change(
-    request: Request, seen: Observation, status: HotUpgradeStatus, desired: Desired, now: datetime
+    request: Request, wanted: Wanted, status: HotUpgradeStatus, now: datetime
 ) -> HotUpgradeStatus:
     match request.verb:
         case Verb.PAUSE:
-            return request_verbs.pause(status, desired)
+            return request_verbs.pause(status, wanted)
         case Verb.RESUME:
-            return request_verbs.resume(status, desired, now)
+            return request_verbs.resume(status, now)
         case Verb.PROMOTE | Verb.PROMOTE_FULL:
             full = request.verb is Verb.PROMOTE_FULL
-            return request_verbs.promote(seen, status, desired, full, now)
+            return request_verbs.promote(wanted, status, full, now)
         case Verb.ABORT:
-            return request_verbs.abort(seen, status, desired, now)
+            return request_verbs.abort(wanted, status, now)
         case Verb.RETRY:
-            return request_verbs.retry(status, desired)
+            return request_verbs.retry(status, wanted)
         case Verb.RESTART:
-            return request_verbs.restart(seen, status)
+            return request_verbs.restart(wanted, status)
         case Verb.UNDO:
-            return request_verbs.undo(seen, status, desired, now)
+            return request_verbs.undo(wanted, status, now)
         case Verb.UNDO_TO:
-            return request_verbs.undo_to(seen, status, desired, request.version, now)
+            return request_verbs.undo_to(wanted, status, request.version, now)

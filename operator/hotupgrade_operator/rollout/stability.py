@@ -5,9 +5,9 @@ the new revision at the same moment, it would never become stable.
 """
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.readiness import none_is_ready
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod
 
 NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
@@ -26,6 +26,6 @@ def is_stable(status: HotUpgradeStatus, standings: Standings) -> bool:
     )
 
 
-def is_young(status: HotUpgradeStatus, pod: PodObservation) -> bool:
+def is_young(status: HotUpgradeStatus, pod: AssessedPod) -> bool:
     """Whether the pod was created after the upgrade began. RFC 3339 texts in UTC sort by time."""
     return "" < status.upgrade_started_at < pod.created

@@ -10,9 +10,9 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, StableImage
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.model.image_source import image_source, tag_of
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import REJECTED, STABLE, Target, entry
 from hotupgrade_operator.model.standing import runs_its_image
+from hotupgrade_operator.model.wanted import Wanted
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class StableVersion:
     names: tuple[str, ...]
 
 
-def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> bool:
+def was_stable(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:
     """Whether the target was stable with the same image, and has not failed since."""
     if target.revision == status.stable_revision:
         return True
@@ -31,7 +31,7 @@ def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> b
     if known is not None and known.result == REJECTED:
         return False
     if target.revision == IMAGE_REVISION:
-        return not seen.follows_workload  # there it stands for any image that is rolled out
+        return not wanted.follows_workload  # there it stands for any image that is rolled out
     if known is not None and known.result == STABLE:
         return (known.base.image if known.base else "") == target.base_image
     source = image_source(target.artifact)
@@ -39,7 +39,7 @@ def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> b
         return False
     images = status.stable_images
     if restart_of(target.revision):  # `helm rollback` restores image and template together
-        settings = seen.workload.settings_digest if status.restart.template else ""
+        settings = wanted.seen.workload.settings_digest if status.restart.template else ""
         images = [each for each in images[:-1] if settings and each.settings == settings]
     if digest := image_digest(source.ref):
         return any(each.digest == digest for each in images)
@@ -47,27 +47,25 @@ def was_stable(seen: Observation, status: HotUpgradeStatus, target: Target) -> b
     return any(each.ref == target.image for each in images)
 
 
-def with_stable_image(
-    seen: Observation, status: HotUpgradeStatus, upgraded: bool
-) -> HotUpgradeStatus:
+def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) -> HotUpgradeStatus:
     """Records the followed image that every pod runs. The history is not enough: it has no entry
     for an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
-    if upgraded and seen.followed_image:
-        ref, digests = seen.followed_image, [image_digest(seen.image.image)]
-    elif seen.follows_workload and program_of(status.stable_revision) == IMAGE_REVISION:
-        ref, digests = _own_image(seen)
+    if upgraded and wanted.followed_image:
+        ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
+    elif wanted.follows_workload and program_of(status.stable_revision) == IMAGE_REVISION:
+        ref, digests = _own_image(wanted)
     else:
         return status
     if not digests:
         return status
-    known, workload = status.stable_images, seen.workload
+    known, workload = status.stable_images, wanted.seen.workload
     # Nodes may report different digests of one image, so the first one stays.
     is_last = known and known[-1].ref == ref and known[-1].digest in digests
     last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
-    if RestartOn.POD_TEMPLATE in seen.spec.restart_on and not (workload.held or workload.rolling):
+    if RestartOn.POD_TEMPLATE in wanted.spec.restart_on and not (workload.held or workload.rolling):
         last = msgspec.structs.replace(last, settings=workload.settings_digest)
     images = [*(each for each in known if each.ref != ref), last]
-    most = max(seen.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
+    most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
     return msgspec.structs.replace(status, stable_images=images[-most:])
 
 
@@ -103,12 +101,12 @@ def named(versions: list[StableVersion], name: str) -> StableVersion:
     raise LookupError(f"{name[:80]!r} is no version that was stable: {choice}")
 
 
-def _own_image(seen: Observation) -> tuple[str, list[str]]:
+def _own_image(wanted: Wanted) -> tuple[str, list[str]]:
     """The image that every pod was created with and is ready with, and its digests. Empty while
     the workload replaces pods."""
-    pods = [pod for pod in seen.pods if not pod.is_ending]
+    pods = [pod for pod in wanted.pods if not pod.is_ending]
     refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
-    if seen.workload.rolling or len(refs) != 1 or "" in refs:
+    if wanted.seen.workload.rolling or len(refs) != 1 or "" in refs:
         return "", []
     ref = refs.pop()
     return (ref, [pod.image_digest for pod in pods]) if runs_its_image(pods[0], ref) else ("", [])

@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from hotupgrade_api.resource import HotUpgradeSpec, Step
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.scalars import IntOrPercent
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.pod_counts import upgradable
 
 
@@ -22,11 +22,11 @@ class Stage:
 
 
 def current_stage(
-    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
 ) -> Stage:
     """Pods that cannot be upgraded hot do not count: a rolling update follows the last step."""
-    spec = seen.spec
-    steps, pods = spec.strategy.steps, upgradable(seen, standings)
+    spec = wanted.spec
+    steps, pods = spec.strategy.steps, upgradable(wanted, standings)
     if not is_stepwise(spec, status, target, standings):
         return Stage(pods, 100, held=False)
     if status.current_step_index >= len(steps):

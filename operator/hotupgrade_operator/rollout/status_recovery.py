@@ -1,4 +1,4 @@
-"""Completes the status with what only the pods know.
+"""Phase 1 of a plan: brings the status up to date with the spec, and with what only the pods know.
 
 The status may be lost, or the HotUpgrade may have been deleted and created again while its pods run
 a revision that the old one brought.
@@ -11,39 +11,54 @@ import msgspec
 
 from hotupgrade_api.command_order import attempt_of
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Rollout
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model import history
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import STABLE, Target, last_accepted
+from hotupgrade_operator.model.agent_activity import is_failed
+from hotupgrade_operator.model.revisions import STABLE, Target, entry, last_accepted
+from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.stability import is_stable
 
 
-def recover_attempt(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
+    status = wanted.status
+    if wanted.refusal is not None:
+        return status
+    status = _forget_other_image(wanted, status, wanted.target)
+    status = _recover_attempt(wanted, status)
+    status = _recover_stable_revision(wanted, status, wanted.target, now)
+    status = _complete_previous_upgrade(wanted, status, wanted.target, now)
+    if wanted.seen.generation != status.accepted_generation:
+        status = _retry_after_edit(wanted, status, wanted.target)
+    return status
+
+
+def _recover_attempt(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
     """Counts on from the last attempt that an agent knows: agents refuse older commands."""
-    commands = {pod.agent.progress.id for pod in seen.pods if pod.agent and pod.agent.progress}
-    attempt = max((attempt_of(command, seen.uid) or 0 for command in commands), default=0)
+    commands = {pod.agent.progress.id for pod in wanted.pods if pod.agent and pod.agent.progress}
+    attempt = max((attempt_of(command, wanted.seen.uid) or 0 for command in commands), default=0)
     return status if attempt <= status.attempt else msgspec.structs.replace(status, attempt=attempt)
 
 
-def recover_stable_revision(
-    seen: Observation, status: HotUpgradeStatus, target: Target, now: datetime
+def _recover_stable_revision(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
 ) -> HotUpgradeStatus:
     """What more than half of the pods run is stable, where the status has no stable revision.
 
     Only its ID is known. Each pod can roll back to it from its own store, but no other pod starts
     with a revision only because an agent reports it.
     """
-    agents = [pod.agent for pod in seen.pods if pod.agent and not pod.terminating]
+    agents = [(pod, pod.agent) for pod in wanted.pods if pod.agent and not pod.terminating]
     if status.stable_revision != IMAGE_REVISION or not agents:
         return status
-    committed = Counter(agent.committed_revision for agent in agents)
+    committed = Counter(pod.committed_revision for pod, _ in agents)
     revision, count = committed.most_common(1)[0]
     known = {IMAGE_REVISION, target.revision, *(entry.revision for entry in status.history)}
     if revision in known or 2 * count <= len(agents):
         return status
-    version = next((agent.version for agent in agents if agent.revision == revision), "")
+    version = next((agent.version for pod, agent in agents if pod.revision == revision), "")
     found = HistoryEntry(revision=revision, version=version, result=STABLE, time=format_time(now))
     return msgspec.structs.replace(
         status,
@@ -53,15 +68,47 @@ def recover_stable_revision(
     )
 
 
-def complete_previous_upgrade(
-    seen: Observation, status: HotUpgradeStatus, target: Target, now: datetime
+def _complete_previous_upgrade(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
 ) -> HotUpgradeStatus:
     """The spec may change at the moment when the last pod gets the revision before: that one is
     stable now."""
     previous = last_accepted(status)
     if previous.revision in (target.revision, status.stable_revision, status.rejected_revision):
         return status
-    if not is_stable(status, find_standings(seen, status, previous)):
+    if not is_stable(status, find_standings(wanted, status, previous)):
         return status
-    limit = seen.spec.revision_history_limit
+    limit = wanted.spec.revision_history_limit
     return history.became_stable(status, previous, format_time(now), limit)
+
+
+def _forget_other_image(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target
+) -> HotUpgradeStatus:
+    """Another image in a followed workload is like an edit of the spec: if the one that was rolled
+    back comes again, it is tried again."""
+    if not wanted.follows_workload or status.rejected_revision in ("", target.revision):
+        return status
+    known = entry(status, status.rejected_revision)
+    images = {container.image for container in wanted.seen.workload.containers}
+    if known is not None and not wanted.seen.workload.held and known.image in images:
+        return status  # a user ended the hold: pods run the rejected image
+    return msgspec.structs.replace(status, rejected_revision="", rejected_generation=0)
+
+
+def _retry_after_edit(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> HotUpgradeStatus:
+    """An edit of the spec may fix what stopped the upgrade, so what failed is tried once more."""
+    if wanted.seen.workload.token != status.rollout.token:
+        status = msgspec.structs.replace(status, rollout=Rollout())
+    if status.fallback_revision:
+        return status
+    with_failure = tuple(pod for pod in wanted.pods if pod.agent and is_failed(pod.agent))
+    failed = {
+        pod.uid
+        for pod, standing in find_standings(wanted, status, target, with_failure)
+        if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
+    }
+    if not failed:
+        return status
+    in_flight = [uid for uid in status.in_flight if uid not in failed]
+    return msgspec.structs.replace(status, attempt=status.attempt + 1, in_flight=in_flight)

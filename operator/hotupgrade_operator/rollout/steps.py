@@ -17,9 +17,9 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
 from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.analysis.metric_kinds import gates
 from hotupgrade_operator.kube.timestamps import EPOCH, format_time, seconds_since
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings, lacked_resources
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import waves
 from hotupgrade_operator.rollout.pod_counts import SERVING, has_weight, upgradable
 from hotupgrade_operator.rollout.stability import is_young
@@ -29,21 +29,21 @@ from hotupgrade_operator.traffic import weights
 
 
 def begin(
-    seen: Observation, status: HotUpgradeStatus, target: Target, now: datetime
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
 ) -> HotUpgradeStatus:
     """A new target is a new attempt, from the first step. Changed steps also start from the first,
     and pods that are further stay as they are."""
-    steps, time = _digest(seen.spec.strategy.steps), format_time(now)
+    steps, time = _digest(wanted.spec.strategy.steps), format_time(now)
     if status.update_revision == target.revision and status.steps_digest == steps:
         return status
     same = status.update_revision == target.revision
     is_first = not status.update_revision
-    back = status.going_back if same else not is_first and was_stable(seen, status, target)
+    back = status.going_back if same else not is_first and was_stable(wanted, status, target)
     skips = back and target.revision != status.stable_revision
     first = msgspec.structs.replace(
         status,
         steps_digest=steps,
-        current_step_index=len(seen.spec.strategy.steps) if skips else 0,
+        current_step_index=len(wanted.spec.strategy.steps) if skips else 0,
         step_started_at=time,
         first_wave_at="",
         window_started_at="",
@@ -65,22 +65,22 @@ def begin(
 
 
 def advance(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
     target: Target,
     standings: Standings,
     now: datetime,
 ) -> HotUpgradeStatus:
     """Goes past every step that is done. After the last one the rollback window starts."""
-    steps = seen.spec.strategy.steps
-    if not is_stepwise(seen.spec, status, target, standings):
+    steps = wanted.spec.strategy.steps
+    if not is_stepwise(wanted.spec, status, target, standings):
         return status
-    status = waves.with_first_wave(seen, status, standings, now)
+    status = waves.with_first_wave(wanted, status, standings, now)
     while True:
-        stage = current_stage(seen, status, target, standings)
+        stage = current_stage(wanted, status, target, standings)
         if status.current_step_index >= len(steps):
-            return _with_window(seen, status, stage, standings, now)
-        if not _is_done(steps[status.current_step_index], seen, status, stage, standings, now):
+            return _with_window(wanted, status, stage, standings, now)
+        if not _is_done(steps[status.current_step_index], wanted, status, stage, standings, now):
             return status
         status = go_to_step(status, status.current_step_index + 1, now)
 
@@ -92,11 +92,11 @@ def go_to_step(status: HotUpgradeStatus, index: int, now: datetime) -> HotUpgrad
     )
 
 
-def window_is_over(seen: Observation, status: HotUpgradeStatus, now: datetime) -> bool:
+def window_is_over(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> bool:
     """Whether the held pods can be promoted: time is up, and the analysis is Successful."""
     if status.window_started_at in ("", EPOCH):
         return status.window_started_at == EPOCH
-    window = seen.window_seconds
+    window = wanted.window_seconds
     successful = metric_status.result(status.analysis).phase is MetricPhase.SUCCESSFUL
     return successful and seconds_since(status.window_started_at, now) >= window
 
@@ -112,7 +112,7 @@ def _digest(steps: Sequence[Step]) -> str:
 
 def _is_done(
     step: Step,
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
     stage: Stage,
     standings: Standings,
@@ -123,16 +123,16 @@ def _is_done(
         return seconds is not None and seconds_since(status.step_started_at, now) >= seconds
     if step.analysis is not None:
         names = step.analysis.metrics
-        if not upgradable(seen, standings):
+        if not upgradable(wanted, standings):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
-            names = [name for name in names if name in gates(seen.spec)]
+            names = [name for name in names if name in gates(wanted.spec)]
         return metric_status.step_succeeded(names, status)
-    is_routed = step.set_weight is None or weights.has_weight(seen, stage.route)
-    return is_routed and _is_reached(seen, status, stage, standings)
+    is_routed = step.set_weight is None or weights.has_weight(wanted.seen, stage.route)
+    return is_routed and _is_reached(wanted, status, stage, standings)
 
 
 def _is_reached(
-    seen: Observation, status: HotUpgradeStatus, stage: Stage, standings: Standings
+    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings
 ) -> bool:
     """Whether as many pods as the stage asks for serve with its weight. Pods that were created
     since the upgrade began may be missing, as a large fleet always has some; but more than half of
@@ -144,13 +144,13 @@ def _is_reached(
             serving += 1
         elif is_young(status, pod):
             young.append((pod, standing))
-    pods = upgradable(seen, standings)
-    enough = max(pods - upgradable(seen, tuple(young)), pods // 2 + 1)
+    pods = upgradable(wanted, standings)
+    enough = max(pods - upgradable(wanted, tuple(young)), pods // 2 + 1)
     return serving >= min(stage.pods, enough)
 
 
 def _with_window(
-    seen: Observation,
+    wanted: Wanted,
     status: HotUpgradeStatus,
     stage: Stage,
     standings: Standings,
@@ -162,7 +162,7 @@ def _with_window(
         return status if serves else msgspec.structs.replace(status, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
-    reached = stage.pods and _is_reached(seen, status, stage, able)
-    if reached and weights.has_weight(seen, stage.route):
+    reached = stage.pods and _is_reached(wanted, status, stage, able)
+    if reached and weights.has_weight(wanted.seen, stage.route):
         return msgspec.structs.replace(status, window_started_at=format_time(now))
     return status

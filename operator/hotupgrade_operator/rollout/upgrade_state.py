@@ -4,14 +4,12 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import Desired
 from hotupgrade_operator.model.standing import Standings
 from hotupgrade_operator.model.standings import find_rollback_standings, find_standings
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import steps
 from hotupgrade_operator.rollout.decision import Decision, Goal
-from hotupgrade_operator.rollout.fallback import Fallback, find_fallback
-from hotupgrade_operator.rollout.remaining_obstacle import lacks_former_image
+from hotupgrade_operator.ways.rolling import Fallback, find_fallback, lacks_former_image
 
 
 @dataclass(frozen=True)
@@ -26,23 +24,23 @@ class UpgradeState:
 
 
 def advance_upgrade(
-    seen: Observation, status: HotUpgradeStatus, desired: Desired, decision: Decision, now: datetime
+    wanted: Wanted, status: HotUpgradeStatus, decision: Decision, now: datetime
 ) -> UpgradeState:
     goal, target = decision.goal, decision.target
     rollback = goal is Goal.ROLL_BACK
     if goal is not Goal.REFUSE and not decision.waits_for_rollout:
-        status = steps.begin(seen, status, target, now)
+        status = steps.begin(wanted, status, target, now)
     # In a new attempt, pods that failed in the last one can start again.
     if rollback:
-        standings = find_rollback_standings(seen, status)
+        standings = find_rollback_standings(wanted, status)
     else:
-        standings = find_standings(seen, status, target)
+        standings = find_standings(wanted, status, target)
     fallback = None
     # One pod that lacks the stable revision is no reason to replace all others. One whose
     # first image is gone is a reason: no pod with that image could restart.
-    cannot_restart = any(lacks_former_image(seen, pod) for pod in seen.pods)
-    if rollback or cannot_restart or desired.target.revision != status.stable_revision:
-        fallback = find_fallback(seen, status, target, standings, rollback, now)
+    cannot_restart = any(lacks_former_image(wanted, pod) for pod in wanted.pods)
+    if rollback or cannot_restart or wanted.target.revision != status.stable_revision:
+        fallback = find_fallback(wanted, status, target, standings, rollback, now)
     if goal is Goal.UPGRADE:
-        status = steps.advance(seen, status, target, standings, now)
+        status = steps.advance(wanted, status, target, standings, now)
     return UpgradeState(status, standings, fallback)

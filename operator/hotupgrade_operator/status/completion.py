@@ -4,16 +4,16 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import may_roll, pod_obstacles
 from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.readiness import none_is_ready
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.condition_content import ConditionContent, false
 from hotupgrade_operator.status.pod_problems import other_image, problem_of
 
 
-def is_complete(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> bool:
+def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
     """Whether every pod runs the target; without pods, whether the next pod will.
 
     Pods that start or end do not count: a new pod boots the stable version, and is upgraded later.
@@ -21,20 +21,20 @@ def is_complete(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> bool:
     """
     if not plan.standings:
         boots = after.fallback_revision or after.stable_revision
-        return is_scaled_to_zero(seen) and boots == plan.target.revision
-    if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(seen):
+        return is_scaled_to_zero(wanted) and boots == plan.target.revision
+    if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(wanted):
         return False
     if plan.target.revision != plan.status.stable_revision and none_is_ready(plan.standings):
         return False
     return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
 
 
-def replaces_pods(seen: Observation) -> bool:
+def replaces_pods(wanted: Wanted) -> bool:
     """Whether the followed image comes to new pods, in a normal rolling update."""
-    return seen.follows_workload and seen.workload.rolling
+    return wanted.follows_workload and wanted.seen.workload.rolling
 
 
-def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
+def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     """Why the upgrade cannot complete unless somebody changes the spec or the pods: no rolling
     update replaces the pods that are left. None if it can. A lack of memory does not count, because
     it may end at any time."""
@@ -43,15 +43,15 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
         return false(Reason.SUPERSEDED, f"{other_image(plan)}; {text}")
     if plan.fallback and plan.fallback.reason == Reason.ROLLOUT_UNDONE and plan.fallback.impossible:
         return false(Reason.ROLLOUT_UNDONE, plan.fallback.impossible)
-    hot_only = not may_roll(seen.spec)
+    hot_only = not may_roll(wanted.spec)
     stable = plan.target.revision == plan.status.stable_revision
     if not (hot_only or stable or (plan.fallback and plan.fallback.impossible)):
         return None
-    if _may_still_arrive(seen, plan):
+    if _may_still_arrive(wanted, plan):
         return None
     finished = (Standing.DONE, Standing.SUPERSEDED, Standing.ABSENT)
     left = tuple(each for each in plan.standings if each[1] not in finished)
-    obstacles = pod_obstacles(seen, left)
+    obstacles = pod_obstacles(wanted, left)
     if not left or any(
         pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM
         for pod, _ in left
@@ -69,9 +69,9 @@ def stall(seen: Observation, plan: Plan) -> ConditionContent | None:
     return false(obstacle.cause.value, text)
 
 
-def _may_still_arrive(seen: Observation, plan: Plan) -> bool:
+def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
     """Whether pods are being replaced, or one is new and its agent has not answered yet."""
-    if replaces_pods(seen) or (plan.fallback and not plan.fallback.impossible):
+    if replaces_pods(wanted) or (plan.fallback and not plan.fallback.impossible):
         return True
     unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
     return any(not pod.needs_replacement for pod in unreachable)

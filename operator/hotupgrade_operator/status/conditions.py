@@ -10,9 +10,9 @@ from hotupgrade_api.resource_status import (
 )
 from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import UNFETCHED, Standing, failed_hand_over
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.completion import stall
@@ -31,21 +31,21 @@ UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
 
 
 def conditions(
-    seen: Observation, after: HotUpgradeStatus, plan: Plan, complete: bool
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> dict[str, ConditionContent]:
     """By type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled.
     During a rollback both are True, so these tools wait for its end. Then they report a failure
     with the message of Stalled."""
-    rejected = rejected_entry(seen, after, plan)
-    ready = ready_condition(seen, after, plan, complete)
-    stuck = stall(seen, plan) is not None or (plan.overdue and not complete)
+    rejected = rejected_entry(wanted, after, plan)
+    ready = ready_condition(wanted, after, plan, complete)
+    stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
     waits = plan.refusal is not None and plan.refusal.temporary
     refused = plan.refusal is not None and not waits
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not (complete or stuck)
-    moving = (waits or changes_pods) and not is_scaled_to_zero(seen)
+    moving = (waits or changes_pods) and not is_scaled_to_zero(wanted)
     moving = moving or (after.inspecting and not stalled)
-    progress = progress_text(seen, after, plan)
+    progress = progress_text(wanted, after, plan)
     return {
         ConditionType.READY: ready,
         ConditionType.RECONCILING: true(ready.reason, progress)
@@ -55,7 +55,7 @@ def conditions(
         if stalled
         else false(Reason.NOT_STALLED),
         ConditionType.PROGRESSING: true(ready.reason) if moving else false(ready.reason),
-        ConditionType.PAUSED: _paused(seen, after, complete),
+        ConditionType.PAUSED: _paused(wanted, after, complete),
         ConditionType.AVAILABLE: true(Reason.PODS_READY)
         if after.ready_pods
         else false(Reason.NO_POD_READY),
@@ -82,8 +82,8 @@ def phase(plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Pha
     return Phase.UPGRADING if plan.standings else Phase.PENDING
 
 
-def _paused(seen: Observation, after: HotUpgradeStatus, complete: bool) -> ConditionContent:
-    if seen.spec.paused:
+def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> ConditionContent:
+    if wanted.spec.paused:
         return true(Reason.PAUSED_BY_SPEC, "spec.paused is true")
     if after.paused:
         return true(
@@ -97,7 +97,7 @@ def _paused(seen: Observation, after: HotUpgradeStatus, complete: bool) -> Condi
             Reason.ANALYSIS_ERROR if failed else Reason.ANALYSIS_INCONCLUSIVE,
             f"{analysis.message}; {text}",
         )
-    if not complete and step_waits(seen, after):
+    if not complete and step_waits(wanted, after):
         return true(Reason.PAUSE_STEP, "the current step waits for `promote`")
     return false(Reason.NOT_PAUSED)
 
@@ -109,7 +109,7 @@ def _verified(plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
     if plan.target.artifact is None:
         return unknown(Reason.NO_ARTIFACT)
     for pod, where in plan.standings:
-        progress = pod.agent.progress if pod.agent else None
+        progress = pod.progress
         if where is Standing.DONE:
             return true(Reason.DIGEST_MATCHES)
         started = where in (Standing.RUNNING, Standing.HELD)
@@ -128,10 +128,10 @@ def _hot_capable(plan: Plan) -> ConditionContent:
     return false(Reason.NOT_HOT_CAPABLE, first_of(len(incapable), *incapable[0]))
 
 
-def _incapable(pod: PodObservation) -> str | None:
+def _incapable(pod: AssessedPod) -> str | None:
     """Why the pod cannot be upgraded hot; None if it can, as far as known."""
-    if pod.agent is not None and not pod.agent.hot_capable:
-        return pod.agent.reason
+    if pod.agent is not None and not pod.hot_capable:
+        return pod.reason
     failed = failed_hand_over(pod)
     return failed.message if failed else None
 

@@ -3,15 +3,15 @@
 from hotupgrade_api.launcher_messages import ProcessState
 from hotupgrade_api.pod_connections import PodConnections
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 MAX_PODS = 20
 MAX_COUNT = 2**31 - 1  # a pod's numbers are untrusted, and must fit into the status
 
 
-def connections(seen: Observation, revision: str) -> list[PodConnections]:
+def connections(wanted: Wanted, revision: str) -> list[PodConnections]:
     """Of the pods whose last upgrade was to the revision, and that have something to report."""
-    found = [entry for pod in seen.pods if (entry := _of_pod(pod, revision)) is not None]
+    found = [entry for pod in wanted.pods if (entry := _of_pod(pod, revision)) is not None]
     return sorted(found, key=lambda e: (not e.cut, not e.probation, not e.old, e.pod))[:MAX_PODS]
 
 
@@ -27,7 +27,7 @@ def cut_message(before: HotUpgradeStatus, after: HotUpgradeStatus) -> str:
     )
 
 
-def _of_pod(pod: PodObservation, revision: str) -> PodConnections | None:
+def _of_pod(pod: AssessedPod, revision: str) -> PodConnections | None:
     progress, launcher = (pod.agent.progress, pod.agent.launcher) if pod.agent else (None, None)
     upgrade = launcher.upgrade if launcher else None
     if progress is None or launcher is None or upgrade is None:

@@ -5,15 +5,13 @@ from datetime import datetime
 
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.standing import Standing, reported
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.telemetry.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 
 
-def hot_upgrade_metrics(
-    seen: Observation, plan: Plan, after: HotUpgradeStatus
-) -> HotUpgradeMetrics:
+def hot_upgrade_metrics(wanted: Wanted, plan: Plan, after: HotUpgradeStatus) -> HotUpgradeMetrics:
     """Every value of a label has a series, with 0 if nothing has it: rate() and increase() miss the
     first event of a series that begins with it."""
     standings = Counter(reported(pod, found) for pod, found in plan.standings)
@@ -22,7 +20,7 @@ def hot_upgrade_metrics(
         phase=after.phase,
         conditions=tuple(ConditionState(c.type, c.status, c.reason) for c in after.conditions),
         pods={found.value: standings[found] for found in Standing},
-        revisions=_revisions(seen),
+        revisions=_revisions(wanted),
         weights={
             "stable": after.weights.stable / 100,
             "update": after.weights.update / 100,
@@ -34,13 +32,13 @@ def hot_upgrade_metrics(
     )
 
 
-def _revisions(seen: Observation) -> int:
+def _revisions(wanted: Wanted) -> int:
     """How many revisions the pods run. The revision label counts for a pod whose agent does not
     respond."""
     return len(
         {
             pod.agent.revision if pod.agent else pod.revision_label or IMAGE_REVISION
-            for pod in seen.pods
+            for pod in wanted.pods
             if pod.started and not pod.terminating
         }
     )

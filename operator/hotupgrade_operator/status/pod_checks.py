@@ -3,47 +3,48 @@
 from collections.abc import Callable, Iterator, Sequence
 
 from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Handoff, HandoffResources
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.delivery.lifecycle import unhonoured_in_pod
 from hotupgrade_operator.delivery.pods import missing_twin
 from hotupgrade_operator.model.memory_headroom import mebibytes
-from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.second_process import can_enlarge, why_not_enlarged
 from hotupgrade_operator.model.standing import Standing, failed_hand_over, lacked_resources
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.own_servers import old_version_may_answer
 
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
 
-Problem = tuple[PodObservation, PreflightLevel, str]
+Problem = tuple[AssessedPod, PreflightLevel, str]
 
 
-def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
+def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
     present = [(pod, where) for pod, where in plan.standings if where is not Standing.ABSENT]
     if not present:
         return
     pods = [pod for pod, _ in present]
     waiting = [pod for pod, where in present if where is Standing.WAITING]
     yield from _findings(
-        PreflightCheck.PODS_CAPABLE, "every pod can be upgraded hot", _incapable(pods, seen.spec)
+        PreflightCheck.PODS_CAPABLE, "every pod can be upgraded hot", _incapable(pods, wanted.spec)
     )
-    if seen.whole_image:
+    if wanted.scope is OciScope.IMAGE:
         missing = ((pod, BLOCK, why) for pod in pods if (why := missing_twin(pod)))
         yield from _findings(PreflightCheck.TWIN, "every pod has a twin", missing)
-    handoff = seen.spec.handoff
+    handoff = wanted.spec.handoff
     if handoff.resources is HandoffResources.RESIZE and any(map(_keeps_memory, pods)):
         yield from _findings(PreflightCheck.MEMORY_RETURNED, "", _warnings(pods, _keeps_memory))
     if handoff.resources is not HandoffResources.IGNORE:
         text = "every memory limit leaves room for a second process"
         yield from _findings(PreflightCheck.MEMORY_HEADROOM, text, _short_of_memory(pods, handoff))
-    if plan.target.artifact is not None and waiting and not seen.whole_image:
+    if plan.target.artifact is not None and waiting and wanted.scope is not OciScope.IMAGE:
         limit = plan.target.artifact.size_limit_bytes
         text = "every store has room for the artifact"
         yield from _findings(PreflightCheck.STORE_ROOM, text, _short_of_store_room(waiting, limit))
-    if not seen.spec.health.kind:
+    if not wanted.spec.health.kind:
         text = "the agent can send the readiness probe to the new process"
         yield from _findings(
             PreflightCheck.DARK_PROBE, text, _warnings(pods, lambda pod: pod.probe_note)
@@ -65,7 +66,7 @@ def pod_findings(seen: Observation, plan: Plan) -> Iterator[PreflightFinding]:
 
 def _findings(check: str, passed: str, problems: Iterator[Problem]) -> Iterator[PreflightFinding]:
     """One finding for each level: it names the first pod, and counts the others."""
-    by_level: dict[PreflightLevel, list[tuple[PodObservation, str]]] = {}
+    by_level: dict[PreflightLevel, list[tuple[AssessedPod, str]]] = {}
     for pod, level, why in problems:
         by_level.setdefault(level, []).append((pod, why))
     for level, pods in by_level.items():
@@ -77,17 +78,17 @@ def _findings(check: str, passed: str, problems: Iterator[Problem]) -> Iterator[
         yield PreflightFinding(check=check, level=PASSED.value, message=passed)
 
 
-def _incapable(pods: Sequence[PodObservation], spec: HotUpgradeSpec) -> Iterator[Problem]:
+def _incapable(pods: Sequence[AssessedPod], spec: HotUpgradeSpec) -> Iterator[Problem]:
     for pod in pods:
         if not pod.injected:
             text = "it has no launcher: replace the pod (kubectl rollout restart)"
-            yield pod, BLOCK, pod.refused or pod.outdated or text
+            yield pod, BLOCK, pod.outdated or pod.refused or text
         elif pod.agent is None:
             yield pod, WARN, pod.agent_error or "the operator has not called its agent yet"
         elif pod.agent.launcher is None:
-            yield pod, WARN, pod.agent.reason or "its launcher does not respond"
-        elif not pod.agent.hot_capable:
-            yield pod, BLOCK, pod.agent.reason
+            yield pod, WARN, pod.reason or "its launcher does not respond"
+        elif not pod.hot_capable:
+            yield pod, BLOCK, pod.reason
         elif why := unhonoured_in_pod(spec, pod):
             yield pod, BLOCK, why.removeprefix(f"{pod.name}: ")
         elif (last := failed_hand_over(pod)) is not None:
@@ -96,7 +97,7 @@ def _incapable(pods: Sequence[PodObservation], spec: HotUpgradeSpec) -> Iterator
             yield pod, WARN, f"the last upgrade did not start: {last.message}"
 
 
-def _short_of_memory(pods: Sequence[PodObservation], handoff: Handoff) -> Iterator[Problem]:
+def _short_of_memory(pods: Sequence[AssessedPod], handoff: Handoff) -> Iterator[Problem]:
     for pod in pods:
         room = pod.headroom
         if room is not None and (room.lacks or room.tight):
@@ -111,7 +112,7 @@ def _short_of_memory(pods: Sequence[PodObservation], handoff: Handoff) -> Iterat
             yield pod, WARN, f"the last upgrade did not start: {last.message}"
 
 
-def _keeps_memory(pod: PodObservation) -> str:
+def _keeps_memory(pod: AssessedPod) -> str:
     if pod.enlargement is not None or not pod.resize_error:
         return ""
     return (
@@ -120,7 +121,7 @@ def _keeps_memory(pod: PodObservation) -> str:
     )
 
 
-def _short_of_store_room(pods: Sequence[PodObservation], limit: int) -> Iterator[Problem]:
+def _short_of_store_room(pods: Sequence[AssessedPod], limit: int) -> Iterator[Problem]:
     for pod in pods:
         room = pod.agent.store_room_bytes if pod.agent else None
         if room is not None and room < limit:
@@ -132,14 +133,14 @@ def _short_of_store_room(pods: Sequence[PodObservation], limit: int) -> Iterator
             )
 
 
-def _own_servers(pods: Sequence[PodObservation], handoff: Handoff) -> Iterator[Problem]:
+def _own_servers(pods: Sequence[AssessedPod], handoff: Handoff) -> Iterator[Problem]:
     for pod in pods:
-        launcher = pod.agent.launcher if pod.agent else None
+        launcher = pod.launcher
         if launcher is not None and (found := old_version_may_answer(launcher, handoff)):
             yield pod, *found
 
 
 def _warnings(
-    pods: Sequence[PodObservation], warning_of: Callable[[PodObservation], str]
+    pods: Sequence[AssessedPod], warning_of: Callable[[AssessedPod], str]
 ) -> Iterator[Problem]:
     return ((pod, WARN, text) for pod in pods if pod.injected and (text := warning_of(pod)))

@@ -1,8 +1,8 @@
 """Which pods have a problem, and what it is."""
 
 from hotupgrade_api.resource_status import FailedPod
-from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.standing import Standing, reported
+from hotupgrade_operator.model.wanted import AssessedPod
 from hotupgrade_operator.rollout.plan import Plan
 
 PROBLEMS = (
@@ -22,7 +22,7 @@ def failed_pods(plan: Plan) -> list[FailedPod]:
     ]
 
 
-def with_standing(plan: Plan, *standings: Standing) -> list[tuple[PodObservation, Standing]]:
+def with_standing(plan: Plan, *standings: Standing) -> list[tuple[AssessedPod, Standing]]:
     """The pods with one of these standings, as the status reports them."""
     return [
         (pod, found)
@@ -31,12 +31,12 @@ def with_standing(plan: Plan, *standings: Standing) -> list[tuple[PodObservation
     ]
 
 
-def problem_of(pod: PodObservation, where: Standing) -> str:
+def problem_of(pod: AssessedPod, where: Standing) -> str:
     agent = pod.agent
     if where is Standing.NOT_INJECTED:
         return (
-            pod.refused
-            or pod.outdated
+            pod.outdated
+            or pod.refused
             or "the pod has no launcher: it was created before the HotUpgrade, or while the "
             "operator's webhook did not respond; replace the pod (kubectl rollout restart)"
         )
@@ -44,7 +44,7 @@ def problem_of(pod: PodObservation, where: Standing) -> str:
         return pod.agent_error
     if where is Standing.FAILED and agent.progress:
         return agent.progress.message
-    return agent.superseded or agent.reason
+    return agent.superseded or pod.reason
 
 
 def other_image(plan: Plan) -> str:
@@ -59,13 +59,13 @@ def other_image(plan: Plan) -> str:
     return ""
 
 
-def first_of(count: int, pod: PodObservation, message: str) -> str:
+def first_of(count: int, pod: AssessedPod, message: str) -> str:
     """The message of the first pod, with the number of pods that have the same problem."""
     return f"{count} pods, {pod.name}: {message}" if count > 1 else f"{pod.name}: {message}"
 
 
-def _reason(pod: PodObservation, where: Standing) -> str:
-    progress = pod.agent.progress if pod.agent else None
+def _reason(pod: AssessedPod, where: Standing) -> str:
+    progress = pod.progress
     if where is Standing.FAILED and progress and progress.reason:
         return progress.reason.value
     return where.value

@@ -11,8 +11,8 @@ from hotupgrade_operator.delivery.table import delivery_of_next_release, facts_o
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_process import uses_signal_of_image
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.pod_checks import BLOCK, PASSED, WARN, pod_findings
@@ -22,18 +22,18 @@ MAX_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
 MAX_FINDINGS = 20
 
 
-def preflight(seen: Observation, plan: Plan) -> list[PreflightFinding]:
+def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     """The most serious findings first. While the spec stays, a finding of the same pods keeps its
     message: the figures in it change all the time, and each change would be a write."""
     if plan.goal is Goal.REFUSE:  # nothing else was observed
-        return [finding for finding in _routes(seen) if finding.level == BLOCK]
-    findings = [*pod_findings(seen, plan), *_network(plan), *_routes(seen)]
-    findings += _autoscalers(seen)
-    findings += template_findings(facts_of(seen), delivery_of_next_release(seen))
-    findings += _stop_signal(seen)
+        return [finding for finding in _routes(wanted) if finding.level == BLOCK]
+    findings = [*pod_findings(wanted, plan), *_network(plan), *_routes(wanted)]
+    findings += _autoscalers(wanted)
+    findings += template_findings(facts_of(wanted), delivery_of_next_release(wanted))
+    findings += _stop_signal(wanted)
     findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
-    same_spec = seen.status.observed_generation == seen.generation
-    old = seen.status.preflight if same_spec else []
+    same_spec = wanted.seen.status.observed_generation == wanted.seen.generation
+    old = wanted.seen.status.preflight if same_spec else []
     before = {_key(finding): finding for finding in old if finding.pod}
     return [before.get(_key(finding), finding) for finding in findings[:MAX_FINDINGS]]
 
@@ -71,17 +71,19 @@ def _network(plan: Plan) -> Iterator[PreflightFinding]:
     )
 
 
-def _routes(seen: Observation) -> Iterator[PreflightFinding]:
-    if seen.refusal is not None:
-        if seen.refusal.reason == Reason.ROUTE_NOT_FOUND:
-            yield route_finding(seen.refusal.message)
-    elif seen.spec.traffic_routing is not None:
+def _routes(wanted: Wanted) -> Iterator[PreflightFinding]:
+    if wanted.refusal is not None:
+        if wanted.refusal.reason == Reason.ROUTE_NOT_FOUND:
+            yield route_finding(wanted.refusal.message)
+    elif wanted.spec.traffic_routing is not None:
         yield route_finding("")
 
 
-def _stop_signal(seen: Observation) -> Iterator[PreflightFinding]:
+def _stop_signal(wanted: Wanted) -> Iterator[PreflightFinding]:
     """A chart that follows images also lets the operator inspect them."""
-    if not (seen.images.enabled or seen.can_follow) and uses_signal_of_image(seen):
+    if not (wanted.images.enabled or wanted.seen.can_follow) and uses_signal_of_image(
+        wanted.image_facts
+    ):
         text = (
             "the old process gets SIGTERM, whatever the image's STOPSIGNAL is: set "
             "spec.handoff.stopSignal, or install the chart with images.enabled: true"
@@ -89,13 +91,13 @@ def _stop_signal(seen: Observation) -> Iterator[PreflightFinding]:
         yield PreflightFinding(check=PreflightCheck.STOP_SIGNAL, level=WARN.value, message=text)
 
 
-def _autoscalers(seen: Observation) -> list[PreflightFinding]:
+def _autoscalers(wanted: Wanted) -> list[PreflightFinding]:
     """Only warns: upgrades do not wait until autoscalers are held."""
-    if seen.spec.autoscaling.mode is not AutoscalingMode.HOLD:
+    if wanted.spec.autoscaling.mode is not AutoscalingMode.HOLD:
         return []
     found = [
         PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=problem)
-        for problem in _autoscaler_problems(seen)
+        for problem in _autoscaler_problems(wanted)
     ]
     if found:
         return found
@@ -103,8 +105,8 @@ def _autoscalers(seen: Observation) -> list[PreflightFinding]:
     return [PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=PASSED.value, message=text)]
 
 
-def _autoscaler_problems(seen: Observation) -> Iterator[str]:
-    view, ref = seen.autoscalers, seen.spec.workload_ref
+def _autoscaler_problems(wanted: Wanted) -> Iterator[str]:
+    view, ref = wanted.seen.autoscalers, wanted.spec.workload_ref
     if view.problem:
         yield f"{view.problem}; they are not held during upgrades"
     elif not any(each.scales for each in view.found):

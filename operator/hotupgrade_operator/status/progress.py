@@ -5,23 +5,23 @@ import msgspec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.analysis import metric_status
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
 
 
-def progress_text(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> str:
+def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
     target = version_name(plan.target.revision, plan.target.version, after)
     pods = f"{after.updated_pods} of {after.pods} pods run {target}"
     if after.stable_revision == after.update_revision:
         return pods
     if restart_of(plan.target.revision) and after.restart.cause:
         pods += f"; a restart for {after.restart.cause}"
-    return pods + _step(seen, after) + _analysis(after)
+    return pods + _step(wanted, after) + _analysis(after)
 
 
-def _step(seen: Observation, after: HotUpgradeStatus) -> str:
-    steps, index = seen.spec.strategy.steps, after.current_step_index
+def _step(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    steps, index = wanted.spec.strategy.steps, after.current_step_index
     if after.going_back:
         return "; it was stable before, so all pods get it at once"
     if not steps:

@@ -14,6 +14,7 @@ from hotupgrade_operator.model.revisions import entry, is_rejected
 from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.completion import replaces_pods, stall
@@ -27,38 +28,38 @@ NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureRea
 
 
 def ready_condition(
-    seen: Observation, after: HotUpgradeStatus, plan: Plan, complete: bool
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> ConditionContent:
-    progress = progress_text(seen, after, plan)
-    if (rejected := rejected_entry(seen, after, plan)) is not None:
-        return false(rejected.reason, _rolled_back(seen, rejected, after, plan, progress))
-    if plan.refusal is not None and _waits_for_first_pod(seen, plan):
-        missing = _creation_failed(seen, progress) or _no_pods(seen)
+    progress = progress_text(wanted, after, plan)
+    if (rejected := rejected_entry(wanted, after, plan)) is not None:
+        return false(rejected.reason, _rolled_back(wanted, rejected, after, plan, progress))
+    if plan.refusal is not None and _waits_for_first_pod(wanted, plan):
+        missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
         return false(missing.reason, f"{missing.message}; {plan.refusal.message}")
     if plan.refusal is not None:
         return false(plan.refusal.reason, plan.refusal.message)
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
-    if arrived and plan.standings and not after.ready_pods and not replaces_pods(seen):
+    if arrived and plan.standings and not after.ready_pods and not replaces_pods(wanted):
         return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
     if complete:
-        return _waits_for_image(seen, progress) or true(
-            _complete_reason(plan), progress + _brought(seen, plan)
+        return _waits_for_image(wanted, progress) or true(
+            _complete_reason(plan), progress + _brought(wanted, plan)
         )
     if plan.fallback is not None and not plan.fallback.impossible:
         text = f"{progress}; a rolling update replaces the pods: {plan.fallback.message}"
         return false(Reason.ROLLING_OUT, text)
-    if (stalled := stall(seen, plan)) is not None:
+    if (stalled := stall(wanted, plan)) is not None:
         return false(stalled.reason, f"{progress}; {stalled.message}")
-    if (failed := _creation_failed(seen, progress)) is not None:
+    if (failed := _creation_failed(wanted.seen, progress)) is not None:
         return failed
-    if replaces_pods(seen):
+    if replaces_pods(wanted):
         text = "the workload is rolling out its image: its controller replaces the pods"
-        why = _brought(seen, plan) if seen.image.refused else ""
+        why = _brought(wanted, plan) if wanted.image.refused else ""
         return false(Reason.WORKLOAD_ROLLING, text + why)
     if plan.waits_for_rollout:
         text = "the workload is rolling out another image; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
-    if _waits_for_memory(seen, plan):
+    if _waits_for_memory(wanted, plan):
         findings = [
             finding
             for finding in after.preflight
@@ -66,44 +67,44 @@ def ready_condition(
         ]
         return false(Reason.PREFLIGHT, f"{progress}; {most_serious(findings)[2]}")
     if plan.overdue:
-        deadline = seen.spec.progress_deadline_seconds
+        deadline = wanted.spec.progress_deadline_seconds
         return false(Reason.PROGRESS_DEADLINE_EXCEEDED, f"no progress for {deadline} s; {progress}")
-    return _in_progress(seen, after, plan, progress)
+    return _in_progress(wanted, after, plan, progress)
 
 
-def rejected_entry(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> HistoryEntry | None:
+def rejected_entry(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> HistoryEntry | None:
     """The history entry of the plan's revision, if it is rejected."""
-    if _waits_for_first_pod(seen, plan):
+    if _waits_for_first_pod(wanted, plan):
         return None  # the spec has changed since, and no pod is left to roll back
     if not is_rejected(after, after.rejected_revision, plan.generation):
         return None
     known = entry(after, after.rejected_revision)
     # A pipeline that waits for the next followed image must not fail because of the one before.
-    is_over = known is not None and seen.followed_image not in ("", known.image)
+    is_over = known is not None and wanted.followed_image not in ("", known.image)
     return None if is_over and plan.refusal is not None else known
 
 
-def step_waits(seen: Observation, after: HotUpgradeStatus) -> bool:
+def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     """Whether the current step waits until somebody promotes the upgrade."""
-    steps, index = seen.spec.strategy.steps, after.current_step_index
+    steps, index = wanted.spec.strategy.steps, after.current_step_index
     if index >= len(steps) or after.stable_revision == after.update_revision:
         return False
     pause = steps[index].pause
     return pause is not None and pause.duration_seconds is None
 
 
-def _waits_for_first_pod(seen: Observation, plan: Plan) -> bool:
+def _waits_for_first_pod(wanted: Wanted, plan: Plan) -> bool:
     """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
     waits for the check may be the one that would create the pods."""
-    return plan.refusal is not None and plan.refusal.temporary and not seen.pods
+    return plan.refusal is not None and plan.refusal.temporary and not wanted.pods
 
 
-def _waits_for_image(seen: Observation, progress: str) -> ConditionContent | None:
-    if moved_tag(seen):
+def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
+    if moved_tag(wanted.image_facts):
         text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
-        return false(Reason.ROLLING_OUT, f"the tag of {seen.template_image} has moved: {text}")
+        return false(Reason.ROLLING_OUT, f"the tag of {wanted.app.image} has moved: {text}")
     text = f"{progress}; a pod reports the command and the stop signal of the image"
-    return false(Reason.RESOLVING_IMAGE, text) if seen.images.is_busy else None
+    return false(Reason.RESOLVING_IMAGE, text) if wanted.images.is_busy else None
 
 
 def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:
@@ -113,20 +114,21 @@ def _creation_failed(seen: Observation, progress: str) -> ConditionContent | Non
 
 
 def _rolled_back(
-    seen: Observation, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
+    wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
 ) -> str:
     name = version_name(rejected.revision, rejected.version, after)
     text = f"version {name} was rolled back: {rejected.message}; {progress}"
     if rejected.reason in NOT_STARTED and after.failure_log.lines and plan.rejection is None:
         text += f"; {LAST_LINE}{after.failure_log.lines[-1]}"
     if restart_of(rejected.revision):
-        text += _configuration_stays(seen, after)
-    elif seen.workload.held:
+        text += _configuration_stays(wanted, after)
+    elif wanted.seen.workload.held:
         text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
-    elif seen.follows_workload and plan.refusal is None:
+    elif wanted.follows_workload and plan.refusal is None:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
-    if rejected.reason in NOT_STARTED and may_roll(seen.spec):
+    if rejected.reason in NOT_STARTED and may_roll(wanted.spec):
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
+        seen = wanted.seen
         command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
         text += (
             f"; if it only fails beside the old process, roll this and later releases: {command}"
@@ -140,12 +142,12 @@ def _rolled_back(
     return text
 
 
-def _configuration_stays(seen: Observation, after: HotUpgradeStatus) -> str:
+def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
     """After a restart that was rolled back."""
     text = f"; the restart was for {after.restart.cause}" if after.restart.cause else ""
-    if seen.workload.held:
+    if wanted.seen.workload.held:
         text += "; the workload's rollout is held, and new pods get the template from before it"
-    if seen.app.objects:
+    if wanted.app.objects:
         text += (
             "; the old processes serve on, but their mounted files are the new ones, and a new pod "
             "or a restarted container starts with the new ConfigMaps and Secrets: mend or "
@@ -154,14 +156,14 @@ def _configuration_stays(seen: Observation, after: HotUpgradeStatus) -> str:
     return text
 
 
-def _brought(seen: Observation, plan: Plan) -> str:
+def _brought(wanted: Wanted, plan: Plan) -> str:
     """How the followed image came to the pods."""
-    image = seen.image
-    if seen.follows_workload and image.refused:
+    image = wanted.image
+    if wanted.follows_workload and image.refused:
         return f"; {image.ref} could not come hot: {image.refused}"
     if not plan.target.image or plan.target.image != image.ref:
         return ""
-    hot = any(pod.committed_revision == plan.target.revision for pod in seen.pods)
+    hot = any(pod.committed_revision == plan.target.revision for pod in wanted.pods)
     return f"; a hot upgrade brought {image.path or 'the whole image'}" if hot else ""
 
 
@@ -171,30 +173,30 @@ def _complete_reason(plan: Plan) -> str:
     return Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
 
 
-def _waits_for_memory(seen: Observation, plan: Plan) -> bool:
+def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:
     """Whether every pod that is not upgraded yet lacks memory for a second process."""
     if plan.goal is not Goal.UPGRADE or plan.count(Standing.RUNNING):
         return False
     waiting = [pod for pod, where in plan.standings if where is Standing.WAITING]
-    short = [second_process.is_short(pod, seen.spec.handoff) for pod in waiting]
+    short = [second_process.is_short(pod, wanted.spec.handoff) for pod in waiting]
     return bool(short) and all(short)
 
 
 def _in_progress(
-    seen: Observation, after: HotUpgradeStatus, plan: Plan, progress: str
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
 ) -> ConditionContent:
     """What an upgrade without problems waits for."""
-    if plan.goal is Goal.WAIT or step_waits(seen, after):
+    if plan.goal is Goal.WAIT or step_waits(wanted, after):
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
-    return false(Reason.UPGRADING, progress) if plan.standings else _no_pods(seen)
+    return false(Reason.UPGRADING, progress) if plan.standings else _no_pods(wanted)
 
 
-def _no_pods(seen: Observation) -> ConditionContent:
-    if is_scaled_to_zero(seen):
+def _no_pods(wanted: Wanted) -> ConditionContent:
+    if is_scaled_to_zero(wanted):
         text = "the workload has no replicas; the upgrade begins with its next pods"
         return false(Reason.SCALED_TO_ZERO, text)
-    ref, label = seen.spec.workload_ref, f"{LABEL_NAME}: {seen.name}"
+    ref, label = wanted.spec.workload_ref, f"{LABEL_NAME}: {wanted.seen.name}"
     text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
     return false(Reason.NO_PODS, text)

@@ -24,7 +24,7 @@ from hotupgrade_operator.model.revisions import Target, last_accepted
 from hotupgrade_operator.model.scaled_to_zero import boots_new_revision, is_scaled_to_zero
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.upgrade_records import running
-from hotupgrade_operator.rollout import repeated_rollout
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.pod_counts import pods_in_flight, updated
@@ -40,35 +40,36 @@ from hotupgrade_operator.status.preflight import preflight
 from hotupgrade_operator.status.shares import weights, with_wait
 from hotupgrade_operator.status.upgrade_facts import image_version
 from hotupgrade_operator.status.upgrades import with_upgrades
-from hotupgrade_operator.validation.accepted_spec import encode_spec
+from hotupgrade_operator.wanted.spec import encode_spec
+from hotupgrade_operator.ways import rolling
 
 MAX_FAILED_PODS = 20
 MAX_IN_FLIGHT = 500
 
 
-def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
-    before, time = seen.status, format_time(now)
+def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
+    before, time = wanted.seen.status, format_time(now)
     after = msgspec.structs.replace(
         plan.status,
-        observed_generation=seen.generation,
-        pods=sum(1 for p in seen.pods if not p.is_ending),
+        observed_generation=wanted.seen.generation,
+        pods=sum(1 for p in wanted.pods if not p.is_ending),
         updated_pods=updated(plan.standings),
-        ready_pods=sum(1 for p in seen.pods if p.ready and not p.is_ending),
-        accepted_generation=before.accepted_generation if plan.refusal else seen.generation,
-        accepted_spec=before.accepted_spec if plan.refusal else encode_spec(seen.spec),
+        ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
+        accepted_generation=before.accepted_generation if plan.refusal else wanted.seen.generation,
+        accepted_spec=before.accepted_spec if plan.refusal else encode_spec(wanted.spec),
         update_version=_update_version(before, plan),
-        image=seen.image,
-        image_configs=list(seen.images.configs),
-        image_command=seen.images.image_command,
-        inspecting=seen.images.is_busy,
-        image_version=image_version(seen),
+        image=wanted.image,
+        image_configs=list(wanted.images.configs),
+        image_command=wanted.images.image_command,
+        inspecting=wanted.images.is_busy,
+        image_version=image_version(wanted),
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
-        connections=connections(seen, plan.target.revision),
-        preflight=preflight(seen, plan),
+        connections=connections(wanted, plan.target.revision),
+        preflight=preflight(wanted, plan),
         weights=weights(plan),
-        fallback_revision=_fallback_revision(seen, plan),
+        fallback_revision=_fallback_revision(wanted, plan),
         rolled_token=plan.fallback.token if plan.fallback and plan.fallback.rolled else "",
-        rollout=_rollout(seen, plan, now),
+        rollout=_rollout(wanted.seen, plan, now),
         fallback_pods=plan.count(Standing.DONE) if plan.fallback else 0,
         in_flight=_in_flight(plan),
     )
@@ -79,45 +80,47 @@ def render(seen: Observation, plan: Plan, now: datetime) -> HotUpgradeStatus:
         after = history.rejected(after, cause.revision, plan.generation, noted)
     begun = plan.goal in (Goal.UPGRADE, Goal.WAIT) and not plan.waits_for_rollout
     if begun and before.stable_revision != plan.target.revision:
-        after = history.tried(after, plan.target, time, seen.spec.revision_history_limit)
+        after = history.tried(after, plan.target, time, wanted.spec.revision_history_limit)
     if plan.goal in (Goal.UPGRADE, Goal.WAIT):
         after = history.renamed(after, plan.target)
-    complete = is_complete(seen, after, plan)
-    idle = complete or is_scaled_to_zero(seen)
+    complete = is_complete(wanted, after, plan)
+    idle = complete or is_scaled_to_zero(wanted)
     moving = plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not idle
     after = msgspec.structs.replace(
         after, progressed_at=_progressed_at(before, after, time, moving)
     )
     if plan.goal is not Goal.ROLL_BACK and not plan.fallback and is_stable(after, plan.standings):
         target = _with_base_digest(plan)
-        after = history.became_stable(after, target, time, seen.spec.revision_history_limit)
+        after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
         after = msgspec.structs.replace(after, fallback_revision="")  # new pods boot the stable one
-    after = with_wait(seen, _with_stable_version(seen, after, plan, complete), plan, now)
-    after = _with_followed_tag(seen, with_upgrades(seen, plan, after, complete, time))
-    contents = conditions(seen, after, plan, complete)
+    after = with_wait(wanted, _with_stable_version(wanted, after, plan, complete), plan, now)
+    after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
+    contents = conditions(wanted, after, plan, complete)
     after = msgspec.structs.replace(
         after,
-        conditions=[_condition(before, c, contents[c], seen.generation, time) for c in contents],
+        conditions=[
+            _condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
+        ],
         phase=phase(plan, contents, complete).value,
         stable_name=_stable_name(after),
-        wanted_name=_wanted_name(seen, after),
+        wanted_name=_wanted_name(wanted, after),
     )
     return with_plain_messages(after)
 
 
 def _with_stable_version(
-    seen: Observation, status: HotUpgradeStatus, plan: Plan, complete: bool
+    wanted: Wanted, status: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> HotUpgradeStatus:
     arrived = complete and status.stable_revision == plan.target.revision
     status = msgspec.structs.replace(status, going_back=status.going_back and not arrived)
-    return with_stable_image(seen, status, upgraded=arrived and plan.goal is Goal.UPGRADE)
+    return with_stable_image(wanted, status, upgraded=arrived and plan.goal is Goal.UPGRADE)
 
 
-def _with_followed_tag(seen: Observation, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def _with_followed_tag(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
     """A pipeline may wait for stableVersion, whether the image comes hot or with new pods."""
     if program_of(status.stable_revision) != IMAGE_REVISION:
         return status
-    known = running(status.upgrades) if seen.follows_workload else None
+    known = running(status.upgrades) if wanted.follows_workload else None
     return msgspec.structs.replace(status, stable_version=known.version if known else "")
 
 
@@ -131,13 +134,13 @@ def _stable_name(status: HotUpgradeStatus) -> str:
     return status.image_version or before or IMAGE_REVISION
 
 
-def _wanted_name(seen: Observation, status: HotUpgradeStatus) -> str:
+def _wanted_name(wanted: Wanted, status: HotUpgradeStatus) -> str:
     """While the spec is invalid, that of the last accepted one."""
-    if seen.refusal is None:
-        artifact, own = seen.spec.artifact, tag_of(seen.template_image) or status.image_version
+    if wanted.refusal is None:
+        artifact, own = wanted.spec.artifact, tag_of(wanted.app.image) or status.image_version
         return (artifact.version if artifact else own) or revision_of(artifact)
     accepted = last_accepted(status)
-    return one_line(seen.unresolved_name) or accepted.version or accepted.revision
+    return one_line(wanted.unresolved_name) or accepted.version or accepted.revision
 
 
 def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) -> list[FailedPod]:
@@ -176,15 +179,15 @@ def _progressed_at(
     return after.progressed_at if unchanged else time
 
 
-def _fallback_revision(seen: Observation, plan: Plan) -> str:
+def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
     """The revision that new pods boot during a rolling update, or while the workload has no pods.
     Empty if they boot the stable one. It is written before the rolling update starts, so that every
     new pod finds it."""
-    before = seen.status
+    before = wanted.seen.status
     if plan.goal is Goal.REFUSE:
         return before.fallback_revision
     target, fallback = plan.target.revision, plan.fallback
-    if plan.goal is Goal.UPGRADE and boots_new_revision(seen):
+    if plan.goal is Goal.UPGRADE and boots_new_revision(wanted):
         return "" if target == before.stable_revision else target
     if plan.goal is Goal.ROLL_BACK or target == before.stable_revision:
         return ""
@@ -198,8 +201,8 @@ def _rollout(seen: Observation, plan: Plan, now: datetime) -> Rollout:
     """Includes the rolling update that begins now, because the status is written before it."""
     for action in plan.actions:
         if isinstance(action, StartRollingUpdate):
-            return repeated_rollout.started(seen.workload, seen.status.rollout, action.token, now)
-    return repeated_rollout.current(seen.workload, seen.status.rollout, seen.status.rollout.token)
+            return rolling.started(seen.workload, seen.status.rollout, action.token, now)
+    return rolling.current(seen.workload, seen.status.rollout, seen.status.rollout.token)
 
 
 def _with_base_digest(plan: Plan) -> Target:

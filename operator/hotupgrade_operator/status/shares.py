@@ -8,8 +8,8 @@ import msgspec
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Weights
 from hotupgrade_operator.kube.timestamps import format_time, seconds_since
-from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.waves import first_wave_left
@@ -35,16 +35,16 @@ def weights(plan: Plan) -> Weights:
 
 
 def with_wait(
-    seen: Observation, after: HotUpgradeStatus, plan: Plan, now: datetime
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime
 ) -> HotUpgradeStatus:
     """Sets when the present wait ends: a timed pause, the first wave or the rollback window."""
-    end = _end_of_wait(seen, after, plan, now)
+    end = _end_of_wait(wanted, after, plan, now)
     left = max(0.0, -seconds_since(end, now))
     rounded = math.ceil(left / ROUND_SECONDS) * ROUND_SECONDS
     return msgspec.structs.replace(after, wait_ends_at=end, remaining_seconds=rounded)
 
 
-def _share(pod: PodObservation, revision: str) -> int:
+def _share(pod: AssessedPod, revision: str) -> int:
     """The percentage of the pod's new connections that the revision gets."""
     if pod.agent is None:
         return 0
@@ -52,16 +52,16 @@ def _share(pod: PodObservation, revision: str) -> int:
     if progress is not None and progress.state is PodState.HOLDING:
         if progress.revision == revision:
             return progress.weight
-        return 100 - progress.weight if pod.agent.revision == revision else 0
+        return 100 - progress.weight if pod.revision == revision else 0
     if progress is not None and progress.state in FLIPPED:
         return 100 if progress.revision == revision else 0
-    return 100 if pod.ready and pod.agent.revision == revision else 0
+    return 100 if pod.ready and pod.revision == revision else 0
 
 
-def _end_of_wait(seen: Observation, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
+def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
     """Empty if no timer runs."""
-    spec, before = seen.spec, seen.status
-    window = seen.window_seconds
+    spec, before = wanted.spec, wanted.seen.status
+    window = wanted.window_seconds
     if any(found is Standing.RUNNING and _has_flipped(pod) for pod, found in plan.standings):
         # Each agent times its own window. The last one began when the weights last changed.
         same = before.wait_ends_at and before.weights == after.weights
@@ -72,14 +72,14 @@ def _end_of_wait(seen: Observation, after: HotUpgradeStatus, plan: Plan, now: da
     if index < len(steps):
         seconds = pause.duration_seconds if (pause := steps[index].pause) else None
         return "" if seconds is None else _later(after.step_started_at, seconds)
-    if first_wave_left(seen, after, now):
-        return _later(after.first_wave_at, seen.first_wave_seconds)
+    if first_wave_left(wanted, after, now):
+        return _later(after.first_wave_at, wanted.first_wave_seconds)
     end = _later(after.window_started_at, window)
     return end if end > format_time(now) else ""
 
 
-def _has_flipped(pod: PodObservation) -> bool:
-    return bool(pod.agent and pod.agent.progress and pod.agent.progress.state in FLIPPED)
+def _has_flipped(pod: AssessedPod) -> bool:
+    return bool(pod.progress and pod.progress.state in FLIPPED)
 
 
 def _later(time: str, seconds: float) -> str:

@@ -10,9 +10,9 @@ from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
 from hotupgrade_operator.delivery.way import Cause
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import tag_of
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry, stable
 from hotupgrade_operator.model.upgrade_records import running
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 
@@ -20,19 +20,19 @@ MAX_NAME_CHARACTERS = 253
 NOT_HELD = "more than the image changed, or the workload's rollout was not held to its end"
 
 
-def image_version(seen: Observation) -> str:
+def image_version(wanted: Wanted) -> str:
     """The name of the revision `image`. Empty if the image has no tag, and while pods get another
     image."""
-    template = tag_of(seen.template_image)
-    tags = {tag_of(pod.first_image) for pod in seen.pods if pod.first_image and not pod.is_ending}
-    if seen.workload.held or not seen.template_image:
+    template = tag_of(wanted.app.image)
+    tags = {tag_of(pod.first_image) for pod in wanted.pods if pod.first_image and not pod.is_ending}
+    if wanted.seen.workload.held or not wanted.app.image:
         return tags.pop() if len(tags) == 1 else ""
     return template if tags <= {template} else ""
 
 
-def stable_version(seen: Observation, status: HotUpgradeStatus) -> UpgradeRecord | None:
+def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | None:
     """What the pods run without an upgrade. None if that is not known yet."""
-    target, workload = stable(status), seen.workload
+    target, workload = stable(status), wanted.seen.workload
     found = UpgradeRecord(
         number=0,
         revision=target.revision,
@@ -42,29 +42,29 @@ def stable_version(seen: Observation, status: HotUpgradeStatus) -> UpgradeRecord
     )
     if program_of(target.revision) != IMAGE_REVISION:
         return found
-    if not seen.follows_workload:
-        oldest = min(seen.pods, key=lambda pod: pod.created, default=None)
+    if not wanted.follows_workload:
+        oldest = min(wanted.pods, key=lambda pod: pod.created, default=None)
         version = status.image_version or tag_of(oldest.first_image if oldest else "")
         return replace(found, version=version) if workload.found else None
     if workload.hold.record is not None:
         image = workload.hold.record.good_image
-    elif workload.held or workload.rolling or not seen.pods:
+    elif workload.held or workload.rolling or not wanted.pods:
         image = status.stable_images[-1].ref if status.stable_images else ""
     else:
-        image = seen.template_image
+        image = wanted.app.image
     return replace(found, version=tag_of(image), image=image) if image else None
 
 
-def wanted_version(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> UpgradeRecord | None:
+def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> UpgradeRecord | None:
     """What the pods go to. None if they go nowhere."""
     target = plan.target
-    if not seen.follows_workload:
+    if not wanted.follows_workload:
         if plan.goal is Goal.REFUSE or plan.waits_for_rollout:
             return None
         is_own = program_of(target.revision) == IMAGE_REVISION
         version = status.image_version if is_own else target.version
         return UpgradeRecord(number=0, revision=target.revision, version=version)
-    image, rejected = seen.template_image, entry(status, status.rejected_revision)
+    image, rejected = wanted.app.image, entry(status, status.rejected_revision)
     is_rejected = plan.goal is Goal.ROLL_BACK and rejected is not None and rejected.image == image
     is_invalid = plan.refusal is not None and plan.refusal.reason is Reason.INVALID_SPEC
     if not image or is_rejected or is_invalid:
@@ -86,42 +86,42 @@ def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryE
     return None if was is not None and (was.result, was.time) == (now.result, now.time) else now
 
 
-def has_arrived(seen: Observation, plan: Plan, status: HotUpgradeStatus, complete: bool) -> bool:
+def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: bool) -> bool:
     """Whether every pod runs the wanted version. complete: whether they run the plan's target."""
     if not complete or plan.goal is Goal.REFUSE or status.stable_revision != plan.target.revision:
         return False
-    if not seen.follows_workload:
+    if not wanted.follows_workload:
         return True
     if plan.goal is Goal.ROLL_BACK or (status.pods and not status.ready_pods):
         return False
     # With OnDelete or a partition, pods keep the old image although no rollout is under way.
-    replaced = not seen.workload.unrollable or status.image_version != ""
-    return bool(seen.followed_image) or replaced
+    replaced = not wanted.seen.workload.unrollable or status.image_version != ""
+    return bool(wanted.followed_image) or replaced
 
 
-def why_rolled(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> tuple[str, str] | None:
+def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[str, str] | None:
     """The reason and its message, if the version comes with new pods."""
     fallback = plan.fallback
     if fallback and (fallback.rolled or status.fallback_revision == plan.target.revision):
         return fallback.reason, fallback.message
-    restarts = seen.workload.held or (
-        restart_of(plan.target.revision) and not seen.workload.rolling
+    restarts = wanted.seen.workload.held or (
+        restart_of(plan.target.revision) and not wanted.seen.workload.rolling
     )
     # Pods go back to their own program hot if the spec had an artifact before.
     before = running(status.upgrades)
-    has_new_image = seen.workload.rolling or before is None or before.image
-    if seen.follows_workload and not seen.followed_image and not restarts and has_new_image:
-        if seen.image.refused and seen.image.ref == seen.template_image:
-            return Cause.REQUIRES_RESTART.value, seen.image.refused
+    has_new_image = wanted.seen.workload.rolling or before is None or before.image
+    if wanted.follows_workload and not wanted.followed_image and not restarts and has_new_image:
+        if wanted.image.refused and wanted.image.ref == wanted.app.image:
+            return Cause.REQUIRES_RESTART.value, wanted.image.refused
         return Reason.WORKLOAD_ROLLING.value, NOT_HELD
     if status.fallback_revision == plan.target.revision:
         return Reason.SCALED_TO_ZERO.value, "the workload had no pods"
     return None
 
 
-def author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeRecord) -> Author:
+def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
     """Of the upgrade that begins now. last: the record before it."""
-    found = _author(seen, plan, wanted, last)
+    found = _author(wanted, plan, new, last)
     user, manager = (one_line(x)[:MAX_NAME_CHARACTERS] for x in (found.user, found.field_manager))
     # An edit that is older than the last one did not start this upgrade. The removal of a field
     # leaves no trace in managedFields.
@@ -129,21 +129,21 @@ def author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeRe
     return Author(user=user, field_manager=manager if time or not found.time else "", time=time)
 
 
-def _author(seen: Observation, plan: Plan, wanted: UpgradeRecord, last: UpgradeRecord) -> Author:
+def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
     if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
-        return seen.authors.request
+        return wanted.seen.authors.request
     if (
-        plan.status.restart.number > seen.status.restart.number
-        and not seen.workload.hold.new_settings
+        plan.status.restart.number > wanted.seen.status.restart.number
+        and not wanted.seen.workload.hold.new_settings
     ):
         return Author()  # the operator does not read who changed a ConfigMap or Secret
     is_again = last.result == Result.REJECTED and (
-        wanted.image == last.image if wanted.image else wanted.revision == last.revision
+        new.image == last.image if new.image else new.revision == last.revision
     )
-    if is_again and seen.generation != seen.status.accepted_generation:
-        return seen.authors.spec  # any edit tries a rejected version again
-    if not seen.follows_workload:
-        return seen.authors.artifact
-    hold, written = seen.workload.hold.record, seen.workload.image_authors
-    of_image = written.get(seen.template_container, Author())
+    if is_again and wanted.seen.generation != wanted.seen.status.accepted_generation:
+        return wanted.seen.authors.spec  # any edit tries a rejected version again
+    if not wanted.follows_workload:
+        return wanted.seen.authors.artifact
+    hold, written = wanted.seen.workload.hold.record, wanted.seen.workload.image_authors
+    of_image = written.get(wanted.app.name, Author())
     return replace(of_image, user=hold.user if hold else "")

@@ -7,8 +7,8 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
-from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.upgrade_records import records_of, running
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status import upgrade_facts as facts
 from hotupgrade_operator.status.plain_messages import plain
@@ -21,19 +21,19 @@ Records = list[UpgradeRecord]
 
 
 def with_upgrades(
-    seen: Observation, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
+    wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
 ) -> HotUpgradeStatus:
     """complete: whether every pod runs the plan's target. time: RFC 3339."""
-    records = _with_image(seen, after) or _first_records(seen, after)
+    records = _with_image(wanted, after) or _first_records(wanted, after)
     if not records:
         return after
-    change = _Change(seen, plan, after, complete, time)
-    if (rejected := facts.new_rejection(seen.status, after)) is not None:
+    change = _Change(wanted, plan, after, complete, time)
+    if (rejected := facts.new_rejection(wanted.seen.status, after)) is not None:
         records = change.reject(records, rejected)
-    if (wanted := facts.wanted_version(seen, plan, after)) is not None:
-        records = change.advance(change.go_to(records, wanted), wanted)
+    if (new := facts.wanted_version(wanted, plan, after)) is not None:
+        records = change.advance(change.go_to(records, new), new)
     if len(records) > len(after.upgrades):
-        records = _shortened(records, seen)
+        records = _shortened(records, wanted)
     return replace(after, upgrades=records)
 
 
@@ -41,9 +41,9 @@ class _Change:
     """What one reconcile changes. Each method returns new records."""
 
     def __init__(
-        self, seen: Observation, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
+        self, wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
     ) -> None:
-        self._seen, self._plan, self._after = seen, plan, after
+        self._wanted, self._plan, self._after = wanted, plan, after
         self._complete, self._time = complete, time
 
     def reject(self, records: Records, why: HistoryEntry) -> Records:
@@ -63,30 +63,30 @@ class _Change:
         )
         return [changed if each is found else each for each in records]
 
-    def go_to(self, records: Records, wanted: UpgradeRecord) -> Records:
+    def go_to(self, records: Records, new: UpgradeRecord) -> Records:
         """Begins an upgrade, unless the pods have the version or are on their way to it."""
         is_open = not records[-1].result
-        if is_open and _is_same(records[-1], wanted):
+        if is_open and _is_same(records[-1], new):
             return records
         records = self._supersede(records)
         stable = running(records)
-        if stable is None or not _is_same(stable, wanted):
-            return self._begin(records, wanted)
+        if stable is None or not _is_same(stable, new):
+            return self._begin(records, new)
         if self._is_undo or (is_open and not self._complete):
-            return self._begin(records, wanted)
+            return self._begin(records, new)
         # The workload may get another image while the HotUpgrade has no artifact.
-        other_image = wanted.revision == IMAGE_REVISION and not wanted.image
-        if other_image and wanted.version not in ("", stable.version):
-            fact = replace(wanted, ended_at=self._time, result=Result.STABLE.value)
+        other_image = new.revision == IMAGE_REVISION and not new.image
+        if other_image and new.version not in ("", stable.version):
+            fact = replace(new, ended_at=self._time, result=Result.STABLE.value)
             return _numbered([*records, fact])
         return records
 
-    def advance(self, records: Records, wanted: UpgradeRecord) -> Records:
+    def advance(self, records: Records, new: UpgradeRecord) -> Records:
         """Brings the record that is under way up to date."""
-        seen, plan, after, last = self._seen, self._plan, self._after, records[-1]
+        wanted, plan, after, last = self._wanted, self._plan, self._after, records[-1]
         if last.result:
             return records
-        revision, version = wanted.revision or last.revision, wanted.version or last.version
+        revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
         if (
             restart_of(revision) == after.restart.number
@@ -94,35 +94,35 @@ class _Change:
             and not last.message
         ):
             last = _with_reason(last, "", f"a restart for {after.restart.cause}")
-        if wanted.revision and (why := facts.why_rolled(seen, plan, after)) and not last.method:
+        if new.revision and (why := facts.why_rolled(wanted, plan, after)) and not last.method:
             last = _with_reason(replace(last, method=Method.ROLLED.value), *why)
-        if wanted.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
+        if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
-        if facts.has_arrived(seen, plan, after, self._complete):
+        if facts.has_arrived(wanted, plan, after, self._complete):
             measured = [] if after.going_back else after.analysis
             last = replace(_ended(last, measured, self._time), result=Result.STABLE.value)
         return [*records[:-1], last]
 
     @property
     def _is_undo(self) -> bool:
-        request, before = self._plan.request, self._seen.status
+        request, before = self._plan.request, self._wanted.seen.status
         is_asked = request is not None and request.done in ("undo", "undo-to")
         return is_asked and self._after.stable_revision != before.stable_revision
 
-    def _begin(self, records: Records, wanted: UpgradeRecord) -> Records:
+    def _begin(self, records: Records, new: UpgradeRecord) -> Records:
         stable = running(records) or NO_RECORD
         begun = replace(
-            wanted,
-            previous=self._seen.status.stable_name if self._is_undo else stable.name,
-            author=facts.author(self._seen, self._plan, wanted, records[-1]),
+            new,
+            previous=self._wanted.seen.status.stable_name if self._is_undo else stable.name,
+            author=facts.author(self._wanted, self._plan, new, records[-1]),
             started_at=self._time,
         )
         return _numbered([*records, begun])
 
     def _supersede(self, records: Records) -> Records:
         """Ends the record that is under way. Its version may have become stable just before."""
-        last, before = records[-1], self._seen.status
+        last, before = records[-1], self._wanted.seen.status
         if last.result:
             return records
         ended = _ended(last, before.analysis, self._time)
@@ -133,14 +133,14 @@ class _Change:
         return [*records[:-1], replace(ended, result=Result.SUPERSEDED.value, method=last.method)]
 
 
-def _first_records(seen: Observation, after: HotUpgradeStatus) -> Records:
+def _first_records(wanted: Wanted, after: HotUpgradeStatus) -> Records:
     """What an earlier release recorded, and the stable version. Empty until that is known."""
-    stable = facts.stable_version(seen, after)
+    stable = facts.stable_version(wanted, after)
     if stable is None:
         return []
     earlier = [
         _with_reason(replace(each, number=0), each.reason, each.message)
-        for each in records_of(seen.status)
+        for each in records_of(wanted.seen.status)
         if each.result
     ]
     known = running(earlier)
@@ -149,12 +149,12 @@ def _first_records(seen: Observation, after: HotUpgradeStatus) -> Records:
     return _numbered(earlier if _is_same(known, stable) else [*earlier, stable])
 
 
-def _with_image(seen: Observation, after: HotUpgradeStatus) -> Records:
+def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:
     """It is no upgrade if the HotUpgrade begins to follow the image that the pods have."""
     known = running(after.upgrades)
-    if not seen.follows_workload or known is None or known.image:
+    if not wanted.follows_workload or known is None or known.image:
         return after.upgrades
-    stable = facts.stable_version(seen, seen.status)
+    stable = facts.stable_version(wanted, wanted.seen.status)
     if stable is None or (stable.revision, stable.version) != (known.revision, known.version):
         return after.upgrades
     return [replace(each, image=stable.image) if each is known else each for each in after.upgrades]
@@ -190,11 +190,11 @@ def _numbered(records: Records) -> Records:
     return done
 
 
-def _shortened(records: Records, seen: Observation) -> Records:
+def _shortened(records: Records, wanted: Wanted) -> Records:
     """Keeps the stable version, the last two records, and those whose messages are not sent."""
     keep = {each.number for each in (running(records) or NO_RECORD, *records[-2:])}
-    keep |= {message.upgrade for message in seen.status.unsent}
-    left, limit = list(records), seen.spec.revision_history_limit
+    keep |= {message.upgrade for message in wanted.seen.status.unsent}
+    left, limit = list(records), wanted.spec.revision_history_limit
     for oldest in (each for each in records if each.number not in keep):
         if len(left) <= limit and len(msgspec.json.encode(left)) <= MAX_BYTES:
             break

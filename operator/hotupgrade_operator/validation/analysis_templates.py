@@ -1,46 +1,21 @@
 """Replaces the templates of spec.analysis by their metrics, or refuses the spec."""
 
-from collections.abc import Mapping
-from dataclasses import replace
-
 import msgspec
 
-from hotupgrade_api.analysis import MAX_METRICS, Analysis, AnalysisTemplateSpec
+from hotupgrade_api.analysis import MAX_METRICS, Analysis
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.analysis.templates import TemplateError, metrics_of
-from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.observation import Observation, Refusal
-from hotupgrade_operator.validation.accepted_spec import accepted_spec
+from hotupgrade_operator.model.observation import Templates
 from hotupgrade_operator.validation.analysis import (
     ANY_HOSTS,
     AnalysisHosts,
-    analysis_problem,
     metrics_problem,
     steps_problem,
 )
 
-Templates = Mapping[str, AnalysisTemplateSpec | str]  # by name; or why it cannot be read
-
 
 def template_names(spec: HotUpgradeSpec) -> list[str]:
     return [each.name for each in spec.analysis.templates] if spec.analysis else []
-
-
-def with_templates(seen: Observation, templates: Templates) -> Observation:
-    """Call it before `with_accepted_spec`, which reports the problems of the spec itself."""
-    hosts = AnalysisHosts(seen.prometheus_allowed, seen.webhook_allowed)
-    if seen.refusal or not template_names(seen.spec) or analysis_problem(seen.spec, hosts):
-        return seen
-    try:
-        return replace(seen, spec=expanded(seen.spec, templates, hosts))
-    except TemplateError as error:
-        refusal = Refusal(Reason.INVALID_SPEC, str(error), unwatched=True)
-    # A refusal would end the hold of a followed image, which would roll out without an analysis.
-    status, before = seen.status, accepted_spec(seen.status)
-    upgrading = seen.workload.held or status.update_revision != status.stable_revision
-    if before is not None and upgrading and status.accepted_generation == seen.generation:
-        return replace(seen, spec=msgspec.structs.replace(seen.spec, analysis=before.analysis))
-    return replace(seen, refusal=refusal)
 
 
 def expanded(

@@ -18,13 +18,13 @@ from hotupgrade_api.handoff import (
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.admission import drift
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.inject import inject, not_injected
 from hotupgrade_operator.admission.injection import Injection
+from hotupgrade_operator.wanted import drift
 from tests.worlds.admitted_pods import Pod, pod, what
+from tests.worlds.examples import assessed
 from tests.worlds.world import GOOD, spec, world
-from tests.worlds.world import pod as observed
 
 NOBODYS = Injection(  # as the webhook has it where there is no HotUpgrade yet
     uid="",
@@ -105,17 +105,11 @@ def test_pod_that_is_still_not_eligible_lacks_none() -> None:
 def test_pods_without_what_a_hand_over_goes_by_are_replaced_and_the_rest_is_told(
     handoff: Handoff, replaced: bool, told: str
 ) -> None:
-    wanted, agent = spec(None, handoff=handoff), observed("web-1").agent
-    assert agent is not None
-    assert (
-        drift.check_handover(
-            agent, drift.find_drift(record(pod()), wanted).for_handover
-        ).hot_capable
-        is not replaced
-    )
+    wanted = spec(None, handoff=handoff)
+    assert assessed(wanted, record=record(pod())).hot_capable is not replaced
     assert told in drift.outdated_settings(record(pod()), wanted)
     for made in (record(pod(), what(handoff=handoff)), InjectionRecord(container="web")):
-        assert drift.check_handover(agent, drift.find_drift(made, wanted).for_handover).hot_capable
+        assert assessed(wanted, record=made).hot_capable
         assert drift.outdated_settings(made, wanted) == ""
 
 
@@ -143,22 +137,16 @@ def test_every_field_of_the_hand_over_is_told_at_the_start_or_with_each_upgrade(
 def test_edit_of_the_command_that_a_pod_runs_counts_and_of_one_that_it_does_not_run_is_none() -> (
     None
 ):
-    agent = observed("web-1").agent
-    assert agent is not None
     wanted = spec(None, command=["/srv", "--new"])
     for before, capable in ((bare(), False), (pod(), True)):
         made = record(before, what(command=["/srv"]))
-        assert (
-            drift.check_handover(agent, drift.find_drift(made, wanted).for_handover).hot_capable
-            is capable
-        )
+        assert assessed(wanted, record=made).hot_capable is capable
 
 
 def test_first_install_is_rolled_once_with_its_first_version_where_pods_lack_a_launcher() -> None:
     w = world(GOOD, command=["/srv"])
-    why = drift.missing_launcher(record(bare()), w.seen.spec)
     for found in w.seen.pods:
-        w.put(msgspec.structs.replace(found, injected=False, agent=None, outdated=why))
+        w.put(msgspec.structs.replace(found, injected=False, agent=None, record=record(bare())))
     for _ in range(10):
         w.reconcile()
         w.roll_one()

@@ -89,7 +89,7 @@ def test_a_daemon_set_deletes_only_the_pod_whose_own_node_does_not_fit(spec, del
 
 
 def with_status(state, reason, observed=2, updated=0):
-    made = changed(HELD, annotations={ANNOTATION_STATE: state})
+    made = changed(HELD, annotations=HELD["metadata"]["annotations"] | {ANNOTATION_STATE: state})
     conditions = [{"type": "Progressing", "reason": reason}]
     counts = {"replicas": 3, "updatedReplicas": updated}
     return changed(made, "status", observedGeneration=observed, conditions=conditions, **counts)

@@ -5,7 +5,11 @@ import pytest
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.handoff import Handoff, HandoffMode
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
-from hotupgrade_operator.admission.drift import check_mode
+from tests.worlds.examples import assessed, spec
+
+
+def check_mode(status, handoff):
+    return assessed(spec(None, handoff=handoff), agent=status)
 
 
 def agent(mode: Mode, capable: bool = True) -> AgentStatus:

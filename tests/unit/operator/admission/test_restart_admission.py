@@ -6,7 +6,6 @@ import pytest
 
 from hotupgrade_api.restart import Restart, RestartOn
 from hotupgrade_operator.admission import held_controllers
-from hotupgrade_operator.admission.drift import outdated_settings
 from hotupgrade_operator.admission.hold import hold
 from hotupgrade_operator.admission.inject import inject, without_injection
 from hotupgrade_operator.admission.injection import Injection
@@ -15,6 +14,7 @@ from hotupgrade_operator.kube.hold import hold_record
 from hotupgrade_operator.kube.replica_set_templates import can_keep_pods, changed_replica_sets
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, labels_to_replace
 from hotupgrade_operator.kube.template_settings import RESTARTED_AT, TemplateSettings
+from hotupgrade_operator.wanted.drift import outdated_settings
 from tests.worlds.admitted_pods import pod, what
 from tests.worlds.held_workloads import deployment, replica_set
 

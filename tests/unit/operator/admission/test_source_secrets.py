@@ -8,9 +8,8 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.resource import Artifact, HttpSource, SecretRef, Source
 from hotupgrade_operator.admission.inject import inject, without_injection
-from hotupgrade_operator.admission.source_secrets import check_secret
 from tests.worlds.admitted_pods import Pod, by_name, pod, record, what
-from tests.worlds.world import pod as observed
+from tests.worlds.examples import assessed, spec
 
 FOLDER = layout.SECRET_DIR
 
@@ -67,8 +66,6 @@ def test_boot_and_agent_mount_the_secrets_and_the_app_does_not(
 def test_pod_without_the_secret_cannot_be_upgraded_hot(
     made_for: Artifact | None, wanted: Artifact | None, capable: bool
 ) -> None:
-    agent = observed("web-1").agent
-    assert agent is not None
-    found = check_secret(agent, record(injected(made_for)), wanted)
+    found = assessed(spec(wanted), record=record(injected(made_for)))
     assert found.hot_capable is capable
     assert capable or "without Secret new of spec.artifact.secretRef" in found.reason

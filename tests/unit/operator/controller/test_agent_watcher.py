@@ -18,6 +18,8 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.controller.agent_poller import AgentPoller
 from hotupgrade_operator.controller.agent_watcher import PAUSE_SECONDS, REQUESTS_IN_A_ROW
 from hotupgrade_operator.model.agent_activity import acts_on_fetches
+from hotupgrade_operator.wanted.find import find_wanted
+from tests.worlds.examples import NOW
 from tests.worlds.polled_agents import Agents, pod, poller, states, upgrading
 from tests.worlds.world import GOOD, world
 
@@ -114,10 +116,10 @@ def test_end_of_a_fetch_matters_for_images_and_managed_network_policies() -> Non
     managed = NetworkPolicy(mode=NetworkPolicyMode.MANAGE)
     plain = world(GOOD).seen
     earlier = HotUpgradeStatus(history=[HistoryEntry(revision="r1", artifact=image)])
-    assert not acts_on_fetches(plain)
-    assert acts_on_fetches(world(image).seen)
-    assert acts_on_fetches(world(GOOD, network_policy=managed).seen)
-    assert acts_on_fetches(dataclasses.replace(plain, status=earlier))
+    assert not acts_on_fetches(find_wanted(plain, NOW))
+    assert acts_on_fetches(world(image).wanted)
+    assert acts_on_fetches(world(GOOD, network_policy=managed).wanted)
+    assert acts_on_fetches(find_wanted(dataclasses.replace(plain, status=earlier), NOW))
 
 
 async def test_rollback_that_the_operator_asked_for_is_no_failure() -> None:

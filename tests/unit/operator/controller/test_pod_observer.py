@@ -11,7 +11,6 @@ from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.model.observation import PodObservation
 from tests.worlds.polled_agents import Agents, pod, poller, upgrading
-from tests.worlds.world import spec
 
 
 def injected(ready: bool = True) -> Pod:
@@ -23,21 +22,18 @@ def injected(ready: bool = True) -> Pod:
     return msgspec.convert(made, Pod)
 
 
-async def test_observation_follows_the_pod_the_spec_and_the_agent() -> None:
-    agents, current, wanted = Agents(), injected(), spec(None)
+async def test_observation_follows_the_pod_and_the_agent() -> None:
+    agents, current = Agents(), injected()
     observer = PodObserver(Cluster(None), poller(agents, [current]))
 
     async def observe() -> PodObservation:
         observer.update([current])
-        (found,) = await observer.with_agents(wanted)
+        (found,) = await observer.with_agents()
         return found
 
     first = await observe()
-    assert (first.ready, first.responds, first.outdated_settings) == (True, True, "")
+    assert (first.ready, first.responds, first.record.container) == (True, True, "web")
     assert await observe() is first
-
-    wanted = spec(None, handoff=Handoff(stop_signal="SIGUSR1"))
-    assert "stopSignal" in (await observe()).outdated_settings
 
     agents.progress["u1"] = upgrading(PodState.STARTING)
     observer.agents.forget("u1")

@@ -307,7 +307,7 @@ def test_command_in_the_message_rolls_a_version_that_did_not_start():
 def test_min_ready_seconds_lengthen_the_first_wave_and_the_window():
     w = Case("", top={"minReadySeconds": 300}).world(GOOD)
     w.apply(spec(GOOD, strategy=Strategy(early_start=EarlyStart())))
-    assert upgrade_command(starts(w)[0], w.seen).handoff.rollback_window_seconds == 300
+    assert upgrade_command(starts(w)[0], w.wanted).handoff.rollback_window_seconds == 300
 
     def after(seconds, kind):
         w.wait(seconds)

@@ -10,7 +10,7 @@ from hotupgrade_api.resource import ArtifactRequires, Pause, Step, Strategy, Str
 from hotupgrade_operator.controller.idle import FULL_SECONDS, full_reconcile_seconds
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.actions import StartRollingUpdate, StartUpgrade
-from hotupgrade_operator.rollout import remaining_obstacle
+from hotupgrade_operator.ways import rolling
 from tests.worlds.rolling import NEW, not_capable, not_injected, rolled
 from tests.worlds.world import BAD, GOOD, World, pod, spec, world
 
@@ -190,11 +190,11 @@ def test_workload_without_rolling_updates_is_reported() -> None:
 def test_workload_with_paused_rollouts_is_checked_more_often() -> None:
     """No watch tells that they were resumed."""
     w = world(GOOD)
-    assert full_reconcile_seconds(w.seen, w.decide(), 1) == FULL_SECONDS
+    assert full_reconcile_seconds(w.wanted, w.decide(), 1) == FULL_SECONDS
     w.seen = replace(w.seen, workload=Workload(unrollable="its rollouts are paused"))
     not_capable(w)
     w.settle()
-    assert full_reconcile_seconds(w.seen, w.decide(), 1) < FULL_SECONDS
+    assert full_reconcile_seconds(w.wanted, w.decide(), 1) < FULL_SECONDS
 
 
 def test_rolling_update_for_few_failed_hand_overs_comes_last() -> None:
@@ -241,7 +241,7 @@ def test_resource_shortage_is_retried_before_the_rolling_update() -> None:
         w.finish()
         assert w.seen.status.rejected_revision == ""
         w.wait(10)
-    assert tries == remaining_obstacle.MOST_TRIES
+    assert tries == rolling.MOST_TRIES
     assert w.condition("Fallback") == ("True", "ResourceShortage")
     rolled(w)
     assert w.revisions() == {NEW}

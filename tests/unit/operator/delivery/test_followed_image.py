@@ -5,9 +5,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.resource import Analysis
 from hotupgrade_operator.admission.boot_config import boot_config
 from hotupgrade_operator.kube.hold import HoldState
-from hotupgrade_operator.model.observation import Refusal
 from tests.worlds.examples import WORKLOAD
 from tests.worlds.followed_image import (
     FOLLOWS,
@@ -199,7 +199,9 @@ def test_a_refused_spec_holds_no_rollout() -> None:
 def test_a_missing_analysis_template_keeps_the_hold() -> None:
     w = upgraded()
     w.set_image("app:3")
-    w.seen = replace(w.seen, refusal=Refusal("InvalidSpec", "no such template", unwatched=True))
+    w.seen = replace(w.seen, templates={"errors": "it does not exist"})
+    analysis = msgspec.convert({"templates": [{"name": "errors"}]}, Analysis)
+    w.apply(msgspec.structs.replace(w.seen.spec, analysis=analysis))
     w.settle()
     assert w.condition("Ready") == ("False", "InvalidSpec")
     assert (w.releases, w.seen.workload.hold.state) == ([True], "Waiting")

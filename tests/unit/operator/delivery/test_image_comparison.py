@@ -11,7 +11,7 @@ from hotupgrade_operator.admission.image_container import comparer, lister
 from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.model.actions import AddImageContainer, StartUpgrade
-from hotupgrade_operator.model.observation import Comparison
+from hotupgrade_operator.model.resolution import Comparison
 from tests.worlds.followed_image import (
     FOLLOWS,
     assert_one_rolling_update_ends,

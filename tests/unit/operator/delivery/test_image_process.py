@@ -21,10 +21,9 @@ from hotupgrade_operator.kube.inspection import InspectionPod, outcome
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.kube.workload import Container
 from hotupgrade_operator.model.actions import StartUpgrade
-from hotupgrade_operator.model.image_process import questions
 from hotupgrade_operator.model.image_view import ImageView
-from hotupgrade_operator.model.inspections import MOST_UNUSED, with_results
-from hotupgrade_operator.validation.image_source import with_inspected_image
+from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.wanted.inspections import MOST_UNUSED
 from tests.worlds.image_world import ImageWorld, digest, image_world
 from tests.worlds.world import GOOD, NOW, spec
 
@@ -42,18 +41,18 @@ class InspectingWorld(ImageWorld):
     reports: list[ImageConfig] = field(default_factory=list)  # of the nodes
     signals: set[str] = field(default_factory=set)  # that agents were told
 
-    def inspected(self, seen):
-        status = seen.status
+    @property
+    def wanted(self):
+        seen, status = self.seen, self.seen.status
         stored = {"configs": tuple(status.image_configs), "image_command": status.image_command}
-        seen = replace(seen, images=replace(seen.images, enabled=True, **stored))
-        seen = with_results(seen, questions(seen))
-        found = [c for c in self.reports if any(c.ref == q.ref for q in seen.images.open)]
-        self.last = with_inspected_image(with_results(seen, questions(seen), found))
-        return self.last
+        seen = replace(seen, stored_images=replace(seen.stored_images, enabled=True, **stored))
+        asked = {each.ref for each in find_wanted(seen, self.now).images.open}
+        found = tuple(each for each in self.reports if each.ref in asked)
+        return find_wanted(replace(seen, shared_images=found), self.now)
 
     def command(self, action):
         if isinstance(action, StartUpgrade):
-            self.signals.add(upgrade_command(action, self.last).handoff.stop_signal)
+            self.signals.add(upgrade_command(action, self.wanted).handoff.stop_signal)
         super().command(action)
 
     def change_pods(self, **changes):
@@ -107,7 +106,7 @@ def test_the_users_command_wins(own):
 @pytest.mark.parametrize(("in_spec", "wanted"), [(False, "SIGUSR1"), (True, "SIGTERM")])
 def test_the_users_signal_wins(in_spec, wanted):
     w = running(FIRST, SECOND, container={"stop_signal": "SIGUSR1"})
-    w.seen = replace(w.seen, images=ImageView(names_stop_signal=in_spec))
+    w.seen = replace(w.seen, stored_images=ImageView(names_stop_signal=in_spec))
     assert released(w).signals == {wanted}
 
 
@@ -164,9 +163,9 @@ def test_pods_without_a_launcher_have_their_image_and_the_next_release_replaces_
 
 
 def test_the_status_keeps_few_images():
-    seen = running(FIRST).last
+    seen = running(FIRST).wanted.seen
     others = [changed(FIRST, ref=f"other:{number}") for number in range(30)]
-    kept = with_results(seen, questions(seen), others).images.configs
+    kept = find_wanted(replace(seen, shared_images=others), NOW).images.configs
     assert kept == (*others[-MOST_UNUSED:], FIRST)
 
 

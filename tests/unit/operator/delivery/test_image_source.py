@@ -9,6 +9,7 @@ from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.resource import OciSource
 from hotupgrade_api.resource_status import Phase, ResolvedImage
 from hotupgrade_operator.kube.image_container import (
+    NO_PERMISSION,
     EphemeralStatus,
     ImageContainer,
     image_containers,
@@ -17,7 +18,6 @@ from hotupgrade_operator.kube.image_container import (
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.image_source import name_with_digest, with_digest
 from hotupgrade_operator.model.observation import PodObservation
-from hotupgrade_operator.validation.image_source import NO_PERMISSION
 from tests.worlds.examples import GOOD
 from tests.worlds.image_world import (
     TAG,

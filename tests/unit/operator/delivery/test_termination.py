@@ -69,6 +69,6 @@ def test_agent_gets_the_times_of_its_pod(handoff, grace, delay, drain):
     w = world(GOOD, pods=1, handoff=handoff)
     w.put(msgspec.structs.replace(w.find("web-0"), termination=termination(["sleep", "8"], grace)))
     (start,) = (each for each in w.decide().actions if isinstance(each, StartUpgrade))
-    command = upgrade_command(start, w.seen)
+    command = upgrade_command(start, w.wanted)
     assert (command.stop_delay_seconds, command.handoff.drain_seconds) == (delay, drain)
     assert command.handoff.lame_duck_seconds == delay  # for an older agent

@@ -13,6 +13,7 @@ from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.networkpolicy.fetching_pods import fetching_pods, starting_pods
 from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.rollout.decision import Goal
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.world import GOOD, NOW, pod, spec
 
 NONE: frozenset[str] = frozenset()
@@ -32,12 +33,14 @@ def running(state: PodState) -> PodObservation:
 
 
 def names(observed: Observation, booting: frozenset[str] = NONE) -> frozenset[str]:
-    return fetching_pods(observed, plan.make(observed, NOW), booting)
+    return fetching_pods(
+        find_wanted(observed, NOW), plan.make(find_wanted(observed, NOW), NOW), booting
+    )
 
 
 def test_pod_counts_as_fetching_from_its_command_on() -> None:
     observed = seen(pod("web-1"), pod("web-2"), strategy=Strategy(max_concurrent=1))
-    assert names(observed) == starting_pods(plan.make(observed, NOW)) == {"web-1"}
+    assert names(observed) == starting_pods(plan.make(find_wanted(observed, NOW), NOW)) == {"web-1"}
 
 
 @pytest.mark.parametrize(
@@ -78,6 +81,6 @@ def test_new_pod_fetches_if_it_boots_an_artifact() -> None:
 
 def test_rollback_does_not_wait_for_the_network() -> None:
     observed = seen(pod("web-1"))
-    made = plan.make(observed, NOW)
+    made = plan.make(find_wanted(observed, NOW), NOW)
     assert starting_pods(made)
     assert starting_pods(replace(made, goal=Goal.ROLL_BACK)) == NONE

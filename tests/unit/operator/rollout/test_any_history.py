@@ -101,7 +101,7 @@ class Histories(RuleBasedStateMachine):
     def operator_is_killed(self, actions: int, written: bool) -> None:
         """Before the status was written, or after so many actions."""
         if not written:
-            plan.make(self.world.seen, self.world.now)
+            plan.make(self.world.wanted, self.world.now)
             return
         made = self.world.decide()
         self.check(made)

@@ -120,7 +120,7 @@ def test_upgrade_ends_if_the_field_is_removed_meanwhile() -> None:
 @pytest.mark.parametrize(("w", "seconds"), [(early(), 0.1), (world(GOOD), None)])
 def test_dark_probes_are_quicker_only_with_the_field(w: World, seconds) -> None:
     start = next(action for action in w.decide().actions if isinstance(action, StartUpgrade))
-    assert upgrade_command(start, w.seen).dark_probe_seconds == seconds
+    assert upgrade_command(start, w.wanted).dark_probe_seconds == seconds
 
 
 def test_mode_signal_is_refused() -> None:

@@ -14,10 +14,9 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.observation import Refusal
 from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.rollout import plan
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.world import BAD, GOOD, World, spec, world
 
 
@@ -84,7 +83,7 @@ def test_operator_restarted_between_any_two_actions_continues(killed_after: int)
     w = world(GOOD)
     carried = 0
     for _ in range(50):
-        made = plan.make(w.seen, w.now)
+        made = plan.make(w.wanted, w.now)
         if carried + len(made.actions) > killed_after:
             for action in made.actions[: killed_after - carried]:
                 w.carry_out(action)  # and then it was killed: no status was written
@@ -169,14 +168,12 @@ def test_recreated_hot_upgrade_ignores_old_failures() -> None:
     assert w.condition("Ready") == ("False", "ProbeFailed")
     w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), spec=spec(GOOD))
     tried = replace(w.seen, spec=spec(BAD))
-    assert plan.make(tried, w.now).rejection is None
+    assert plan.make(find_wanted(tried, w.now), w.now).rejection is None
 
 
 def test_unreadable_spec_is_refused_with_the_reason() -> None:
     w = world(GOOD)
-    w.seen = replace(
-        w.seen, refusal=Refusal(Reason.INVALID_SPEC, "cannot read spec: Expected `int`")
-    )
+    w.seen = replace(w.seen, unreadable=("cannot read spec: Expected `int`"))
     w.settle()
     assert w.condition("Ready") == ("False", "InvalidSpec")
     assert w.started == []

@@ -85,7 +85,7 @@ def test_status_does_not_change_with_time_alone() -> None:
     for found in w.seen.pods:
         w.put(msgspec.structs.replace(found, started=False, agent=None))
     w.reconcile()
-    later = render(w.seen, plan.make(w.seen, w.now), NOW + timedelta(minutes=1))
+    later = render(w.wanted, plan.make(w.wanted, w.now), NOW + timedelta(minutes=1))
     assert later == w.seen.status
 
 

@@ -310,8 +310,8 @@ def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:
 )
 def test_network_condition_becomes_a_finding(fact: NetworkCondition, level: str) -> None:
     w = world(GOOD)
-    made = replace(plan.make(w.seen, NOW), network=fact)
-    after = render(w.seen, made, NOW)
+    made = replace(plan.make(w.wanted, NOW), network=fact)
+    after = render(w.wanted, made, NOW)
     assert [f.level for f in after.preflight if f.check == "NetworkPolicies"] == [level]
 
 

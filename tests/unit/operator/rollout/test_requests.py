@@ -141,11 +141,11 @@ def test_impossible_request_is_refused_with_the_reason(make: object, verb: str, 
     assert callable(make)
     w: World = make()
     w.request(f"{verb}/1")
-    made = plan.make(w.seen, w.now)
-    after = render(w.seen, made, w.now)
+    made = plan.make(w.wanted, w.now)
+    after = render(w.wanted, made, w.now)
     assert made.request is not None
     assert why in made.request.refused
-    told = [e for e in events(w.seen, after, made) if e.reason == "RequestRefused"]
+    told = [e for e in events(w.wanted, after, made) if e.reason == "RequestRefused"]
     assert [e.message for e in told] == [made.request.refused]
     assert after.handled_request == f"{verb}/1"
 

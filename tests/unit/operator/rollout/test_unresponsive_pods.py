@@ -14,7 +14,7 @@ from hotupgrade_api.resource import (
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.rollout import unresponsive_pods
+from hotupgrade_operator.wanted.pods import TIMEOUT_SECONDS
 from tests.worlds.rolling import for_an_hour, stable
 from tests.worlds.world import BAD, GOOD, World, pod, spec, world
 
@@ -92,18 +92,18 @@ def test_timeout_restarts_after_a_response() -> None:
     w = stable()
     w.stop_launcher("web-1")
     w.reconcile()
-    w.wait(unresponsive_pods.TIMEOUT_SECONDS - 1)
+    w.wait(TIMEOUT_SECONDS - 1)
     w.reconcile()
-    assert not any(p.needs_replacement for p in unresponsive_pods.mark(w.seen, w.now).pods)
+    assert not any(p.needs_replacement for p in w.wanted.pods)
     answering = w.find("web-1")
     w.put(msgspec.structs.replace(pod("web-1"), agent=w.find("web-2").agent))
     w.reconcile()
     w.put(answering)
     w.reconcile()
     w.wait(1)
-    assert not any(p.needs_replacement for p in unresponsive_pods.mark(w.seen, w.now).pods)
-    w.wait(unresponsive_pods.TIMEOUT_SECONDS - 1)
-    found = [p.name for p in unresponsive_pods.mark(w.seen, w.now).pods if p.needs_replacement]
+    assert not any(p.needs_replacement for p in w.wanted.pods)
+    w.wait(TIMEOUT_SECONDS - 1)
+    found = [p.name for p in w.wanted.pods if p.needs_replacement]
     assert found == ["web-1"]
 
 

@@ -7,6 +7,7 @@ import msgspec
 from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.status.events import events
 from hotupgrade_operator.status.render import render
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.world import GOOD, NOW, world
 
 
@@ -17,13 +18,13 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
             w.find("web-1"), injected=False, agent=None, refused="set its command"
         )
     )
-    made = plan.make(w.seen, NOW)
-    after = render(w.seen, made, NOW)
+    made = plan.make(w.wanted, NOW)
+    after = render(w.wanted, made, NOW)
     degraded = next(c for c in after.conditions if c.type == "Degraded")
     assert (degraded.status, degraded.reason) == ("True", "NotInjected")
-    (event,) = (e for e in events(w.seen, after, made) if e.reason == "NotInjected")
+    (event,) = (e for e in events(w.wanted, after, made) if e.reason == "NotInjected")
     assert event.warning
     assert "web-1: set its command" in event.message
-    seen = replace(w.seen, status=after)
+    seen = find_wanted(replace(w.seen, status=after), NOW)
     again = render(seen, plan.make(seen, NOW), NOW)
     assert not [e for e in events(seen, again, made) if e.reason == "NotInjected"]

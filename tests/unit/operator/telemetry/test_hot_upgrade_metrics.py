@@ -16,6 +16,7 @@ from hotupgrade_api.resource_status import (
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.metrics import hot_upgrade_metrics
@@ -24,7 +25,9 @@ from hotupgrade_operator.telemetry.hot_upgrade_collector import (
     HotUpgradeCollector,
     HotUpgradeMetrics,
 )
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds import world
+from tests.worlds.examples import NOW
 
 TARGET = Target("abc", "v2", None, Base())
 
@@ -35,11 +38,11 @@ def pod(name: str, revision: str = "", **more: object) -> PodObservation:
     return PodObservation(name=name, uid=name, agent=agent if revision else None, **more)
 
 
-def seen(*pods: PodObservation) -> Observation:
+def seen(*pods: PodObservation) -> Wanted:
     spec = HotUpgradeSpec(
         workload_ref=WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
     )
-    return Observation("shop", "web", "uid", 1, spec, HotUpgradeStatus(), pods=pods)
+    return find_wanted(Observation("shop", "web", "uid", 1, spec, HotUpgradeStatus(), pods), NOW)
 
 
 def plan(*standings: tuple[PodObservation, Standing]) -> Plan:

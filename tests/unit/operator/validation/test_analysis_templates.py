@@ -6,8 +6,9 @@ import msgspec
 import pytest
 
 from hotupgrade_api.analysis import Analysis, AnalysisTemplateSpec
-from hotupgrade_operator.validation.analysis_templates import with_templates
+from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.analysed_upgrade import MEASURE, WINDOW, watched
+from tests.worlds.examples import NOW
 from tests.worlds.stepwise import set_pods
 
 OWN = {"prometheus": {"address": "http://own:9090"}}
@@ -23,6 +24,10 @@ def template(**fields):
     }
 
 
+def with_templates(seen, templates):
+    return find_wanted(replace(seen, templates=templates), NOW)
+
+
 def using(args=None, **fields):
     w = watched(set_pods(1), MEASURE)
     uses = [{"name": "shared", "args": {"job": "web"} if args is None else args}]
@@ -34,7 +39,7 @@ def using(args=None, **fields):
 
 def test_metrics_get_arguments_and_defaults_and_their_conditions_are_in_the_status() -> None:
     w = using()
-    w.world.seen = with_templates(w.world.seen, template())
+    w.world.seen = replace(w.world.seen, templates=template())
     w.run(WINDOW + 40)
     assert w.condition("Ready").status == "True"
     assert {(q.query, q.provider.prometheus.address) for q in w.asked} == {
@@ -77,13 +82,12 @@ def test_problem_refuses_the_spec(w, templates, why) -> None:
 
 def test_upgrade_keeps_its_metrics_if_their_template_is_deleted() -> None:
     w = using()
-    written = w.world.seen.spec
-    w.world.seen = with_templates(w.world.seen, template())
+    w.world.seen = replace(w.world.seen, templates=template())
 
     def without_template():
-        return with_templates(replace(w.world.seen, spec=written), {"shared": "it does not exist"})
+        return with_templates(w.world.seen, {"shared": "it does not exist"})
 
     w.run(5)
-    assert (without_template().refusal, without_template().spec) == (None, w.world.seen.spec)
+    assert (without_template().refusal, without_template().spec) == (None, w.world.wanted.spec)
     w.run(WINDOW + 40)
     assert without_template().refusal is not None

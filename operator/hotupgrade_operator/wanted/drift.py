@@ -16,7 +16,7 @@ from hotupgrade_api.handoff import Activation, Handoff, HandoffMode
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_messages import Mode
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_operator.admission.watched_objects import watched_kinds
+from hotupgrade_operator.kube.object_references import watched_kinds
 
 # A launcher handles each of these as a stop, whatever its options are.
 USUAL_STOP_SIGNALS = ("SIGTERM", "SIGINT", "SIGQUIT")
@@ -61,43 +61,33 @@ def missing_launcher(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
     return ""
 
 
-def check_mode(agent: AgentStatus, handoff: Handoff) -> AgentStatus:
-    """Not hot capable if its launcher runs in another mode than spec.handoff.mode: the mode is
-    chosen when the container starts."""
-    wanted = LAUNCHER_MODES.get(handoff.mode)
-    if not agent.hot_capable or agent.launcher is None or wanted in (None, agent.mode):
-        return agent
-    reason = (
-        f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {handoff.mode.value}; "
-        f"a new pod runs in that one {RESTART}"
-    )
-    return msgspec.structs.replace(agent, hot_capable=False, reason=reason)
-
-
 @dataclass(frozen=True)
 class Drift:
-    """What the spec has changed since a pod was injected. All pods with the same record share it.
+    """What the spec has changed since a pod was injected. Pods with the same record share it."""
 
-    missing: why the app's container has no launcher; see `missing_launcher`. for_handover: a
-    changed field that a hand-over needs. settings: see `outdated_settings`."""
-
-    record: InjectionRecord
-    missing: str
-    for_handover: str
-    settings: str
+    missing: str  # see `missing_launcher`
+    for_handover: str  # why a hand-over would not be as the spec says
+    settings: str  # see `outdated_settings`
 
 
 def find_drift(record: InjectionRecord, spec: HotUpgradeSpec) -> Drift:
-    field = next(_changed_for_handover(record, spec), "")
-    return Drift(record, missing_launcher(record, spec), field, outdated_settings(record, spec))
+    why, secret = "", spec.artifact.secret_ref if spec.artifact else None
+    if field := next(_changed_for_handover(record, spec), ""):
+        why = f"its launcher was started with another {field}; a new pod's has this one {RESTART}"
+    elif secret and secret.name not in ("", *record.secrets):
+        what = f"Secret {secret.name} of spec.artifact.secretRef"
+        why = f"it was created without {what}; a new pod has it {RESTART}"
+    return Drift(missing_launcher(record, spec), why, outdated_settings(record, spec))
 
 
-def check_handover(agent: AgentStatus, field: str) -> AgentStatus:
-    """Not hot capable if the hand-over needs a field that the launcher was started without."""
-    if not field or not agent.hot_capable or agent.launcher is None:
-        return agent
-    reason = f"its launcher was started with another {field}; a new pod's has this one {RESTART}"
-    return msgspec.structs.replace(agent, hot_capable=False, reason=reason)
+def other_mode(agent: AgentStatus, handoff: Handoff) -> str:
+    """Why the launcher's mode does not fit; empty if it does. A container keeps its mode."""
+    if LAUNCHER_MODES.get(handoff.mode) in (None, agent.mode):
+        return ""
+    return (
+        f"its launcher runs in mode {agent.mode}, spec.handoff.mode is {handoff.mode.value}; "
+        f"a new pod runs in that one {RESTART}"
+    )
 
 
 def outdated_settings(record: InjectionRecord, spec: HotUpgradeSpec) -> str:

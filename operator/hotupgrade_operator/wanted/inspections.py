@@ -8,8 +8,14 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.kube.inspection import InspectionPod, Program, Question, outcome
-from hotupgrade_operator.model.image_process import image_command, unknown_stop_signal
+from hotupgrade_operator.model.image_process import (
+    ImageFacts,
+    image_command,
+    questions,
+    unknown_stop_signal,
+)
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import Observation
 
@@ -17,13 +23,27 @@ MOST_UNUSED = 5  # results for images that no pod has; `undo` may need them
 MOST_AT_ONCE = 3  # images
 
 
-def with_results(
-    seen: Observation, asked: Sequence[Question], results: Iterable[ImageConfig] = ()
-) -> Observation:
-    """Adds the results, and finds the questions that are still open."""
-    text = f"{seen.generation} {seen.template_image} {seen.request} {seen.status.restart.number}"
+def inspected(
+    seen: Observation, facts: ImageFacts, image: ResolvedImage, now: datetime
+) -> ImageView:
+    """The stored results with the new ones, the open questions, and the pods that they need."""
+    if not facts.images.enabled:
+        return facts.images
+    text = f"{seen.generation} {facts.app.image} {seen.request} {seen.status.restart.number}"
     occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
-    known = {(c.ref, c.digest): c for c in seen.images.configs if c.tried_for in ("", occasion)}
+    results = [*seen.shared_images, *results_of(seen.inspection_pods, now)]
+    view = _with_results(facts.images, questions(facts, image), results, occasion)
+    known = replace(facts, images=view)
+    command, unknown = image_command(known), unknown_stop_signal(known)
+    view = replace(view, image_command=command, unknown_stop_signal=unknown)
+    return with_next_pods(view, seen.inspection_pods, now)
+
+
+def _with_results(
+    view: ImageView, asked: Sequence[Question], results: Iterable[ImageConfig], occasion: str
+) -> ImageView:
+    """occasion: a failed inspection is tried again at another one."""
+    known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", occasion)}
     for each in results:
         tried_for = occasion if each.problem else ""
         known.pop((each.ref, each.digest), None)
@@ -31,17 +51,14 @@ def with_results(
     for key in ((each.ref, each.digest) for each in asked if each.digest):
         if key in known:
             known[key] = known.pop(key)
-    view = replace(seen.images, configs=tuple(known.values()))
+    view = replace(view, configs=tuple(known.values()))
     used = [view.find(each.ref, each.digest) for each in asked]
     oldest = [each for each in view.configs if each not in used][:-MOST_UNUSED]
-    view = replace(
+    return replace(
         view,
         configs=tuple(each for each in view.configs if each not in oldest),
         open=tuple(q for q, config in zip(asked, used, strict=True) if not answers(config, q)),
     )
-    seen = replace(seen, images=view)
-    command, unknown = image_command(seen), unknown_stop_signal(seen)
-    return replace(seen, images=replace(view, image_command=command, unknown_stop_signal=unknown))
 
 
 def answers(config: ImageConfig | None, asked: Question) -> bool:

@@ -13,7 +13,7 @@ import msgspec
 
 from hotupgrade_api.image_copy import AppContainer, Brought, image_digest
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import IMAGE_REVISION, OciSource
+from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
@@ -24,25 +24,10 @@ from hotupgrade_operator.model.image_source import (
     name_with_digest,
     with_digest,
 )
-from hotupgrade_operator.model.observation import (
-    Comparison,
-    ImageCheck,
-    Observation,
-    PodObservation,
-)
+from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.resolution import Comparison, Resolution, pulling, unavailable
 
 WHOLE_IMAGE = "spec.artifact.source.oci.scope Image brings such a release hot"
-
-
-@dataclass(frozen=True)
-class Compared:
-    """image: None while it is not known yet. waiting: the comparisons without a result.
-    unavailable: why a node cannot pull the image. check: what a whole image waits for."""
-
-    image: ResolvedImage | None
-    waiting: tuple[Comparison, ...] = ()
-    unavailable: str = ""
-    check: ImageCheck | None = None
 
 
 @dataclass(frozen=True)
@@ -56,45 +41,45 @@ class _Result:
     unavailable: str = ""
 
 
-def compare(seen: Observation, source: OciSource) -> Compared:
+def compare(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
     """source: names the followed image."""
-    known, wanted = seen.status.image, _wanted(seen, source)
-    if not (is_resolved(source, known) and (wanted.path in ("", known.path) or known.refused)):
-        first = _resolve(seen, source.ref, wanted)
-        if first.image is None:
+    known, asked = seen.status.image, _asked(spec, source)
+    if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
+        first = _compare_all(seen, source.ref, asked)
+        if first.refusal:
             return first
         known = first.image
-    return _compare_others(seen, known, wanted)
+    return _compare_others(seen, spec, known, asked)
 
 
-def _wanted(seen: Observation, source: OciSource) -> AppContainer:
-    replaces = seen.spec.artifact.replaces if seen.spec.artifact else ""
+def _asked(spec: HotUpgradeSpec, source: OciSource) -> AppContainer:
+    replaces = spec.artifact.replaces if spec.artifact else ""
     path = source.path or (replaces if replaces.startswith("/") else "")
-    return AppContainer(
-        path=path, replaces=replaces, only_file=seen.spec.handoff.signal is not None
-    )
+    return AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
 
 
-def _resolve(seen: Observation, ref: str, wanted: AppContainer) -> Compared:
+def _compare_all(seen: Observation, ref: str, asked: AppContainer) -> Resolution:
     """All first images are compared at once, and the widest path is brought. Pods that are not
     ready are not waited for: their node may be gone."""
     able = _able(seen.pods)
     pods = [pod for pod in able if not _runs(pod, ref)] or able
     # A tag may have moved since an earlier upgrade to it.
-    results = _results(seen, pods, ref, wanted, f"{seen.generation} {seen.status.attempt}")
-    refused = ResolvedImage(ref=ref, image=ref, path=wanted.path)
+    results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.status.attempt}")
+    refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
     if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
-        return Compared(msgspec.structs.replace(refused, refused=obstacle))
+        return Resolution(msgspec.structs.replace(refused, refused=obstacle))
     needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
     waiting = [each for each in results if each.brought is None]
     found = [(each.brought, each) for each in results if each.brought is not None]
     if not found or any(each.comparison.first_image in needed for each in waiting):
-        unavailable = next((each.unavailable for each in waiting if each.unavailable), "")
-        return Compared(None, tuple(each.comparison for each in waiting), unavailable)
+        why = next((each.unavailable for each in waiting if each.unavailable), "")
+        what = f"{ref} and compares it with its own"
+        refusal = unavailable(ref, why) if why else pulling(seen, what)
+        return Resolution(refusal=refusal, comparisons=tuple(each.comparison for each in waiting))
     brought, widest = min(found, key=lambda each: len(each[0].path))
     if not (name := name_with_digest(ref, widest.image)):
         why = f"the node reports no digest of {ref}"
-        return Compared(msgspec.structs.replace(refused, refused=why))
+        return Resolution(msgspec.structs.replace(refused, refused=why))
     same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
     image = ResolvedImage(
         ref=ref,
@@ -104,22 +89,24 @@ def _resolve(seen: Observation, ref: str, wanted: AppContainer) -> Compared:
         differences=brought.differences,
         compared=sorted(each.comparison.first_image for each in same),
     )
-    return Compared(image)
+    return Resolution(image)
 
 
-def _compare_others(seen: Observation, known: ResolvedImage, wanted: AppContainer) -> Compared:
+def _compare_others(
+    seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
+) -> Resolution:
     """The path is chosen. These pods came later, or found another one. They wait for the result."""
     if known.refused or is_uncompared(known):
-        return Compared(known)
-    revision = revision_of(with_digest(seen.spec.artifact, known))
+        return Resolution(known)
+    revision = revision_of(with_digest(spec.artifact, known))
     pods = [
         pod
         for pod in _able(seen.pods)
         if not (pod.first_image_key in known.compared or program_of(pod.revision_label) == revision)
         and not _runs(pod, known.ref)
     ]
-    replaces = wanted.replaces or known.replaces
-    fixed = msgspec.structs.replace(wanted, path=known.path, replaces=replaces)
+    replaces = asked.replaces or known.replaces
+    fixed = msgspec.structs.replace(asked, path=known.path, replaces=replaces)
     results = _results(seen, pods, name_to_pull(known.image, known.ref), fixed, known.image)
     image = msgspec.structs.replace(
         known,
@@ -127,12 +114,12 @@ def _compare_others(seen: Observation, known: ResolvedImage, wanted: AppContaine
         refused=next((why for r in results if (why := r.obstacle or r.unavailable)), ""),
     )
     waiting = tuple(each.comparison for each in results if each.brought is None)
-    return Compared(image, () if image.refused else waiting)
+    return Resolution(image, comparisons=() if image.refused else waiting)
 
 
 def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
     """Those that can run a container, or still have the result of one."""
-    present = (pod for pod in pods if pod.injected and not pod.is_ending)
+    present = (pod for pod in pods if pod.injected and not pod.terminating)
     return [pod for pod in present if pod.started or pod.image_containers]
 
 
@@ -142,14 +129,14 @@ def _runs(pod: PodObservation, ref: str) -> bool:
 
 
 def _results(
-    seen: Observation, pods: list[PodObservation], ref: str, wanted: AppContainer, occasion: str
+    seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, occasion: str
 ) -> list[_Result]:
     """One for each first image. occasion: another one gets new containers."""
     results, able = [], _able(seen.pods) if pods else []
     for first_image in sorted({pod.first_image_key for pod in pods}):
         listing = _digest(first_image)
-        name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, wanted, first_image)}"
-        comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, wanted)
+        name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, asked, first_image)}"
+        comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, asked)
         # The container may be in a pod that does not need the result itself.
         chosen = next((pod for pod in able if pod.image_container(name)), None)
         results.append(_result(comparison, chosen) if chosen else _Result(comparison))

@@ -4,30 +4,40 @@ A refused spec changes nothing that runs. The accepted spec still applies to an 
 to its rollback, and to new pods.
 """
 
-from dataclasses import replace
-
 import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.analysis.templates import TemplateError
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.observation import Observation, Refusal
+from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.resolution import Refusal
 from hotupgrade_operator.traffic import weights
-from hotupgrade_operator.validation.analysis import ANY_HOSTS, AnalysisHosts
+from hotupgrade_operator.validation.analysis import ANY_HOSTS, AnalysisHosts, analysis_problem
+from hotupgrade_operator.validation.analysis_templates import expanded, template_names
 from hotupgrade_operator.validation.spec import spec_problem
 from hotupgrade_operator.validation.workload import missing_workload, workload_problem
 
 
-def with_accepted_spec(seen: Observation) -> Observation:
-    """Returns the observation with the spec to use. If the current spec is refused, that is the
-    last accepted one; if no spec was ever accepted, it stays the refused one."""
-    refusal = seen.refusal or _refusal(seen)
-    if refusal is None:
-        return seen
-    return replace(seen, refusal=refusal, spec=accepted_spec(seen.status) or seen.spec)
+def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Refusal | None]:
+    """The present spec with the metrics of its templates, and why it is refused."""
+    spec, hosts = seen.spec, AnalysisHosts(seen.prometheus_allowed, seen.webhook_allowed)
+    if seen.unreadable:
+        return spec, Refusal(Reason.INVALID_SPEC, seen.unreadable)
+    try:
+        if template_names(spec) and not analysis_problem(spec, hosts):
+            spec = expanded(spec, seen.templates, hosts)
+    except TemplateError as error:
+        # A refusal would end the hold of a followed image, which would roll without an analysis.
+        status, before = seen.status, accepted_spec(seen.status)
+        upgrading = seen.workload.held or status.update_revision != status.stable_revision
+        if not (before and upgrading and status.accepted_generation == seen.generation):
+            return spec, Refusal(Reason.INVALID_SPEC, str(error), unwatched=True)
+        spec = msgspec.structs.replace(spec, analysis=before.analysis)
+    return spec, _spec_refusal(spec, seen.workload, hosts) or _cluster_refusal(seen)
 
 
 def accepted_spec(status: HotUpgradeStatus) -> HotUpgradeSpec | None:
@@ -64,10 +74,7 @@ def spec_for_new_pod(
     return before
 
 
-def _refusal(seen: Observation) -> Refusal | None:
-    hosts = AnalysisHosts(seen.prometheus_allowed, seen.webhook_allowed)
-    if refusal := _spec_refusal(seen.spec, seen.workload, hosts):
-        return refusal
+def _cluster_refusal(seen: Observation) -> Refusal | None:
     if seen.spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
         why = (
             "spec.autoscaling.mode is Hold, and the operator may not change autoscalers: must be "

@@ -1,0 +1,7 @@
+"""What the operator does for each way of delivery. The package `delivery` chooses the way.
+
+side_by_side.py  a second process in the app's container, with image_comparison.py
+twin.py          a second process in a second container
+rolling.py       new pods
+hot.py           the interface of a hot way, and how to add one
+"""
