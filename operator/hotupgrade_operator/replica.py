@@ -26,9 +26,8 @@ from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.leader_election import Lease
 from hotupgrade_operator.concurrency.precedence import Precedence
-from hotupgrade_operator.concurrency.thread import run_in_loop
-from hotupgrade_operator.concurrency.workers import run_until_one_ends
-from hotupgrade_operator.controller import back_off
+from hotupgrade_operator.concurrency.tasks import run_in_loop, run_until_one_ends
+from hotupgrade_operator.controller import queue
 from hotupgrade_operator.leader import Leader
 from hotupgrade_operator.limits import memory
 from hotupgrade_operator.settings import Settings
@@ -150,7 +149,7 @@ async def _load_certificates(
         except UnusableSecret as error:
             raise CannotStart(f"cannot start: {error}") from error
         except ApiError as error:
-            delay = back_off.delay_seconds(failures, error.retry_after_seconds, random())  # noqa: S311  (no secret)
+            delay = queue.delay_seconds(failures, error.retry_after_seconds, random())  # noqa: S311  (no secret)
             log.warning("cannot start yet, trying again in %.1f s: %s", delay, error)
             with suppress(TimeoutError):
                 await asyncio.wait_for(stop.wait(), delay)

@@ -11,9 +11,9 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api import tls
 from hotupgrade_api.log_lines import LOG_FORMATS
 from hotupgrade_api.proxies import Proxies, proxy_url
+from hotupgrade_operator.allowed_requests import AllowedHosts
 from hotupgrade_operator.limits import agent_resources
 from hotupgrade_operator.limits.agent_resources import AgentResources
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
 
 PREFIX = "HOTUPGRADE_OPERATOR_"
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")

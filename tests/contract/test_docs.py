@@ -9,8 +9,7 @@ import pytest
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Phase
-from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.model.standing import Standing
 from tests.contract.surface.reasons import reasons
 

@@ -19,9 +19,8 @@ from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.json_patch import Metadata
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.traffic import gateway_types, istio_types, original_weights
-from tests.contract.releases import RELEASED, forgotten
 from hotupgrade_operator.wanted import drift
-from tests.contract.test_released import RELEASED, forgotten
+from tests.contract.releases import RELEASED, forgotten
 from tests.worlds import gateway_world, mesh_world
 from tests.worlds.routed_world import RoutedWorld
 from tests.worlds.world import World, world

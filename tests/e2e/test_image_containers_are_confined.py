@@ -5,8 +5,11 @@ import json
 import pytest
 
 from hotupgrade_api.image_copy import SET_BY_POD
-from hotupgrade_operator.admission.image_container import READS_ALL, image_container
-from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
+from hotupgrade_operator.admission.image_container import (
+    READS_ALL,
+    image_container,
+    variables_set_by_pod,
+)
 from tests.cluster.images import names
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options, single_pod

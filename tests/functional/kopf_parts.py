@@ -12,7 +12,7 @@ from kubernetes.aio import client
 from hotupgrade_operator import handlers  # noqa: F401  (registers the handlers)
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kopf_session import KopfSession
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 from tests.functional.operator_parts import settings
 
 

@@ -13,11 +13,11 @@ from kubernetes.aio import client
 
 from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.analysis.measurer import Measurer
-from hotupgrade_operator.analysis.runner import QueryRunner
+from hotupgrade_operator.allowed_requests import AllowedHosts
 from hotupgrade_operator.clients.event_recorder import EventRecorder
 from hotupgrade_operator.clients.secret_reader import SecretReader
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
+from hotupgrade_operator.measuring.measurer import Measurer
+from hotupgrade_operator.measuring.runner import QueryRunner
 from hotupgrade_operator.outbound.sender import Sender
 from hotupgrade_operator.reporting.log_reader import LogReader
 from hotupgrade_operator.reporting.notifier import Notifier

@@ -13,12 +13,16 @@ import pytest
 
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api import tls
-from hotupgrade_operator.certs.certificates import renew
-from hotupgrade_operator.certs.client_context import client_context
+from hotupgrade_operator.certs.certificates import client_context, renew
 from hotupgrade_operator.clients import agent_connection
-from hotupgrade_operator.clients.agent_connection import MAX_BYTES, CannotExchange, connect
+from hotupgrade_operator.clients.agent_connection import (
+    MAX_BYTES,
+    MAX_TOTAL_BYTES,
+    CannotExchange,
+    LargeAnswers,
+    connect,
+)
 from hotupgrade_operator.clients.agent_connections import AgentConnections
-from hotupgrade_operator.clients.large_answers import MAX_TOTAL_BYTES, LargeAnswers
 from tests.functional.operator_parts import until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"

@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_operator.clients.event_recorder import EventRecorder
-from hotupgrade_operator.kube.event import Event
+from hotupgrade_operator.kube.hot_upgrade import Event
 from tests.functional.operator_parts import Trouble, embedded_api
 from tests.worlds.world import NOW
 

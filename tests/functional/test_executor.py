@@ -20,7 +20,7 @@ from hotupgrade_operator.clients.token_review import TokenReviews
 from hotupgrade_operator.controller.executor import MAX_CONCURRENT, Executor
 from hotupgrade_operator.model.actions import PublishRevision, RollBack
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.routers.controller import RouteController
 from hotupgrade_operator.wanted.find import find_wanted
 from tests.functional.operator_parts import embedded_api, settings, until
 from tests.worlds.world import pod, world

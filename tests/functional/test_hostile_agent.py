@@ -12,8 +12,7 @@ from aiohttp import web
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api import tls
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_operator.certs.certificates import renew
-from hotupgrade_operator.certs.client_context import client_context
+from hotupgrade_operator.certs.certificates import client_context, renew
 from hotupgrade_operator.clients.agents import Agents, AgentUnreachable
 from tests.functional.launcher_process import free_port
 

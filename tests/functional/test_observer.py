@@ -11,7 +11,7 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.certs.client_context import client_context
+from hotupgrade_operator.certs.certificates import client_context
 from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import Agents
 from hotupgrade_operator.clients.certificate_store import CertificateStore
@@ -22,7 +22,7 @@ from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.delivery.table import delivery_of_next_release
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.routers.controller import RouteController
 from hotupgrade_operator.wanted.find import find_wanted
 from hotupgrade_operator.wanted.spec import encode_spec
 from tests.functional.launcher_process import free_port

@@ -20,8 +20,7 @@ from hotupgrade_operator.clients.list_watch import (
     MAX_PAUSE_SECONDS,
     next_pause,
 )
-from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.clients.object_list import ObjectList
+from hotupgrade_operator.clients.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.watch import Event, WatchExpired, WatchTimeout, events
 from hotupgrade_operator.kube import resource

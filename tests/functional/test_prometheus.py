@@ -9,8 +9,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from hotupgrade_operator.analysis.prometheus import MAX_SERIES, Prometheus, QueryError
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
+from hotupgrade_operator.allowed_requests import AllowedHosts
+from hotupgrade_operator.measuring.prometheus import MAX_SERIES, Prometheus, QueryError
 from hotupgrade_operator.outbound.connector import MAX_BYTES, MAX_RECEIVED_BYTES
 from hotupgrade_operator.outbound.sender import Sender
 from tests.functional.launcher_process import free_port

@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.resource import AnalysisProvider, Metric, Prometheus
 from hotupgrade_operator.analysis.queries import MetricQuery
-from hotupgrade_operator.analysis.runner import MAX_AT_ONCE
+from hotupgrade_operator.measuring.runner import MAX_AT_ONCE
 from tests.functional.operator_parts import query_runner
 from tests.functional.prometheus_server import prometheus_server, vector
 

@@ -23,7 +23,7 @@ from hotupgrade_operator.controller.queue import (
 )
 from hotupgrade_operator.controller.reconciler import Reconciler
 from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
-from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.routers.controller import RouteController
 from tests.functional.operator_parts import (
     Trouble,
     embedded_api,

@@ -16,7 +16,7 @@ from hotupgrade_demo.api_server import failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.kube.timestamps import format_exact_time
 from hotupgrade_operator.reporting import log_reader
-from hotupgrade_operator.reporting.not_sent import NotSent
+from hotupgrade_operator.reporting.delivery import NotSent
 from hotupgrade_operator.reporting.tracer import Tracer
 from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.status.render import render

@@ -8,6 +8,7 @@ import msgspec
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ANNOTATION_CHANGES, Launchers, Pairing, Part, Role, annotation_of
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.pod import Pod
@@ -71,7 +72,10 @@ class TwinWorld(ImageWorld):
                 self.observe(action.pod.name)
             case StartUpgrade() if action.pod.twin:
                 super().command(action)
-                self.progress(action.pod, state=PodState.FETCHING, awaits=Role.TWIN)
+                if program_of(action.target.revision) == action.pod.twin.app.version.revision:
+                    self.progress(action.pod, state=PodState.WATCHING)  # a restart, in place
+                else:
+                    self.progress(action.pod, state=PodState.FETCHING, awaits=Role.TWIN)
             case RollBack():
                 assert self.find(action.pod.name).agent.progress.state is not PodState.RETURNING
                 super().command(action)
@@ -87,9 +91,10 @@ class TwinWorld(ImageWorld):
         for pod in self.seen.pods:
             done = tuple(self._check(each, pod) for each in pod.image_containers)
             self.put(msgspec.structs.replace(pod, image_containers=done))
+        self.finish()
         self.wait(2)
         restarting, self.restarting = self.restarting, []
-        for name, index in restarting:
+        for name, index in dict.fromkeys(restarting):
             self._restart(name, index)
         for pod in self.seen.pods:
             self._go_on(pod)
@@ -151,6 +156,8 @@ class TwinWorld(ImageWorld):
         image, status = raw["spec"]["containers"][index]["image"], raw["status"]
         container, key = status["containerStatuses"][index], (name, index, image)
         started = container["state"].get("running", {}).get("startedAt", now)
+        if seconds_since(started, self.now) > 600:  # the kubelet forgets its back-off
+            self.back_offs = {k: v for k, v in self.back_offs.items() if k[:2] != key[:2]}
         assert seconds_since(started, self.now) >= self.back_offs.get(key, 0), "in its back-off"
         self.back_offs[key] = min(2 * self.back_offs.get(key, 5), 300)
         fails = image.partition("@")[2] in self.unstartable

@@ -8,13 +8,12 @@ from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.request import Request, Verb
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.image_source import followed_scope
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.resolution import Refusal, Resolution
-from hotupgrade_operator.model.revisions import last_accepted
+from hotupgrade_operator.model.revisions import last_accepted, target_of
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.requests import handle
-from hotupgrade_operator.wanted.find import target_of
-from hotupgrade_operator.wanted.image import followed_scope
 
 
 def refusal(request: Request, hot_upgrade: HotUpgrade, now: datetime) -> str:
@@ -36,7 +35,8 @@ def refusal(request: Request, hot_upgrade: HotUpgrade, now: datetime) -> str:
     )
     found = Resolution(refusal=Refusal(Reason.INVALID_SPEC, refused) if refused else None)
     target = last_accepted(status) if refused else target_of(seen, seen.spec, status)
-    wanted = Wanted(seen, seen.spec, status, target, found, scope=followed_scope(hot_upgrade.spec))
+    scope = followed_scope(hot_upgrade.spec.artifact)
+    wanted = Wanted(seen, seen.spec, status, target, found, scope=scope)
     return handle(wanted, status, now).refused
 
 

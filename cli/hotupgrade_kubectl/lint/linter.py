@@ -30,7 +30,7 @@ from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_operator.analysis import cel
 from hotupgrade_operator.kube.hot_upgrade import check_spec_size
-from hotupgrade_operator.kube.label_syntax import is_domain
+from hotupgrade_operator.kube.labels import is_domain
 from hotupgrade_operator.validation.spec import decode_problem, spec_problem
 
 

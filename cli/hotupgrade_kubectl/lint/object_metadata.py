@@ -13,7 +13,8 @@ import jsonschema
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.kube import label_syntax
+from hotupgrade_operator.kube import labels
+from hotupgrade_operator.kube.labels import FORM, is_key, is_value
 
 _TEXT = {"type": "string"}
 _TEXTS = {"type": "object", "additionalProperties": _TEXT}
@@ -78,14 +79,14 @@ def _malformed(metadata: dict[str, Any]) -> Iterator[Wrong]:
         remedy = "must have at most 63 lower case letters, digits and -"
         yield ("namespace",), f"{namespace!r} is not a valid name", remedy
     for key, value in metadata.get("labels", {}).items():
-        if not (label_syntax.is_key(key) and label_syntax.is_value(value)):
-            yield ("labels", key), f"{value!r} is invalid", label_syntax.FORM
+        if not (is_key(key) and is_value(value)):
+            yield ("labels", key), f"{value!r} is invalid", FORM
     for key in metadata.get("annotations", {}):
-        if not label_syntax.is_key(key.lower()):
-            yield ("annotations", key), "is not a valid key", label_syntax.KEY_FORM
+        if not is_key(key.lower()):
+            yield ("annotations", key), "is not a valid key", labels.KEY_FORM
     for index, finalizer in enumerate(metadata.get("finalizers", [])):
-        if not label_syntax.is_key(finalizer):
-            yield ("finalizers", index), f"{finalizer!r} is invalid", label_syntax.KEY_FORM
+        if not is_key(finalizer):
+            yield ("finalizers", index), f"{finalizer!r} is invalid", labels.KEY_FORM
     for field in ("creationTimestamp", "deletionTimestamp"):
         if field in metadata and not _TIMESTAMP.fullmatch(metadata[field]):
             yield (field,), f"{metadata[field]!r} is not a timestamp", "remove the field"

@@ -9,7 +9,7 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.traffic import gateway_weights, istio_weights, service_selector
+from hotupgrade_operator.traffic import gateway_weights, istio_weights, services
 from hotupgrade_operator.traffic.gateway_types import GROUP as GATEWAY_GROUP
 from hotupgrade_operator.traffic.gateway_types import HttpRoute, Service
 from hotupgrade_operator.traffic.gateway_weights import TrackServices
@@ -56,7 +56,7 @@ def _services(hot_upgrade: Document, named: GatewayAPI, rest: Index) -> list[Fin
         except msgspec.ValidationError as error:
             findings.append(found.finding((), str(error)))
             continue
-        if why := service_selector.problem(service, hot_upgrade.name, pods=None):
+        if why := services.problem(service, hot_upgrade.name, pods=None):
             findings.append(found.finding((), why))
     return findings
 

@@ -6,8 +6,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.observation import UNREAD
-from hotupgrade_operator.model.revisions import wanted_artifact, wanted_revision
-from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.model.revisions import version_name, wanted_artifact, wanted_revision
 from hotupgrade_operator.rollout import requests
 from hotupgrade_operator.validation.spec import decode_problem
 from hotupgrade_operator.wanted.spec import accepted_spec

@@ -19,7 +19,7 @@ from hotupgrade_kubectl.preflight.findings import not_checked, of_manifest
 from hotupgrade_kubectl.preflight.routes import Routes
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import PreflightCheck
 
 
 class NotChecked(CommandFailed):

@@ -10,8 +10,8 @@ from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.delivery.way import Facts
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.preflight_check import PreflightCheck
-from hotupgrade_operator.status.template_checks import template_findings
+from hotupgrade_operator.model.condition import PreflightCheck
+from hotupgrade_operator.status.preflight import template_findings
 from hotupgrade_operator.wanted import drift
 
 # Checks that need the agents, or all NetworkPolicies of the namespaces: only the operator runs

@@ -17,7 +17,7 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
 from hotupgrade_operator.kube.resource import SERVICES, Resource
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import PreflightCheck
 from hotupgrade_operator.model.traffic_view import CANARY, STABLE
 from hotupgrade_operator.status.preflight import route_finding
 from hotupgrade_operator.traffic import gateway_types, istio_types

@@ -2,17 +2,17 @@
 
 import base64
 from http import HTTPStatus
-from typing import Annotated, Any
+from typing import Annotated
 
 import msgspec
 from aiohttp import web
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain
+from hotupgrade_operator.kube.resource import Object
 
 MAX_WARNING_CHARACTERS = 250
 
-Object = dict[str, Any]
 Name = Annotated[str, msgspec.Meta(max_length=253)]  # the longest that Kubernetes has
 
 

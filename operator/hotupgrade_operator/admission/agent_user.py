@@ -7,9 +7,8 @@ the store through /proc/PID/root (proc(5)). There, boot and agent need a UID of 
 
 from collections.abc import Iterator
 from itertools import count
-from typing import Any
 
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 IMAGE_UID = 65532  # the agent's image has it, and so have many others
 # Rarely used by images or hosts: https://systemd.io/UIDS-GIDS/. Below 65536, the end of a pod's

@@ -1,16 +1,13 @@
 """The command and the stop signal of a new pod's app. It never gets another image's command."""
 
-from typing import Any
-
 import msgspec
 
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.kube.inspection import SIGNALS
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_process import SET_COMMAND, unknown_command
-
-Object = dict[str, Any]
 
 
 class CommandUnknown(NotInjected):

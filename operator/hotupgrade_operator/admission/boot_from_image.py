@@ -4,8 +4,6 @@ Boot installs the launcher and then stages the program. The image's container ne
 makes the other, so it runs between two of them.
 """
 
-from typing import Any
-
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
@@ -13,11 +11,9 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.store_records import CURRENT
 from hotupgrade_operator.admission import agent_user
-from hotupgrade_operator.admission.image_container import image_container
-from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
+from hotupgrade_operator.admission.image_container import image_container, variables_set_by_pod
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import image_source
-
-Object = dict[str, Any]
 
 OPENSHIFT = "openshift.io/scc"  # an annotation that OpenShift sets before it calls webhooks
 

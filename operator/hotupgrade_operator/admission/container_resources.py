@@ -5,16 +5,14 @@ They change neither the pod's QoS class nor what the app may use, and fit quotas
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY
 from hotupgrade_operator.kube import limit_range
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.qos import COMPUTE, QosClass, qos_class, resource_names
 from hotupgrade_operator.kube.quantity import add_quantities, parse_quantity
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.limits.agent_resources import MIN_MEMORY_BYTES, AgentResources, Amounts
-
-Object = dict[str, Any]
 
 CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
 MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none

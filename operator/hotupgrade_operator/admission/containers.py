@@ -1,24 +1,24 @@
-"""The containers boot and agent, and the volumes that they share with the app."""
+"""The containers boot and agent, and the volumes that they share with the app.
 
-from typing import Any
+The Secrets of private artifacts are mounted into these two, never into the app. The operator knows
+only their names. A pod keeps those that its HotUpgrade named when it was created.
+"""
+
+from collections.abc import Mapping
 
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import AUDIENCE, HealthDefault
+from hotupgrade_api.agent_messages import AUDIENCE, BootConfig, HealthDefault
+from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.proxies import HTTP_PROXY, HTTPS_PROXY, NO_PROXY
+from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.admission import agent_user
 from hotupgrade_operator.admission.container_resources import Allocation
 from hotupgrade_operator.admission.injection import Injection
-from hotupgrade_operator.admission.source_secrets import (
-    Secrets,
-    mounted_secrets,
-    secret_mounts,
-    secret_volumes,
-)
 from hotupgrade_operator.kube.env_expansion import literal
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.validation.artifact import is_object_name
 
 TOKEN_SECONDS = 3600
 VOLUMES = (
@@ -44,6 +44,7 @@ SECURITY = {
     "capabilities": {"drop": ["ALL"]},
     "seccompProfile": {"type": "RuntimeDefault"},
 }
+Secrets = Mapping[str, str]  # names of Secrets, by volume
 
 
 def boot_and_agent(
@@ -73,6 +74,31 @@ def volumes(store_limit_bytes: int, secrets: Secrets) -> list[Object]:
             "projected": {"sources": [{"serviceAccountToken": token}]},
         },
         *secret_volumes(secrets),
+    ]
+
+
+def mounted_secrets(spec: HotUpgradeSpec, boot: BootConfig) -> Secrets:
+    """Those of the spec and of the version that the pod starts with."""
+    wanted, first = _secret(spec.artifact), _secret(boot.artifact)
+    found = {layout.SECRET_VOLUME: wanted}
+    if first != wanted:
+        found[layout.STABLE_SECRET_VOLUME] = first
+    # The API server would reject a pod with an invalid name.
+    return {volume: name for volume, name in found.items() if is_object_name(name)}
+
+
+def secret_volumes(secrets: Secrets) -> list[Object]:
+    """Optional: a pod starts without the Secret, and the kubelet mounts it when it exists."""
+    return [
+        {"name": volume, "secret": {"secretName": name, "optional": True}}
+        for volume, name in secrets.items()
+    ]
+
+
+def secret_mounts(secrets: Secrets) -> list[Object]:
+    return [
+        {"name": volume, "mountPath": f"{layout.SECRET_DIR}/{name}", "readOnly": True}
+        for volume, name in secrets.items()
     ]
 
 
@@ -164,3 +190,7 @@ def _json(message: msgspec.Struct) -> str:
 
 def _field(name: str, path: str) -> Object:
     return {"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}}
+
+
+def _secret(artifact: Artifact | None) -> str:
+    return artifact.secret_ref.name if artifact and artifact.secret_ref else ""

@@ -8,19 +8,19 @@ from aiohttp import web
 
 from hotupgrade_operator.admission import held_controllers
 from hotupgrade_operator.admission.admission_review import (
-    Object,
     Request,
     allowed,
     changes,
     denied,
     read_request,
 )
-from hotupgrade_operator.admission.held_status import held_status
+from hotupgrade_operator.admission.held_controllers import held_status
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.kube.hold import HOLD_FIELDS, hold_record
-from hotupgrade_operator.kube.node_selector import node_name
+from hotupgrade_operator.kube.labels import node_name
+from hotupgrade_operator.kube.resource import Object
 
 log = logging.getLogger("hotupgrade.operator")
 

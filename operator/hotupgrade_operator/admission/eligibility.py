@@ -1,7 +1,6 @@
 """Which pods the webhook can inject, and which of their containers is the app."""
 
 from collections.abc import Collection
-from typing import Any
 
 import msgspec
 
@@ -11,8 +10,7 @@ from hotupgrade_operator.admission.record import annotations_of
 from hotupgrade_operator.kube import ownership, service_mesh
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH, Owner
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 OS_LABEL = "kubernetes.io/os"
 

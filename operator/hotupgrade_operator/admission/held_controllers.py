@@ -1,19 +1,23 @@
 """What the controller of a held workload may do: scale, and replace pods that have ended.
 
-It may not replace a running pod, and its new pods get the last good image.
+It may not replace a running pod, and its new pods get the last good image. The status that it
+writes shows the hold to kubectl, Helm, Flux and Argo CD.
 """
 
 from collections.abc import Sequence
-from typing import Any
+from datetime import datetime
 
-from hotupgrade_operator.kube.hold import HoldRecord, brought_templates
-from hotupgrade_operator.kube.node_selector import Node, node_name, selects
-from hotupgrade_operator.kube.revision_labels import REVISION_HASH, held_revision
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.hold import HoldRecord, HoldState, brought_templates, read_hold
+from hotupgrade_operator.kube.labels import Node, node_name, selects
+from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.kube.revision_labels import REVISION_HASH, has_old_pods, held_revision
+from hotupgrade_operator.kube.timestamps import format_time
 
 DESIRED_REPLICAS = "deployment.kubernetes.io/desired-replicas"
 TEMPLATE_GENERATION = "pod-template-generation"  # a DaemonSet takes it in place of the revision
+
+PROGRESSING = "Progressing"
+TIMED_OUT = "ProgressDeadlineExceeded"  # the one reason that all of these tools take for a failure
 
 
 def replica_set(
@@ -84,5 +88,46 @@ def has_ended(pod: Object) -> bool:
     return deleted or evicted or status.get("phase") in ("Failed", "Succeeded")
 
 
+def held_status(before: Object, after: Object, now: datetime) -> Object:
+    """The workload to store in place of `after`, whose status its controller writes."""
+    status, hold = after["status"], read_hold(after)
+    is_deployment = after["kind"] == "Deployment"
+    if is_deployment and hold.state is HoldState.FAILED:
+        message = f"hotupgrade: {hold.failure}"
+        failed = _progressing(before)  # a new time in each write would make the controller loop
+        if failed.get("message") != message:
+            failed = _condition("False", TIMED_OUT, message, now)
+        return _with_progressing(after, failed)
+    if not has_old_pods(after):
+        # Not complete before the hold ends: after an undo, pods may still be on their way back.
+        observed = min(status.get("observedGeneration", 0), after["metadata"]["generation"] - 1)
+        return {**after, "status": {**status, "observedGeneration": observed}}
+    if not is_deployment or _progressing(after).get("reason") != TIMED_OUT:
+        return after
+    # The controller never takes this reason back by itself, also not for the next image.
+    is_next = before["status"].get("observedGeneration") != status.get("observedGeneration")
+    had_timed_out = _progressing(before).get("reason") == TIMED_OUT
+    if hold.state is HoldState.UPGRADING or (is_next and had_timed_out):
+        message = "hotupgrade: the pods are being upgraded"
+        return _with_progressing(after, _condition("True", "ReplicaSetUpdated", message, now))
+    return after
+
+
 def _desired(replica_set: Object) -> object:
     return (replica_set["metadata"].get("annotations") or {}).get(DESIRED_REPLICAS)
+
+
+def _progressing(deployment: Object) -> Object:
+    conditions = deployment["status"].get("conditions") or []
+    return next((each for each in conditions if each["type"] == PROGRESSING), {})
+
+
+def _condition(value: str, reason: str, message: str, now: datetime) -> Object:
+    times = dict.fromkeys(("lastUpdateTime", "lastTransitionTime"), format_time(now))
+    return {"type": PROGRESSING, "status": value, "reason": reason, "message": message, **times}
+
+
+def _with_progressing(deployment: Object, condition: Object) -> Object:
+    status = deployment["status"]
+    others = [each for each in status.get("conditions") or [] if each["type"] != PROGRESSING]
+    return {**deployment, "status": {**status, "conditions": [*others, condition]}}

@@ -6,8 +6,6 @@ hot. With PodTemplate in spec.restartOn, so is one that changes what kube/templa
 names. Any other rollout goes on as usual.
 """
 
-from typing import Any
-
 import msgspec
 
 from hotupgrade_operator.kube.hold import (
@@ -25,6 +23,7 @@ from hotupgrade_operator.kube.hold import (
     next_state,
     read_hold,
 )
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import has_old_pods
 from hotupgrade_operator.kube.template_image import (
     differ_only_in_image,
@@ -33,8 +32,6 @@ from hotupgrade_operator.kube.template_image import (
     version_labels,
 )
 from hotupgrade_operator.kube.template_settings import TemplateSettings, with_replaced
-
-Object = dict[str, Any]
 
 
 def hold(

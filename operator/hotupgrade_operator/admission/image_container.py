@@ -1,30 +1,43 @@
-"""The containers that check, compare or copy files of their image, in a pod with the launcher."""
+"""The containers that check, compare or copy files of their image, in a pod with the launcher.
+
+The image's variables come along with the program, unless the pod sets them. So a container gets the
+names of the pod's variables, with a prefix that keeps them from having an effect there. For a
+followed image, it also gets today's values of ConfigMaps and Secrets, which the kubelet reads.
+"""
 
 import posixpath
 from collections.abc import Collection
-from typing import Any
 
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.image_copy import IMAGES, LISTING, AppContainer, image_digest
+from hotupgrade_api.image_copy import (
+    IMAGES,
+    LISTING,
+    POD_SETTINGS,
+    SET_BY_POD,
+    AppContainer,
+    image_digest,
+)
+from hotupgrade_api.launcher_commands import PodSettings
 from hotupgrade_api.restart import SETTINGS
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_api.twin import Mounts
 from hotupgrade_operator.admission.agent_user import IMAGE_UID
 from hotupgrade_operator.admission.containers import SECURITY
-from hotupgrade_operator.admission.pod_variables import variables_set_by_pod, variables_with_values
 from hotupgrade_operator.admission.removal import as_written
-from hotupgrade_operator.kube.env_expansion import literal
+from hotupgrade_operator.kube.env_expansion import literal, references
 from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.resolution import Comparison
-
-Object = dict[str, Any]
 
 STORE_IMAGES = f"{layout.STORE_PATH}/{IMAGES}"
 AT_NEED = "IfNotPresent"
 USER = ("runAsUser", "runAsGroup", "runAsNonRoot")
 READS_ALL = "DAC_OVERRIDE"
+
+SOURCES = ("configMapRef", "secretRef")
+KEYS = ("configMapKeyRef", "secretKeyRef")
 
 
 def image_container(
@@ -81,6 +94,34 @@ def image_checker(name: str, image: str, app: Object, mounted_files: Collection[
     return {**container, "volumeMounts": [{**container["volumeMounts"][0], "readOnly": True}]}
 
 
+def variables_set_by_pod(app: Object) -> Object:
+    """`env` and `envFrom` of the container. app: that of the pod."""
+    env = [{"name": SET_BY_POD + each["name"]} for each in _own(app)]
+    env_from = [_renamed(each) for each in app.get("envFrom") or []]
+    found = {"env": env, "envFrom": env_from}
+    return {name: variables for name, variables in found.items() if variables}
+
+
+def variables_with_values(app: Object) -> Object:
+    """The same, with the values that come from ConfigMaps and Secrets."""
+    keys = {each["name"]: _optional(each.get("valueFrom") or {}, KEYS) for each in _own(app)}
+    texts = [each.get("value") or "" for each in _own(app)]
+    texts += [*(app.get("command") or []), *(app.get("args") or [])]
+    texts += [mount.get("subPathExpr") or "" for mount in app.get("volumeMounts") or []]
+    settings = PodSettings(
+        literal=[name for name, key in keys.items() if not key],
+        keys=[name for name, key in keys.items() if key],
+        prefixes=[each.get("prefix") or "" for each in app.get("envFrom") or []],
+        expanded=sorted({name for text in texts for name in references(text)}),
+    )
+    env: list[Object] = [
+        {"name": SET_BY_POD + name, **({"valueFrom": key} if key else {})}
+        for name, key in keys.items()
+    ]
+    env.append({"name": POD_SETTINGS, "value": literal(msgspec.json.encode(settings).decode())})
+    return {**variables_set_by_pod(app), "env": env}
+
+
 def _listing(comparison: Comparison) -> str:
     return f"{STORE_IMAGES}/{comparison.listing}{LISTING}"
 
@@ -126,3 +167,16 @@ def _container(name: str, image: str, words: list[str], security: Object) -> Obj
         "securityContext": security,
         "volumeMounts": [{"name": layout.STORE_VOLUME, "mountPath": layout.STORE_PATH}],
     }
+
+
+def _own(app: Object) -> list[Object]:
+    return [each for each in app.get("env") or [] if not each["name"].startswith("HOTUPGRADE_")]
+
+
+def _renamed(source: Object) -> Object:
+    return {"prefix": SET_BY_POD + (source.get("prefix") or ""), **_optional(source, SOURCES)}
+
+
+def _optional(source: Object, kinds: tuple[str, ...]) -> Object:
+    """The object may have been deleted since the pod started."""
+    return {kind: {**source[kind], "optional": True} for kind in kinds if source.get(kind)}

@@ -6,7 +6,6 @@ everything that another webhook may add is checked both times.
 
 import copy
 from collections.abc import Sequence
-from typing import Any
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import HealthDefault
@@ -25,6 +24,7 @@ from hotupgrade_operator.admission.containers import (
     CONTAINERS,
     VOLUMES_ON_DISK,
     boot_and_agent,
+    mounted_secrets,
     volumes,
 )
 from hotupgrade_operator.admission.eligibility import (
@@ -36,17 +36,15 @@ from hotupgrade_operator.admission.eligibility import (
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
-from hotupgrade_operator.admission.source_secrets import mounted_secrets
-from hotupgrade_operator.admission.twin_obstacles import TwinSupport
+from hotupgrade_operator.admission.twin import TwinSupport
 from hotupgrade_operator.admission.watched_objects import watches
 from hotupgrade_operator.kube import default_probes, service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.kube.object_references import watched_kinds
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_settings import restart_digest
 from hotupgrade_operator.wanted import drift
-
-Object = dict[str, Any]
 
 SPEC_FIELDS = ("containers", "initContainers", "volumes", "imagePullSecrets", "resources")
 SUPPORTED = TwinSupport()

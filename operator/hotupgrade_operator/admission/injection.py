@@ -7,7 +7,7 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.restart import Restart
-from hotupgrade_operator.admission.twin_obstacles import RESIZES_WHOLE_PODS, Version
+from hotupgrade_operator.admission.twin import RESIZES_WHOLE_PODS, Version
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.limits.agent_resources import DEFAULT, AgentResources
 from hotupgrade_operator.model.image_view import NO_IMAGES, ImageView

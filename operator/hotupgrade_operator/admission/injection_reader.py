@@ -11,11 +11,11 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_operator.admission.boot_config import boot_config
 from hotupgrade_operator.admission.eligibility import app_image, replica_set_to_look_up
 from hotupgrade_operator.admission.injection import NO_RESTART, Injection
-from hotupgrade_operator.admission.twin_obstacles import RESIZES_WHOLE_PODS, TwinSupport, Version
+from hotupgrade_operator.admission.twin import RESIZES_WHOLE_PODS, TwinSupport, Version
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.concurrency.shared_calls import SharedCalls
+from hotupgrade_operator.concurrency.tasks import SharedCalls
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.workload_reader import read_containers

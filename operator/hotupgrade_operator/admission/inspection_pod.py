@@ -13,7 +13,6 @@ import hashlib
 import posixpath
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from hotupgrade_api.pod_layout import TERMINATION_LOG
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME
@@ -22,11 +21,10 @@ from hotupgrade_operator.admission.image_container import AT_NEED, USER
 from hotupgrade_operator.kube import inspection
 from hotupgrade_operator.kube.inspection import Program, Question
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import exact_name
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.wanted import Wanted
-
-Object = dict[str, Any]
 
 VOLUME, FOLDER, FILE = "inspection", "/hotupgrade/inspection", "launcher"
 LAUNCHER, VERB = f"{FOLDER}/{FILE}", "inspect-image"

@@ -5,7 +5,6 @@ those are left out if the spec is not valid: the operator reports the problem, a
 """
 
 from collections.abc import Callable, Collection
-from typing import Any
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.handoff import Activation, SignalProfile
@@ -13,9 +12,8 @@ from hotupgrade_api.launcher_messages import Mode
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_operator.kube.env_expansion import literal
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.validation.handoff import activation_problem, restart_epoch
-
-Object = dict[str, Any]
 
 RUN, END = (f"{layout.STORE_PATH}/{LAUNCHER}", "run"), "--"  # the launcher's options are between
 # Before the command of a probe or hook. A launcher that does not respond must not make it fail.

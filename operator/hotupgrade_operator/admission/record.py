@@ -1,14 +1,11 @@
 """The record of an injection, which the webhook writes on the pod as an annotation."""
 
-from typing import Any
-
 import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_INJECTED
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 
 def read_record(annotation: str) -> InjectionRecord:

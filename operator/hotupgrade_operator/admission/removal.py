@@ -2,7 +2,6 @@
 
 import re
 from collections.abc import Iterable
-from typing import Any
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY, WATCHED_VOLUME
@@ -18,8 +17,7 @@ from hotupgrade_operator.admission.launcher_command import (
 from hotupgrade_operator.admission.record import annotations_of
 from hotupgrade_operator.admission.twin import TWIN_ENV
 from hotupgrade_operator.kube import service_mesh
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 # The words may be quoted, as in a shell's text or a list. One pattern from RUN to END would read
 # the rest of a text without END again and again.

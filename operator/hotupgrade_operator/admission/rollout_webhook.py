@@ -12,7 +12,6 @@ from hotupgrade_api.resource import (
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_operator.admission.admission_review import (
     Name,
-    Object,
     Request,
     allowed,
     changes,
@@ -27,6 +26,7 @@ from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.field_names import changed_fields
 from hotupgrade_operator.kube.hold import is_labelled
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_workload
 from hotupgrade_operator.model.image_source import follows_workload

@@ -5,13 +5,11 @@ restarts both. So the agent's container has the readiness probe; the app still a
 at each restart too, and must do nothing in a container that is idle.
 """
 
-from typing import Any
 from urllib.parse import quote
 
 from hotupgrade_operator.admission.launcher_command import PROBES, RUN
 from hotupgrade_operator.kube.default_probes import http_get, port_number
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 STARTUP, READINESS, LIVENESS = PROBES
 ACTIONS = ("httpGet", "tcpSocket", "grpc")

@@ -6,14 +6,12 @@ explicit 0: a missing one would default to the limit, and autoscalers need one i
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from hotupgrade_operator.admission.container_resources import memory_of, reserved_memory
 from hotupgrade_operator.kube.limit_range import Range, fit_resources, sum_of_containers
 from hotupgrade_operator.kube.qos import COMPUTE, QosClass, qos_class
 from hotupgrade_operator.kube.quantity import format_quantity, parse_quantity
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 
 @dataclass(frozen=True)

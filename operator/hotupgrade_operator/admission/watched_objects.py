@@ -6,7 +6,6 @@ right on them.
 
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
-from typing import Any
 
 import msgspec
 
@@ -14,8 +13,7 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.restart import RestartOn, WatchedObject
 from hotupgrade_operator.kube.env_expansion import literal
 from hotupgrade_operator.kube.object_references import Reference, references_of
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 
 @dataclass(frozen=True)

@@ -19,7 +19,6 @@ from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.admission import inject, twin
 from hotupgrade_operator.admission.admission_review import (
     Name,
-    Object,
     Request,
     allowed,
     denied,
@@ -34,6 +33,7 @@ from hotupgrade_operator.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.concurrency.precedence import Precedence
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.limits.http_server import HttpServer, Limits, start_server
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.telemetry import metrics

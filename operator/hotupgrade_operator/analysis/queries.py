@@ -1,4 +1,4 @@
-"""What a measurement needs: its queries with the pods and the revision filled in, the request to a
+"""Which measurements are due, and what each needs: its queries, the request to a
 webhook, or the samples of the processes."""
 
 import hashlib
@@ -9,18 +9,20 @@ from itertools import accumulate
 
 from msgspec import structs
 
-from hotupgrade_api.resource import Analysis, AnalysisProvider, Metric
-from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.analysis.metric_kinds import provider_of, rank_test_of
+from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
+from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_operator.analysis.metric_kinds import gates, provider_of, rank_test_of
 from hotupgrade_operator.analysis.processes import PodSample
 from hotupgrade_operator.analysis.webhook import WebhookRequest, WebhookVersion
-from hotupgrade_operator.kube.timestamps import EPOCH
+from hotupgrade_operator.kube.timestamps import EPOCH, seconds_since
 
 VARIABLES = ("namespace", "pods", "revision")
 VARIABLE = re.compile(r"\$\(([^()]*)\)")
 MAX_PODS = 1000  # the first by name; Prometheus refuses a query of megabytes
 MAX_PODS_CHARACTERS = 1 << 20  # of all $(pods) in a query together; beyond that, fewer pods
 NO_POD = "-"  # no pod has this name; an empty pattern would match series without the label
+ENDED = (MetricPhase.FAILED, MetricPhase.WAIVED)
+UNDECIDED = (MetricPhase.RUNNING, MetricPhase.ERROR)
 
 
 @dataclass(frozen=True)
@@ -126,6 +128,27 @@ def substitute(text: str, serving: RevisionPods) -> str:
         "pods": _pattern(serving.pods, MAX_PODS_CHARACTERS // max(1, text.count("$(pods)"))),
     }
     return VARIABLE.sub(lambda found: values.get(found[1], found[0]), text)
+
+
+def due(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> list[Metric]:
+    """The metrics to measure now."""
+    if (analysis := spec.analysis) is None:
+        return []
+    statuses, of_steps = {each.name: each for each in status.analysis}, gates(spec)
+    found = []
+    for metric in analysis.metrics:
+        known, is_gate = statuses.get(metric.name), metric.name in of_steps
+        if known is None or known.phase in ENDED or (is_gate and known.phase not in UNDECIDED):
+            continue
+        since, seconds = known.measured_at or known.started_at, metric.interval_seconds
+        if (test := rank_test_of(metric)) and not known.consecutive_errors:
+            # Each test has samples of its own, all from after the last change of pods or weights.
+            since = max(since, status.step_started_at, status.window_started_at)
+            seconds = max(seconds, test.window_seconds)
+        at_once = is_gate or provider_of(analysis, metric).process is not None
+        if (at_once and not known.measured_at) or seconds_since(since, now) >= seconds:
+            found.append(metric)
+    return found
 
 
 def _pattern(pods: tuple[str, ...], most_characters: int) -> str:

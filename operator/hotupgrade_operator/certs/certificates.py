@@ -1,11 +1,13 @@
 """Makes and renews the operator's CA, its client certificate and the webhook's certificate."""
 
 import datetime
+import ssl
 from collections.abc import Sequence
 from dataclasses import dataclass, fields, replace
 
 from cryptography import x509
 
+from hotupgrade_api import tls
 from hotupgrade_api.pod_layout import OPERATOR_COMMON_NAME
 from hotupgrade_operator.certs import issuer
 from hotupgrade_operator.certs.issuer import CA_LIFE, LEAF_LIFE
@@ -86,6 +88,15 @@ def renew(
         return identity
     ca, key = issuer.issue_ca(now)
     return replace(identity, next_ca=ca, next_ca_key=key, bundle=identity.bundle + ca)
+
+
+def client_context(identity: Identity) -> ssl.SSLContext:
+    """With our certificate. The agent's own is self-signed: its token proves who it is instead."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.minimum_version = ssl.TLSVersion.TLSv1_3
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    tls.show(context, identity.client_key + identity.client)
+    return context
 
 
 def _with_next_ca(identity: Identity) -> Identity:

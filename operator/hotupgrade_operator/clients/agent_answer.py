@@ -1,8 +1,9 @@
-"""Pure: reads the status that an agent sends. The agent may be hostile.
+"""Reads the status that an agent sends, and checks its sender. The agent may be hostile."""
 
-The operator keeps the last status of each agent. So of a long one it keeps only what it uses, and
-that has a limit: the pods of one namespace must not take the memory of the others.
-"""
+import time
+from collections.abc import Awaitable
+from dataclasses import dataclass
+from typing import Protocol
 
 import msgspec
 
@@ -13,6 +14,8 @@ from hotupgrade_api.launcher_messages import LauncherStatus
 
 MAX_KEPT_BYTES = 32 << 10  # decoded, they take up to ten times as much
 MAX_SERVERS = 2  # of a process, and as many for UDP; preflight asks whether there are several
+MAX_KNOWN = 50_000
+REVIEW_SECONDS = 12 * 3600.0  # then the token is reviewed again
 
 
 def read_status(raw: bytes) -> AgentStatus:
@@ -23,6 +26,38 @@ def read_status(raw: bytes) -> AgentStatus:
         progress = msgspec.structs.replace(answer.progress, message=message)
         answer = msgspec.structs.replace(answer, progress=progress)
     return answer if len(raw) <= MAX_KEPT_BYTES else _shortened(answer)
+
+
+class TokenReviewer(Protocol):
+    def pod_uid(self, token: str) -> Awaitable[str]: ...
+
+
+@dataclass(frozen=True)
+class _Known:
+    certificate: bytes  # its digest
+    until: float  # of the monotonic clock
+
+
+class AgentIdentity:
+    def __init__(self, reviewer: TokenReviewer) -> None:
+        self._reviewer = reviewer
+        self._known: dict[str, _Known] = {}  # by the pod's UID
+
+    async def error(self, answer: AgentStatus, certificate: bytes) -> str:
+        """Why the answer is not of the pod that it names; empty if it is. certificate: the
+        digest of the one that the agent has shown."""
+        now = time.monotonic()
+        known = self._known.get(answer.pod_uid)
+        if known is not None and known.certificate == certificate and now < known.until:
+            return ""
+        uid = await self._reviewer.pod_uid(answer.token) if answer.token else ""
+        if uid != answer.pod_uid:
+            return f"its token is of pod {uid or 'none'}"
+        self._known.pop(uid, None)
+        if len(self._known) >= MAX_KNOWN:
+            del self._known[next(iter(self._known))]
+        self._known[uid] = _Known(certificate, now + REVIEW_SECONDS)
+        return ""
 
 
 def _shortened(answer: AgentStatus) -> AgentStatus:

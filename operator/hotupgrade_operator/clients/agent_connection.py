@@ -9,12 +9,12 @@ import hashlib
 import socket
 import ssl
 from dataclasses import dataclass
-from typing import cast
+from typing import Protocol, cast
 
 import httptools
 
-from hotupgrade_operator.clients.large_answers import LARGE_BYTES, LargeAnswers
-
+LARGE_BYTES = 16 << 10  # smaller answers do not count; a usual status has a tenth of that
+MAX_TOTAL_BYTES = 64 << 20
 MAX_BYTES = 1 << 20  # of an answer, with its head
 CONNECT_SECONDS = 2.0
 SHUTDOWN_SECONDS = 1.0  # for the agent's part in closing TLS
@@ -22,6 +22,31 @@ WATCH_BODY = b"\n"  # ends a watch
 
 # For all connections, which run in one thread. Otherwise each read would allocate 256 KiB.
 _buffer = memoryview(bytearray(16 << 10))
+
+
+class Receiver(Protocol):
+    def fail(self, why: str) -> None: ...
+
+
+class LargeAnswers:
+    """Limits the memory of answers that hostile agents could begin and never end. The oldest ones
+    make room for a new one: an agent that works needs only milliseconds."""
+
+    def __init__(self) -> None:
+        self._sizes: dict[Receiver, int] = {}  # the oldest first
+        self._total = 0
+
+    def put(self, receiver: Receiver, size: int) -> None:
+        """size: the bytes of its answer so far."""
+        self._total += size - self._sizes.get(receiver, 0)
+        self._sizes[receiver] = size
+        while self._total > MAX_TOTAL_BYTES:
+            oldest = next(iter(self._sizes))
+            self.discard(oldest)
+            oldest.fail("its answer is large and incomplete, and later ones need the memory")
+
+    def discard(self, receiver: Receiver) -> None:
+        self._total -= self._sizes.pop(receiver, 0)
 
 
 class CannotExchange(ConnectionError):

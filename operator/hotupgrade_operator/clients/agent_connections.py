@@ -16,9 +16,9 @@ from hotupgrade_operator.clients.agent_connection import (
     AgentConnection,
     Answer,
     CannotExchange,
+    LargeAnswers,
     connect,
 )
-from hotupgrade_operator.clients.large_answers import LargeAnswers
 
 MAX_KEPT = 3000
 KEPT_SECONDS = 900.0  # an idle agent is called every 375 s if there are 3000

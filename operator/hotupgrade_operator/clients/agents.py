@@ -22,10 +22,9 @@ from hotupgrade_api.agent_messages import (
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
-from hotupgrade_operator.clients.agent_answer import read_status
+from hotupgrade_operator.clients.agent_answer import AgentIdentity, TokenReviewer, read_status
 from hotupgrade_operator.clients.agent_connection import Answer
 from hotupgrade_operator.clients.agent_connections import AgentConnections
-from hotupgrade_operator.clients.agent_identity import AgentIdentity, TokenReviewer
 from hotupgrade_operator.clients.api_error import ApiError
 
 SECONDS = 10.0

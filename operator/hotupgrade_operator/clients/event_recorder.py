@@ -11,7 +11,7 @@ from hotupgrade_api.resource import API_VERSION, GROUP, KIND
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.kube.event import Event
+from hotupgrade_operator.kube.hot_upgrade import Event
 from hotupgrade_operator.kube.resource import EVENTS
 from hotupgrade_operator.kube.timestamps import format_time
 

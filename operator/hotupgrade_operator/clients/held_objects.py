@@ -1,6 +1,6 @@
 """The objects that are held for a HotUpgrade: they have the label LABEL_HELD."""
 
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 
 
 class HeldObjects:

@@ -2,7 +2,6 @@
 
 import asyncio
 import logging
-from typing import Any
 
 from kubernetes.aio import client
 
@@ -10,8 +9,7 @@ from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_operator.clients.api_call import api_call, decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.clients.replica_set_writer import ReplicaSetWriter
-from hotupgrade_operator.clients.revision_label_writer import RevisionLabelWriter
+from hotupgrade_operator.clients.revision_writers import ReplicaSetWriter, RevisionLabelWriter
 from hotupgrade_operator.kube.hold import (
     FREE,
     HOLD_FIELDS,
@@ -22,15 +20,13 @@ from hotupgrade_operator.kube.hold import (
     read_hold,
     state_annotation,
 )
-from hotupgrade_operator.kube.resource import workloads
+from hotupgrade_operator.kube.resource import Object, workloads
 from hotupgrade_operator.kube.template_image import image_of
 from hotupgrade_operator.kube.template_settings import TemplateSettings
 
 log = logging.getLogger("hotupgrade.operator")
 
 LOOK_SECONDS, MAX_LOOKS = 0.1, 20
-
-Object = dict[str, Any]
 
 
 class HeldRollout:

@@ -8,13 +8,10 @@ from hotupgrade_api.wire import whole
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.list_watch import list_all
-from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.clients.object_list import ObjectList
+from hotupgrade_operator.clients.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.kube.object_name import ObjectName
-from hotupgrade_operator.kube.resource import HOT_UPGRADES, Watching
+from hotupgrade_operator.kube.resource import HOT_UPGRADES, ObjectKey, ObjectName, Watching
 
 METADATA_BYTES = 2000  # about as many as most have
 

@@ -1,7 +1,5 @@
 """Creates, lists and deletes the pods that inspect images."""
 
-from typing import Any
-
 import msgspec
 from kubernetes.aio import client
 
@@ -9,9 +7,7 @@ from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.object_client import ObjectClient
 from hotupgrade_operator.kube.inspection import LABEL, InspectionPod
-from hotupgrade_operator.kube.resource import PODS, workloads
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import PODS, Object, workloads
 
 
 class _Pods(msgspec.Struct, frozen=True):

@@ -20,11 +20,10 @@ from hotupgrade_operator.clients.api_call import (
 )
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.list_watch import FIRST_PAUSE_SECONDS, Page, next_pause
-from hotupgrade_operator.clients.object_list import METADATA
+from hotupgrade_operator.clients.object_client import METADATA
 from hotupgrade_operator.clients.watch import Event, WatchExpired, events_of, readable
-from hotupgrade_operator.kube import object_name
-from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.kube import resource
+from hotupgrade_operator.kube.resource import ObjectKey, Resource
 from hotupgrade_operator.kube.scaled_object import ScaledObject
 
 log = logging.getLogger("hotupgrade.operator")
@@ -34,7 +33,7 @@ KEDA_ABSENT_SECONDS = 60.0  # many clusters never get it
 LIST_AGAIN = b'{"type": "ERROR", "object": {"code": 410}}\n'
 
 
-class _Metadata(object_name.LabelledMetadata, frozen=True):
+class _Metadata(resource.LabelledMetadata, frozen=True):
     """Without finalizers: kopf would remove those of other operators that use kopf."""
 
     uid: str = ""

@@ -6,13 +6,15 @@ fields that are newer than the library.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, TypeVar
 
 import aiohttp
+import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api_call import api_call, read_answer
+from hotupgrade_operator.clients.api_call import api_call, decode_answer, read_answer
 from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import Resource
 
 JSON = "application/json"
@@ -25,6 +27,10 @@ NO_TIMEOUT = aiohttp.ClientTimeout()
 
 Query = Mapping[str, str | int]
 Body = Mapping[str, Any] | list[Any]
+WATCH_SECONDS = 290  # below what load balancers cut at
+# https://kubernetes.io/docs/reference/using-api/api-concepts/#metadata-only-fetches
+METADATA = "application/json;as={};g=meta.k8s.io;v=v1,application/json"
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -117,3 +123,57 @@ class ObjectClient:
         answer = await self._api.call_api(*parts, _request_timeout=limit)
         response: aiohttp.ClientResponse = answer.response
         return response
+
+
+@dataclass(frozen=True)
+class ObjectList:
+    """namespace: empty for all. name: of the only object; empty for all. whole: not only their
+    metadata. Every method raises ApiError."""
+
+    objects: ObjectClient
+    label_selector: str = ""
+    namespace: str = ""
+    name: str = ""
+    whole: bool = False
+
+    async def page(self, limit: int, start: str) -> bytes:
+        """start: what the page before has as `continue`; empty for the first."""
+        query = self._selector | {"limit": limit} | ({"continue": start} if start else {})
+        return await self.objects.list(
+            self.namespace, query, self._accept("PartialObjectMetadataList")
+        )
+
+    async def watch(self, version: str) -> aiohttp.ClientResponse:
+        query: Query = {
+            **self._selector,
+            "watch": "true",
+            "allowWatchBookmarks": "true",
+            "timeoutSeconds": WATCH_SECONDS,
+            "resourceVersion": version,
+        }
+        accept = self._accept("PartialObjectMetadata")
+        return await self.objects.watch(self.namespace, query, accept, WATCH_SECONDS + 30)
+
+    @property
+    def _selector(self) -> dict[str, str | int]:
+        query: dict[str, str | int] = {}
+        if self.label_selector:
+            query["labelSelector"] = self.label_selector
+        if self.name:
+            query["fieldSelector"] = f"metadata.name={self.name}"
+        return query
+
+    def _accept(self, kind: str) -> str:
+        return JSON if self.whole else METADATA.format(kind)
+
+
+class _Pods(msgspec.Struct, frozen=True):
+    items: tuple[msgspec.Raw, ...] = ()
+
+
+async def read_pod(pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:
+    """None if it was deleted. Raises ApiError."""
+    meta = pod.metadata
+    query = {"fieldSelector": f"metadata.name={meta.name}"}  # the right to list is enough
+    found = await decode_answer(await pods.list(meta.namespace, query), _Pods)
+    return await decode_answer(bytes(found.items[0]), kind) if found.items else None

@@ -8,8 +8,7 @@ from kubernetes.aio import client
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.expiring import Expiring
-from hotupgrade_operator.clients.object_client import MERGE_BY_NAME, ObjectClient
-from hotupgrade_operator.clients.whole_pod import read_pod
+from hotupgrade_operator.clients.object_client import MERGE_BY_NAME, ObjectClient, read_pod
 from hotupgrade_operator.kube.enlargement import (
     ANNOTATION,
     CannotEnlarge,

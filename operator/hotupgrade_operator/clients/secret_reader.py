@@ -15,9 +15,8 @@ from kubernetes.aio import client
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
-from hotupgrade_operator.concurrency.shared_calls import SharedCalls
-from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.concurrency.tasks import SharedCalls
+from hotupgrade_operator.kube.resource import ObjectKey, Resource
 
 SECRETS = Resource("", "v1", "secrets")
 CACHE_SECONDS = 10.0  # a new value, or a right that was taken away, counts after this time

@@ -15,12 +15,11 @@ from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.clients.agents import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.concurrency.namespace_limit import NamespaceLimit
-from hotupgrade_operator.concurrency.workers import for_each
+from hotupgrade_operator.concurrency.tasks import NamespaceLimit, for_each
 from hotupgrade_operator.controller.agent_watcher import AgentWatcher
 from hotupgrade_operator.controller.last_statuses import LastStatus, LastStatuses
-from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.model import agent_activity
 
 log = logging.getLogger("hotupgrade.operator")

@@ -11,8 +11,8 @@ from hotupgrade_operator.clients.agents import AgentRefused, Agents, AgentUnreac
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller.last_statuses import LastStatus, LastStatuses
-from hotupgrade_operator.kube.object_key import Subscriber
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.resource import Subscriber
 from hotupgrade_operator.model import agent_activity
 
 log = logging.getLogger("hotupgrade.operator")

@@ -6,7 +6,7 @@ from dataclasses import replace
 from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.autoscalers import Autoscalers
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.model.autoscaler_view import (
     NO_AUTOSCALERS,
     AutoscalerView,

@@ -9,11 +9,11 @@ from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import Agents
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.concurrency.workers import for_each
+from hotupgrade_operator.concurrency.tasks import for_each
 from hotupgrade_operator.controller.orphans import OrphanCleanup
 from hotupgrade_operator.controller.pod_actions import PodActions
 from hotupgrade_operator.controller.workload_actions import MAX_CONCURRENT_LABELS, WorkloadActions
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.model.actions import (
     Action,
     PodAction,
@@ -22,7 +22,7 @@ from hotupgrade_operator.model.actions import (
     WorkloadAction,
 )
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.routers.controller import RouteController
 
 MAX_CONCURRENT = 50  # pods of one HotUpgrade
 MAX_LABEL_WAIT_SECONDS = 1.0  # an agent that does not answer must not hold back all labels

@@ -11,10 +11,9 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.controller.observer import Observer
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.model.agent_activity import is_idle
-from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.model.network_condition import NetworkCondition
+from hotupgrade_operator.model.condition import ConditionType, NetworkCondition, Reason
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.wanted import Wanted

@@ -6,8 +6,8 @@ from collections import OrderedDict
 import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_operator.kube.object_key import ObjectKey
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.model import agent_activity
 
 

@@ -8,7 +8,6 @@ import msgspec
 from hotupgrade_api.agent_messages import trust_digest
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.admission.inject import without_injection
-from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import Agents
 from hotupgrade_operator.clients.cluster import Cluster
@@ -20,12 +19,13 @@ from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.kube import pod_template
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import Question
-from hotupgrade_operator.kube.object_key import ObjectKey
 from hotupgrade_operator.kube.pod_template import PodTemplate
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.measuring.runner import QueryRunner
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation
-from hotupgrade_operator.traffic.controller import RouteController
+from hotupgrade_operator.routers.controller import RouteController
 from hotupgrade_operator.validation.analysis_templates import template_names
 from hotupgrade_operator.validation.spec import decode_problem
 from hotupgrade_operator.validation.workload import APPS

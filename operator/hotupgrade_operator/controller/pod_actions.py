@@ -4,15 +4,14 @@ import logging
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.admission.image_container import (
-    Object,
     comparer,
     followed_copier,
     image_checker,
     image_container,
     lister,
     settings_reader,
+    variables_set_by_pod,
 )
-from hotupgrade_operator.admission.pod_variables import variables_set_by_pod
 from hotupgrade_operator.admission.record import read_record
 from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import AgentRefused, Agents, AgentUnreachable
@@ -21,6 +20,7 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller import agent_commands
 from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.actions import (
     AddImageContainer,
     Adopt,

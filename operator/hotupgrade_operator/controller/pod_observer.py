@@ -17,7 +17,7 @@ from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.agent_poller import NOT_CALLED, AgentPoller, Answer
 from hotupgrade_operator.kube.pod import Pod
-from hotupgrade_operator.kube.pod_conditions import unready_since
+from hotupgrade_operator.kube.pod_status import unready_since
 from hotupgrade_operator.kube.twin_pod import read_twin_pod
 from hotupgrade_operator.model.observation import PodObservation
 

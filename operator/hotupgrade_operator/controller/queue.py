@@ -12,9 +12,8 @@ from typing import Protocol
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.concurrency.namespace_limit import NamespaceLimit
-from hotupgrade_operator.controller import back_off
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.concurrency.tasks import NamespaceLimit
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.telemetry import metrics
 
 log = logging.getLogger("hotupgrade.operator")
@@ -27,6 +26,9 @@ MAX_REST_SECONDS = 0.3  # after a reconcile that took as long
 # How long `add_soon` waits for other changes, as a multiple of the last reconcile's time.
 SOON_FACTOR, MAX_SOON_SECONDS = 4.0, 1.0
 FEW_CHANGES = 50  # for one reconcile
+FIRST_SECONDS, MAX_SECONDS = 0.5, 10.0
+MAX_RETRY_AFTER_SECONDS = 60.0  # a proxy in between may ask for hours
+JITTER = 0.5
 
 
 class Reconciler(Protocol):
@@ -147,7 +149,7 @@ class ReconcileQueue:
                     entry.changed.set()  # the HotUpgrade was: its new version is read at once
                     continue
                 spread = random.random()  # noqa: S311  (no secret)
-                delay = back_off.delay_seconds(failures, error.retry_after_seconds, spread)
+                delay = delay_seconds(failures, error.retry_after_seconds, spread)
                 with log_fields(namespace=key[0], hotUpgrade=key[1]):
                     log.warning("cannot reconcile %s/%s, again in %.1f s: %s", *key, delay, error)
                 # Changes do not shorten the delay: after an outage, there are many at once.
@@ -180,6 +182,16 @@ class ReconcileQueue:
         rest = self._rest_after(entry.took_seconds)  # the others need CPU time, too
         await _wait(entry.urgent, rest)
         return None if delay is None else delay - rest
+
+
+def delay_seconds(failures: int, retry_after_seconds: float, random: float) -> float:
+    """Doubles with each failure.
+
+    failures: in a row, from 1. retry_after_seconds: what the server asked for. random: from 0 to 1;
+    spreads the retries of those that failed together.
+    """
+    own = min(FIRST_SECONDS * 2.0 ** min(failures - 1, 10), MAX_SECONDS)
+    return max(own, min(retry_after_seconds, MAX_RETRY_AFTER_SECONDS)) * (1 + JITTER * random)
 
 
 async def _wait(event: asyncio.Event, most_seconds: float) -> None:

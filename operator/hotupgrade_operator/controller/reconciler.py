@@ -4,7 +4,6 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.analysis.runner import QueryRunner
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.executor import Executor
 from hotupgrade_operator.controller.idle import (
@@ -15,17 +14,18 @@ from hotupgrade_operator.controller.idle import (
 )
 from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.measuring.runner import QueryRunner
 from hotupgrade_operator.model.actions import AgentCommand, PublishRevision
 from hotupgrade_operator.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
+from hotupgrade_operator.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.reporting.reporter import Reporter
 from hotupgrade_operator.rollout import plan as planner
 from hotupgrade_operator.rollout.held_autoscalers import with_held_autoscalers
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.waves import first_wave_left
-from hotupgrade_operator.status.metrics import hot_upgrade_metrics
 from hotupgrade_operator.status.render import render
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.wanted.find import find_wanted

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.concurrency.workers import for_each
+from hotupgrade_operator.concurrency.tasks import for_each
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.kube.template_image import HARMLESS_LABELS
 from hotupgrade_operator.model.actions import (
@@ -23,8 +23,8 @@ from hotupgrade_operator.model.actions import (
 )
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.routers.controller import RouteController
 from hotupgrade_operator.telemetry import metrics
-from hotupgrade_operator.traffic.controller import RouteController
 
 log = logging.getLogger("hotupgrade.operator")
 

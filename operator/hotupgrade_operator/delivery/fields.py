@@ -131,7 +131,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
     "Lifecycle": {
         "postStart": Checked("post_start"),
         "preStop": _PARTS,
-        "stopSignal": Checked("stop_signal", "unit/operator/delivery/test_image_process.py"),
+        "stopSignal": Checked("stop_signal", "unit/operator/wanted/test_image_process.py"),
     },
     "LifecycleHandler": {  # of preStop
         "sleep": Honoured("test_sleep_delays_the_stop_signal"),

@@ -20,9 +20,9 @@ from hotupgrade_operator.delivery.way import (
     Obstacles,
     Way,
 )
+from hotupgrade_operator.model.condition import PreflightCheck
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
-from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 

@@ -8,7 +8,7 @@ from functools import cached_property
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.kube.pod_template import Container, PodTemplate
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import PreflightCheck
 
 
 class Way(Enum):

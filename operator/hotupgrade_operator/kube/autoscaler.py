@@ -5,7 +5,7 @@ The annotation alone is enough to restore them. So this also works after a resta
 or if the HotUpgrade is deleted during its upgrade.
 """
 
-from typing import Any, ClassVar, Protocol, TypeVar
+from typing import ClassVar, Protocol, TypeVar
 
 import msgspec
 
@@ -13,11 +13,10 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
 from hotupgrade_operator.kube import json_patch
 from hotupgrade_operator.kube.ownership import Owner
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.kube.resource import Object, Resource
 
 ANNOTATION = "hotupgrade.io/autoscaling"
 
-Object = dict[str, Any]
 Values = TypeVar("Values", bound=msgspec.Struct)  # the original values of one kind
 
 

@@ -4,7 +4,7 @@ container."""
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any, cast
+from typing import cast
 
 import msgspec
 
@@ -13,9 +13,8 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import Health, HttpGet, TcpSocket
 from hotupgrade_api.scalars import Scheme
 from hotupgrade_operator.kube.env_expansion import Environment
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.service_mesh import original_probe
-
-Object = dict[str, Any]
 
 NO_PROBE = "the container has no readiness probe"  # every release begins its note with this
 PORTS_INSTEAD = "instead, each port must accept a connection. Set spec.health of the HotUpgrade"

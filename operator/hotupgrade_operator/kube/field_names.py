@@ -2,9 +2,8 @@
 
 import sys
 from collections.abc import Iterator
-from typing import Any
 
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 # The fields whose own fields are listed too, and their types.
 TYPES = {

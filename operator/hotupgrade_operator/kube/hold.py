@@ -27,10 +27,9 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_image import digest_without_image, image_of, with_version
 from hotupgrade_operator.kube.template_settings import TemplateSettings, with_settings
-
-Object = dict[str, Any]
 
 ANNOTATION_HOLD = "hotupgrade.io/hold"
 ANNOTATION_STATE = "hotupgrade.io/hold-state"

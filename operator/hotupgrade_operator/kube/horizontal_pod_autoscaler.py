@@ -11,16 +11,8 @@ from typing import ClassVar
 
 import msgspec
 
-from hotupgrade_operator.kube.autoscaler import (
-    Metadata,
-    Object,
-    Target,
-    held_for,
-    mark,
-    original,
-    unmark,
-)
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.kube.autoscaler import Metadata, Target, held_for, mark, original, unmark
+from hotupgrade_operator.kube.resource import Object, Resource
 
 DISABLED = "Disabled"
 # For an autoscaler without `behavior`. It has every value that the API server would add, so that

@@ -4,6 +4,8 @@ Spec and status are decoded later: the schema accepts specs that our types refus
 status must say what is wrong.
 """
 
+from dataclasses import dataclass
+
 import msgspec
 
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
@@ -11,7 +13,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.kube.managed_fields import UNKNOWN, Authors, ManagedFields, authors
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 
 # The status repeats the spec that is in force, and etcd takes 1.5 MiB for both.
 MAX_SPEC_BYTES = 256 << 10
@@ -81,3 +83,13 @@ class HotUpgradeObject(msgspec.Struct, frozen=True):
     def read_status(self) -> HotUpgradeStatus:
         """Raises msgspec.DecodeError."""
         return decode(self.status, HotUpgradeStatus)
+
+
+@dataclass(frozen=True)
+class Event:
+    """What a core/v1 Event says."""
+
+    reason: str
+    message: str
+    warning: bool = False
+    key: str = ""  # of the attempt: the same Event of one attempt is written once

@@ -5,13 +5,13 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_operator.kube import object_name
+from hotupgrade_operator.kube import resource
 from hotupgrade_operator.kube.resource import Resource
 
 Operation = dict[str, Any]
 
 
-class Metadata(object_name.Metadata, frozen=True):
+class Metadata(resource.Metadata, frozen=True):
     generation: int = 0
     labels: dict[str, str] = msgspec.field(default_factory=dict)
     annotations: dict[str, str] = msgspec.field(default_factory=dict)

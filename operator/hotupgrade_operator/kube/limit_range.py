@@ -7,14 +7,13 @@ https://kubernetes.io/docs/concepts/policy/limit-range/
 from collections.abc import Callable, Iterable
 from decimal import Decimal
 from functools import cache, partial
-from typing import Any
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.kube.quantity import format_quantity, parse_quantity
+from hotupgrade_operator.kube.resource import Object
 
-Object = dict[str, Any]
 Amounts = dict[str, str | float]  # by the name of the resource
 ZERO = Decimal(0)
 

@@ -2,12 +2,10 @@
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
-from typing import Any
 
 from hotupgrade_api.pod_layout import API_TOKEN_DIR
 from hotupgrade_api.restart import RestartOn
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 KINDS = {"configMap": RestartOn.CONFIG_MAP.value, "secret": RestartOn.SECRET.value}
 

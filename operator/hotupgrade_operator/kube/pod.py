@@ -16,25 +16,23 @@ from hotupgrade_api.resource import (
     WorkloadRef,
 )
 from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
-from hotupgrade_operator.kube import enlargement, pod_conditions
+from hotupgrade_operator.kube import enlargement, pod_status
 from hotupgrade_operator.kube.boot_problem import InitStatus, boot_problem
-from hotupgrade_operator.kube.container_status import ContainerStatus
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import (
     EphemeralStatus,
     ImageContainer,
     image_containers,
 )
-from hotupgrade_operator.kube.object_key import ObjectKey
-from hotupgrade_operator.kube.object_name import LabelledMetadata, ObjectName
 from hotupgrade_operator.kube.ownership import (
     TEMPLATE_HASH,
     Owner,
     is_member,
     replica_set_to_look_up,
 )
-from hotupgrade_operator.kube.pod_conditions import PodCondition
 from hotupgrade_operator.kube.pod_spec import PodSpec
+from hotupgrade_operator.kube.pod_status import ContainerStatus, PodCondition
+from hotupgrade_operator.kube.resource import LabelledMetadata, ObjectKey, ObjectName
 
 ENDED = ("Failed", "Succeeded")  # phases
 NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull")  # why a container waits
@@ -105,11 +103,11 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def resize_problem(self) -> str:
-        return pod_conditions.resize_problem(self.status.conditions)
+        return pod_status.resize_problem(self.status.conditions)
 
     @property
     def resize_error(self) -> str:
-        return pod_conditions.resize_error(self.status.conditions)
+        return pod_status.resize_error(self.status.conditions)
 
     @property
     def crashing(self) -> tuple[str, ...]:

@@ -8,8 +8,8 @@ from enum import StrEnum
 from typing import Any
 
 from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.kube.resource import Object
 
-Object = dict[str, Any]
 COMPUTE = ("cpu", "memory")
 
 

@@ -9,13 +9,11 @@ import copy
 import hashlib
 import json
 from collections.abc import Sequence
-from typing import Any
 
 from hotupgrade_operator.kube.hold import brought_templates, hold_record
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_image import differ_only_in_image
-
-Object = dict[str, Any]
 
 
 def active_replica_set(replica_sets: Sequence[Object]) -> Object | None:

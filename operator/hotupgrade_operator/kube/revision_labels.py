@@ -5,14 +5,12 @@ StatefulSet, with its hash for a DaemonSet.
 """
 
 from collections.abc import Iterable, Sequence
-from typing import Any
 
 from hotupgrade_operator.kube.hold import brought_templates
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_image import differ_only_in_image, digest_without_image
 
 REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSets, of revisions
-
-Object = dict[str, Any]
 
 
 def update_revision(workload: Object, revisions: Sequence[Object]) -> str:

@@ -9,8 +9,8 @@ from typing import ClassVar
 
 import msgspec
 
-from hotupgrade_operator.kube.autoscaler import Metadata, Object, Target, mark, original, unmark
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.kube.autoscaler import Metadata, Target, mark, original, unmark
+from hotupgrade_operator.kube.resource import Object, Resource
 
 PAUSED = "autoscaling.keda.sh/paused"
 PAUSED_REPLICAS = "autoscaling.keda.sh/paused-replicas"  # pauses it at this number of pods

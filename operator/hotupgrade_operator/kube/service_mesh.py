@@ -2,13 +2,12 @@
 the network; and the probes that Istio has redirected to its proxy."""
 
 from collections.abc import Callable, Collection, Iterable, Sequence
-from typing import Any
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
+from hotupgrade_operator.kube.resource import Object
 
-Object = dict[str, Any]
 Annotations = dict[str, str]
 
 # https://istio.io/latest/docs/reference/config/annotations/

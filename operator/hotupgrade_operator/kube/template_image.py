@@ -3,11 +3,9 @@
 import hashlib
 import json
 from collections.abc import Mapping
-from typing import Any
 
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 # Labels that charts change with each version. Running pods get them when the hold ends.
 HARMLESS_LABELS = ("app.kubernetes.io/version", "helm.sh/chart")

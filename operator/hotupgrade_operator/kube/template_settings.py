@@ -3,14 +3,12 @@ annotations that only ask for new pods."""
 
 import hashlib
 import json
-from typing import Any
 
 import msgspec
 
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.kube.env_expansion import references
-
-Object = dict[str, Any]
+from hotupgrade_operator.kube.resource import Object
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 CHECKSUM = "checksum/"

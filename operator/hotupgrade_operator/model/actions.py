@@ -10,9 +10,10 @@ from typing import ClassVar
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
-from hotupgrade_operator.kube.autoscaler import Autoscaler, Object
+from hotupgrade_operator.kube.autoscaler import Autoscaler
 from hotupgrade_operator.kube.hold import Hold
 from hotupgrade_operator.kube.json_patch import Patch
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.twin_pod import ImageChange
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.resolution import Comparison

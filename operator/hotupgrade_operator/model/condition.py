@@ -1,5 +1,6 @@
-"""The conditions of a HotUpgrade, and their reasons. Released names must stay."""
+"""The conditions of a HotUpgrade, their reasons, and the preflight checks. Released names stay."""
 
+from dataclasses import dataclass
 from enum import StrEnum
 
 
@@ -79,3 +80,56 @@ class Reason(StrEnum):
     WARNINGS = "Warnings"
     WORKLOAD_NOT_FOUND = "WorkloadNotFound"
     WORKLOAD_ROLLING = "WorkloadRolling"
+
+
+class PreflightCheck(StrEnum):
+    PODS_CAPABLE = "PodsCapable"
+    TWIN = "Twin"
+    MEMORY_HEADROOM = "MemoryHeadroom"
+    MEMORY_RETURNED = "MemoryReturned"
+    STORE_ROOM = "StoreRoom"
+    NETWORK_POLICIES = "NetworkPolicies"
+    ROUTES = "Routes"
+    AUTOSCALERS = "Autoscalers"
+    DARK_PROBE = "DarkProbe"
+    LIVENESS_PROBE = "LivenessProbe"
+    STARTUP_PROBE = "StartupProbe"
+    OWN_SERVERS = "OwnServers"
+    LAUNCHER_SETTINGS = "LauncherSettings"
+    STOP_SIGNAL = "StopSignal"
+    PROBES = "Probes"
+    PRE_STOP_HOOKS = "PreStopHooks"
+    SHARED_VOLUMES = "SharedVolumes"
+    PORTS = "Ports"
+    OVERLAP = "Overlap"
+    POD_START = "PodStart"
+    UNKNOWN_FIELDS = "UnknownFields"
+
+
+@dataclass(frozen=True)
+class NetworkCondition:
+    """blocking: pods wait for the network before their upgrade starts."""
+
+    status: str
+    reason: Reason
+    message: str = ""
+    blocking: bool = False
+
+
+@dataclass(frozen=True)
+class ConditionContent:
+    status: str  # True, False or Unknown
+    reason: str
+    message: str = ""
+
+
+def true(reason: str, message: str = "") -> ConditionContent:
+    return ConditionContent("True", reason, message)
+
+
+def false(reason: str, message: str = "") -> ConditionContent:
+    return ConditionContent("False", reason, message)
+
+
+def unknown(reason: str, message: str = "") -> ConditionContent:
+    return ConditionContent("Unknown", reason, message)

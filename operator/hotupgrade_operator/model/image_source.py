@@ -4,7 +4,7 @@ import re
 
 import msgspec
 
-from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.artifact import OciScope, is_whole_image
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import Artifact, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
@@ -24,8 +24,7 @@ def copied_source(artifact: Artifact | None) -> OciSource | None:
 
 def follows_workload(artifact: Artifact | None) -> bool:
     """Whether the artifact is the image in the workload's pod template."""
-    source = image_source(artifact)
-    return source is not None and not source.ref
+    return followed_scope(artifact) is not None
 
 
 def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | None:
@@ -105,3 +104,9 @@ def is_uncompared(image: ResolvedImage) -> bool:
     """Whether commit 5c3b093 resolved this followed image. Its launchers can neither compare nor
     copy as the app's user, so the upgrade goes on as it began."""
     return bool(image.path) and not (image.compared or image.refused)
+
+
+def followed_scope(artifact: Artifact | None) -> OciScope | None:
+    """None if the artifact does not follow the workload's image."""
+    source = image_source(artifact)
+    return source.scope if source and not source.ref else None

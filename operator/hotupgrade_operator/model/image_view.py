@@ -8,7 +8,7 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import Program, Question
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import PreflightCheck
 
 
 @dataclass(frozen=True)

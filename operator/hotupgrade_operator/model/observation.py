@@ -20,6 +20,8 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.launcher_messages import LauncherStatus
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator import allowed_requests
+from hotupgrade_operator.allowed_requests import AllowedHosts
 from hotupgrade_operator.analysis.metric_status import Measurement
 from hotupgrade_operator.kube import managed_fields
 from hotupgrade_operator.kube.enlargement import Enlargement
@@ -31,8 +33,6 @@ from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.autoscaler_view import NO_AUTOSCALERS, AutoscalerView
 from hotupgrade_operator.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.model.traffic_view import NO_TRAFFIC, TrafficView
-from hotupgrade_operator.outbound import allowed_hosts
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
 
 # The spec of a HotUpgrade that cannot be read, or that does not exist.
 UNREAD = HotUpgradeSpec(workload_ref=WorkloadRef(api_version="", kind="", name=""))
@@ -163,8 +163,8 @@ class Observation:
     can_change_images: bool = True  # whether it may change images of pods
     request: str = ""  # the annotation hotupgrade.io/request
     measurements: tuple[Measurement, ...] = ()  # since the last observation
-    prometheus_allowed: AllowedHosts = allowed_hosts.ANY
-    webhook_allowed: AllowedHosts = allowed_hosts.ANY
+    prometheus_allowed: AllowedHosts = allowed_requests.ANY
+    webhook_allowed: AllowedHosts = allowed_requests.ANY
     traffic: TrafficView = NO_TRAFFIC
     can_hold_autoscalers: bool = True  # whether the operator may patch them
     autoscalers: AutoscalerView = NO_AUTOSCALERS

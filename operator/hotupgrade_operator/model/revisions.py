@@ -1,12 +1,17 @@
 """Revisions: which one the spec asks for, which one is stable, and which were tried."""
 
 from dataclasses import dataclass
+from datetime import UTC, datetime
 
 from hotupgrade_api.launcher_messages import Base
-from hotupgrade_api.resource import IMAGE_REVISION, Artifact
+from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
-from hotupgrade_api.revision import program_of, revision_of, with_restart
-from hotupgrade_operator.model.image_source import follows_workload, with_digest
+from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.model.image_source import (
+    follows_workload,
+    with_digest,
+)
 from hotupgrade_operator.model.observation import Observation
 
 STABLE = "Stable"  # HistoryEntry.result
@@ -93,3 +98,42 @@ def from_history(status: HotUpgradeStatus, revision: str, version: str) -> Targe
     if known is None:
         return Target(revision, version)
     return Target(revision, known.version, known.artifact, known.base, known.image)
+
+
+def version_name(revision: str, version: str, status: HotUpgradeStatus) -> str:
+    """The version, and the revision with it where two revisions have the same version. Without a
+    version it is the revision. A restart adds its time.
+
+    That of the image's own program is the image's tag. version: may be
+    empty if the status has it."""
+    known = [(entry.revision, entry.version) for entry in status.history]
+    known.append((status.stable_revision, status.stable_version))
+    known.append((status.update_revision, status.update_version))
+    version = version or next((name for other, name in known if other == revision), "")
+    program, restart = program_of(revision), restart_of(revision)
+    if is_own := program == IMAGE_REVISION:
+        version = status.image_version
+    # A followed image is the same version whether it came hot or with new pods.
+    followed = {entry.revision for entry in status.history if entry.image}
+    alike = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
+    is_shared = any(name == version and program_of(other) not in alike for other, name in known)
+    notes = [program] if version and is_shared else []
+    if restart:
+        notes.append(f"restart of {format_time(datetime.fromtimestamp(restart, UTC))}")
+    return (version or program or "unknown") + (f" ({', '.join(notes)})" if notes else "")
+
+
+def target_of(
+    seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus, followed: str = ""
+) -> Target:
+    """An upgrade keeps the image that it began with. One that begins now takes the current one."""
+    artifact = spec.artifact
+    revision, version = wanted_revision(artifact, status), artifact.version if artifact else ""
+    if followed:
+        return Target(revision, version, artifact, None, followed)
+    has_begun = revision in (status.update_revision, status.stable_revision)
+    known = entry(status, revision) if has_begun else None
+    if restart_of(revision) and program_of(status.stable_revision) == program_of(revision):
+        known = known or entry(status, status.stable_revision)  # a restart keeps its image
+    base = known.base if known and known.base else current_base(seen)
+    return Target(revision, version, artifact, base)

@@ -178,6 +178,11 @@ def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
 
 IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
 
+SERVING = (Standing.DONE, Standing.HELD)
+NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
+
+FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)
+
 
 def _failed_with(pod: AssessedPod, *reasons: FailureReason) -> Progress | None:
     progress = pod.progress

@@ -9,8 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from hotupgrade_api.resource import NetworkPolicyMode
-from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.network_condition import NetworkCondition
+from hotupgrade_operator.model.condition import NetworkCondition, Reason
 from hotupgrade_operator.networkpolicy.decision import Allowed, Decision, Decisions
 from hotupgrade_operator.networkpolicy.paths import NetworkView, Path
 from hotupgrade_operator.networkpolicy.types import Direction, Policy

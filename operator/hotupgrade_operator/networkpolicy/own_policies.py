@@ -14,7 +14,7 @@ import msgspec
 
 from hotupgrade_api import resource
 from hotupgrade_api.resource import LABEL_NAME, NetworkPolicyMode
-from hotupgrade_operator.kube.label_selector import LabelSelector
+from hotupgrade_operator.kube.labels import LabelSelector
 from hotupgrade_operator.networkpolicy.decision import Allowed, Decisions, Endpoint
 from hotupgrade_operator.networkpolicy.paths import DNS_PORTS, NetworkView
 from hotupgrade_operator.networkpolicy.types import (

@@ -6,7 +6,7 @@ from enum import StrEnum
 
 import msgspec
 
-from hotupgrade_operator.kube.label_selector import LabelSelector
+from hotupgrade_operator.kube.labels import LabelSelector
 
 API_VERSION = "networking.k8s.io/v1"
 KIND = "NetworkPolicy"

@@ -11,7 +11,7 @@ import aiohttp
 from aiohttp.abc import AbstractResolver, ResolveResult
 from aiohttp.client_proto import ResponseHandler
 
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
+from hotupgrade_operator.allowed_requests import AllowedHosts
 
 MAX_BYTES = 1 << 20  # of an answer's body
 MAX_RECEIVED_BYTES = 2 * MAX_BYTES  # with its head, interim responses (1xx) and chunk extensions

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 import aiohttp
 from yarl import URL
 
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts, HostRefused
+from hotupgrade_operator.allowed_requests import AllowedHosts, HostRefused
 from hotupgrade_operator.outbound.connector import MAX_BYTES, connector
 
 SECONDS = 10.0

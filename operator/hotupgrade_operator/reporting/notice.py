@@ -12,7 +12,6 @@ import html
 from collections.abc import Mapping
 from dataclasses import dataclass
 from types import MappingProxyType
-from typing import Any
 
 import msgspec
 
@@ -20,9 +19,8 @@ from hotupgrade_api.notifications import ReceiverType, UpgradeEvent
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import UpgradeRecord
+from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model import upgrade_records
-
-Object = dict[str, Any]
 
 KEY_BYTES = range(24, 65)  # https://www.standardwebhooks.com
 MAX_SLACK_CHARACTERS = 3000  # of a section

@@ -3,11 +3,11 @@
 import time
 
 from hotupgrade_api.notifications import Receiver, ReceiverType
-from hotupgrade_operator.analysis.server_access import access_of
 from hotupgrade_operator.clients.secret_reader import Secret, SecretError, SecretReader
-from hotupgrade_operator.concurrency.namespace_limit import NamespaceLimit
+from hotupgrade_operator.concurrency.tasks import NamespaceLimit
+from hotupgrade_operator.measuring.server_access import access_of
 from hotupgrade_operator.outbound.sender import Access, Sender, SendError
-from hotupgrade_operator.reporting.not_sent import NotSent, refusal
+from hotupgrade_operator.reporting.delivery import NotSent, refusal
 from hotupgrade_operator.reporting.notice import Notice, body, signature_headers, signing_keys
 
 MAX_AT_ONCE = 4  # per namespace: a server that hangs delays only the messages of its namespace

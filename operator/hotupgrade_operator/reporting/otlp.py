@@ -13,7 +13,7 @@ from opentelemetry.sdk.util.instrumentation import InstrumentationScope
 from opentelemetry.trace import SpanContext, Status, StatusCode, TraceFlags
 
 from hotupgrade_api.program_version import VERSION
-from hotupgrade_operator.reporting.not_sent import NotSent
+from hotupgrade_operator.reporting.delivery import NotSent
 from hotupgrade_operator.reporting.spans import Span
 
 PATH = "/v1/traces"

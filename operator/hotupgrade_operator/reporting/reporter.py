@@ -14,7 +14,7 @@ from hotupgrade_api.notifications import UnsentMessage, UpgradeEvent
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.upgrade_record import FailureLog
 from hotupgrade_operator.clients.event_recorder import EventRecorder
-from hotupgrade_operator.kube.object_key import ObjectKey, Subscriber
+from hotupgrade_operator.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.upgrade_records import duration_seconds, numbered

@@ -7,8 +7,8 @@ from functools import cached_property
 from typing import TYPE_CHECKING
 
 from hotupgrade_api.http_secret import HEADERS, headers_of
-from hotupgrade_operator.outbound.headers import OWN_HEADERS
-from hotupgrade_operator.reporting.not_sent import NotSent
+from hotupgrade_operator.allowed_requests import OWN_HEADERS
+from hotupgrade_operator.reporting.delivery import NotSent
 from hotupgrade_operator.reporting.spans import Span
 
 if TYPE_CHECKING:

@@ -3,6 +3,7 @@
 from collections.abc import Set
 from datetime import datetime
 
+from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.model.actions import (
     Action,
     Adopt,
@@ -14,16 +15,17 @@ from hotupgrade_operator.model.actions import (
     StartRollingUpdate,
 )
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import stable
+from hotupgrade_operator.model.revisions import Target, stable
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import hold, pod_commands, resizes
-from hotupgrade_operator.rollout.configuration import with_readers
-from hotupgrade_operator.rollout.decision import Decision, Goal
-from hotupgrade_operator.rollout.desired_traffic import desired_traffic, has_third_revision
-from hotupgrade_operator.rollout.upgrade_state import UpgradeState
+from hotupgrade_operator.rollout.decision import Decision, Goal, UpgradeState
+from hotupgrade_operator.rollout.pod_counts import upgradable
+from hotupgrade_operator.rollout.stage import changes_routes, current_stage
+from hotupgrade_operator.rollout.start_upgrade import with_readers
 from hotupgrade_operator.traffic import weights
+from hotupgrade_operator.traffic.weights import DesiredTraffic
 from hotupgrade_operator.ways.hot import HOT_WAYS
 from hotupgrade_operator.ways.rolling import after_moved_tag
 
@@ -60,6 +62,50 @@ def list_actions(
     keep = weights.pods_that_keep_their_label(wanted.seen, traffic)
     actions += _publish_revisions(state.standings, keep)
     return tuple(actions)
+
+
+def desired_traffic(
+    wanted: Wanted, decision: Decision, state: UpgradeState
+) -> DesiredTraffic | None:
+    """None: the routes get back the weights that they had before the upgrade."""
+    if wanted.spec.traffic_routing is None:
+        return None
+    status, target, standings = state.status, decision.target, state.standings
+    if state.is_rolling_update or has_third_revision(wanted, status, target, standings):
+        return None
+    if any(standing is Standing.SUPERSEDED for _, standing in standings):
+        return None  # pods of a new image have neither revision: no route would select them
+    pods = upgradable(wanted, standings)
+    if decision.goal is Goal.ROLL_BACK:
+        there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
+        if all(pod.revision_label == target.revision for pod in there):
+            return None
+        return DesiredTraffic(
+            target.revision, wanted.target.revision, 0, 0, pods, may_increase=False
+        )
+    stage = current_stage(wanted, status, target, standings)
+    if stage.route is None:
+        return None
+    may_increase = decision.goal is Goal.UPGRADE
+    stable = status.stable_revision
+    return DesiredTraffic(stable, target.revision, stage.route, stage.pods, pods, may_increase)
+
+
+def has_third_revision(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> bool:
+    """Whether pods serve neither the stable nor the new revision, as after an upgrade that was
+    replaced by the next. No route selects them, so they go back to the stable revision first."""
+    if not changes_routes(wanted.spec):
+        return False
+    if current_stage(wanted, status, target, standings).route is None:
+        return False
+    routed = (status.stable_revision, target.revision)
+    return any(
+        pod.agent is not None and pod.revision not in routed
+        for pod, standing in standings
+        if standing in (Standing.WAITING, Standing.OTHER)
+    )
 
 
 def _upgrade(

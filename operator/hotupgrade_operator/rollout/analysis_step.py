@@ -7,15 +7,19 @@ import msgspec
 
 from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.analysis import metric_status, schedule
+from hotupgrade_operator.analysis import metric_status, queries
 from hotupgrade_operator.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.analysis.metric_kinds import gates, scraped
-from hotupgrade_operator.analysis.queries import MetricQuery, metric_query
+from hotupgrade_operator.analysis.processes import PodSample
+from hotupgrade_operator.analysis.queries import MetricQuery, Upgrade, metric_query
+from hotupgrade_operator.analysis.webhook import WebhookPod, WebhookVersion
+from hotupgrade_operator.kube.timestamps import seconds_since
+from hotupgrade_operator.model.memory_headroom import live_processes
+from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target
-from hotupgrade_operator.model.standing import Standing, Standings
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout.measured_pods import measured
-from hotupgrade_operator.rollout.pod_counts import SERVING
+from hotupgrade_operator.model.standing import SERVING, Standing, Standings
+from hotupgrade_operator.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.rollout.pod_counts import weight_of
 
 UNPROVEN = Evaluation(
     Outcome.INCONCLUSIVE,
@@ -23,6 +27,7 @@ UNPROVEN = Evaluation(
     "all kept connections of a pod are on its old process, so the result may be of the old version:"
     " measure at weight 100, or have the clients reconnect",
 )
+MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable one
 
 
 def record(
@@ -84,11 +89,32 @@ def due(
     if analysis is None or target.revision == status.stable_revision:
         return ()
     waiting = scraped(wanted.spec) if _must_wait(standings) else set()
-    metrics = [each for each in schedule.due(wanted.spec, status, now) if each.name not in waiting]
+    metrics = [each for each in queries.due(wanted.spec, status, now) if each.name not in waiting]
     if not metrics:
         return ()
     upgrade = measured(wanted.seen, status, target, standings, now)
     return tuple(metric_query(analysis, metric, status, upgrade) for metric in metrics)
+
+
+def measured(
+    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+) -> Upgrade:
+    new, old = [], []
+    for pod, standing in sorted(standings, key=lambda each: each[0].name):
+        weight = weight_of(pod) if standing is Standing.HELD else 100 if standing in SERVING else 0
+        if standing in SERVING:
+            new.append(WebhookPod(name=pod.name, ip=pod.ip, weight=weight))
+        # Both processes of a pod may serve. Only a label of the program itself tells them apart.
+        if standing in (Standing.WAITING, Standing.RUNNING) or 0 < weight < 100:
+            old.append(WebhookPod(name=pod.name, ip=pod.ip, weight=100 - weight))
+    return Upgrade(
+        seen.namespace,
+        seen.name,
+        seen.uid,
+        WebhookVersion(revision=target.revision, version=target.version, pods=new),
+        WebhookVersion(revision=status.stable_revision, version=status.stable_version, pods=old),
+        _samples(target, standings, now),
+    )
 
 
 def _must_wait(standings: Standings) -> bool:
@@ -104,3 +130,41 @@ def _held(standings: Standings) -> list[Progress]:
 
 def _has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
     return wanted.is_under_way(status) and status.update_revision == wanted.target.revision
+
+
+def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSample, ...]:
+    """Held pods come first: only they have both processes."""
+    order = sorted(standings, key=lambda each: (each[1] is not Standing.HELD, each[0].name))
+    samples = [found for each in order if (found := _sample(*each, target, now))]
+    upgraded = [each for each in samples if each.upgraded]
+    return (*upgraded[:MAX_SAMPLES], *[each for each in samples if not each.upgraded][:MAX_SAMPLES])
+
+
+def _sample(
+    pod: AssessedPod, standing: Standing, target: Target, now: datetime
+) -> PodSample | None:
+    """None if its restarts are not known. A pod that began with the new version counts anyway:
+    its launcher does not respond while it crashes."""
+    launcher = pod.launcher
+    born = pod.first_revision == pod.committed_revision == target.revision
+    if standing is Standing.ABSENT or (launcher is None and not born):
+        return None
+    sample = PodSample(
+        pod.uid,
+        seconds_since(pod.created, now),
+        pod.restarts + (launcher.restarts if launcher else 0),
+        upgraded=born or standing in SERVING,
+        born_upgraded=born,
+    )
+    if standing is not Standing.HELD or not (pod.agent and launcher and launcher.upgrade):
+        return sample
+    alive = {each.number: each for each in live_processes(launcher)}
+    # Released launchers do not report which process it replaces.
+    earlier = (number for number in alive if number < launcher.upgrade.generation)
+    return replace(
+        sample,
+        clock=pod.agent.clock,
+        weight=weight_of(pod),
+        new=alive.get(launcher.upgrade.generation),
+        old=alive.get(launcher.upgrade.replaces or max(earlier, default=0)),
+    )

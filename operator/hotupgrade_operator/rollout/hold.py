@@ -17,9 +17,8 @@ from hotupgrade_operator.model.image_process import process_change
 from hotupgrade_operator.model.revisions import entry
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout.deadline import is_overdue
-from hotupgrade_operator.rollout.decision import Decision, Goal
-from hotupgrade_operator.rollout.upgrade_state import UpgradeState
+from hotupgrade_operator.rollout.decision import Decision, Goal, UpgradeState
+from hotupgrade_operator.rollout.rejection import is_overdue
 from hotupgrade_operator.ways.side_by_side import PULL_SECONDS
 
 MAX_REASON_CHARACTERS = 500

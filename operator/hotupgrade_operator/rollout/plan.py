@@ -11,19 +11,22 @@ from functools import cached_property
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.queries import MetricQuery
 from hotupgrade_operator.model.actions import Action
-from hotupgrade_operator.model.network_condition import NetworkCondition
-from hotupgrade_operator.model.resolution import Refusal
+from hotupgrade_operator.model.condition import NetworkCondition
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import analysis_step, requests
 from hotupgrade_operator.rollout.action_list import list_actions
-from hotupgrade_operator.rollout.deadline import is_overdue
-from hotupgrade_operator.rollout.decision import Decision, Goal, decide
-from hotupgrade_operator.rollout.rejection import Rejection
+from hotupgrade_operator.rollout.decision import (
+    Decision,
+    Goal,
+    UpgradeState,
+    advance_upgrade,
+    decide,
+)
+from hotupgrade_operator.rollout.rejection import Rejection, is_overdue
 from hotupgrade_operator.rollout.status_recovery import current_status
-from hotupgrade_operator.rollout.upgrade_state import UpgradeState, advance_upgrade
 from hotupgrade_operator.traffic import weights
 from hotupgrade_operator.ways.rolling import Fallback
 
@@ -33,11 +36,9 @@ class Plan:
     goal: Goal
     target: Target  # the revision that the pods go to
     status: HotUpgradeStatus  # the observed one, as the phases changed it
-    generation: int = 0  # of the spec in force
     standings: Standings = ()  # of the pods on their way to the target
     actions: tuple[Action, ...] = ()
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
-    refusal: Refusal | None = None  # of the present spec; a version that fails still rolls back
     fallback: Fallback | None = None  # the rolling update that some pods need
     waits_for_rollout: bool = False  # a rollout of another image comes first
     overdue: bool = False  # no progress for progressDeadlineSeconds
@@ -78,11 +79,9 @@ def make(wanted: Wanted, now: datetime) -> Plan:
         goal=decision.goal,
         target=decision.target,
         status=state.status,
-        generation=wanted.generation,
         standings=state.standings,
         actions=actions,
         rejection=decision.rejection,
-        refusal=wanted.refusal,
         fallback=state.fallback,
         waits_for_rollout=decision.waits_for_rollout,
         overdue=_is_overdue(wanted, decision, state, now),

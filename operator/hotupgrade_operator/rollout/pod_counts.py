@@ -2,11 +2,8 @@
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import pod_obstacles
-from hotupgrade_operator.model.standing import IN_FLIGHT, Standing, Standings
+from hotupgrade_operator.model.standing import IN_FLIGHT, NOT_COUNTED, SERVING, Standing, Standings
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
-
-SERVING = (Standing.DONE, Standing.HELD)
-NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 
 
 def upgradable(wanted: Wanted, standings: Standings) -> int:

@@ -16,10 +16,10 @@ from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model import history
 from hotupgrade_operator.model.agent_activity import is_failed
 from hotupgrade_operator.model.revisions import STABLE, Target, entry, last_accepted
+from hotupgrade_operator.model.stability import is_stable
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout.stability import is_stable
 
 
 def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:

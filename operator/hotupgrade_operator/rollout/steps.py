@@ -18,11 +18,11 @@ from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.analysis.metric_kinds import gates
 from hotupgrade_operator.kube.timestamps import EPOCH, format_time, seconds_since
 from hotupgrade_operator.model.revisions import Target
-from hotupgrade_operator.model.standing import Standing, Standings, lacked_resources
+from hotupgrade_operator.model.stability import is_young
+from hotupgrade_operator.model.standing import SERVING, Standing, Standings, lacked_resources
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import waves
-from hotupgrade_operator.rollout.pod_counts import SERVING, has_weight, upgradable
-from hotupgrade_operator.rollout.stability import is_young
+from hotupgrade_operator.rollout.pod_counts import has_weight, upgradable
 from hotupgrade_operator.rollout.stable_versions import was_stable
 from hotupgrade_operator.rollout.stage import Stage, current_stage, is_stepwise
 from hotupgrade_operator.traffic import weights

@@ -3,13 +3,11 @@
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import may_roll, pod_obstacles
 from hotupgrade_operator.delivery.way import Cause
-from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.readiness import none_is_ready
-from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
-from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.condition import ConditionContent, Reason, false
+from hotupgrade_operator.model.stability import none_is_ready
+from hotupgrade_operator.model.standing import FINISHED, Standing
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.condition_content import ConditionContent, false
 from hotupgrade_operator.status.pod_problems import other_image, problem_of
 
 
@@ -49,8 +47,7 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return None
     if _may_still_arrive(wanted, plan):
         return None
-    finished = (Standing.DONE, Standing.SUPERSEDED, Standing.ABSENT)
-    left = tuple(each for each in plan.standings if each[1] not in finished)
+    left = tuple(each for each in plan.standings if each[1] not in FINISHED)
     obstacles = pod_obstacles(wanted, left)
     if not left or any(
         pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM
@@ -67,6 +64,19 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
         return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
     text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
     return false(obstacle.cause.value, text)
+
+
+def is_scaled_to_zero(wanted: Wanted) -> bool:
+    return wanted.seen.workload.replicas == 0 and not wanted.pods
+
+
+def boots_new_revision(wanted: Wanted) -> bool:
+    """Steps and an analysis need pods of the stable revision to compare with."""
+    return (
+        is_scaled_to_zero(wanted)
+        and not wanted.spec.strategy.steps
+        and wanted.spec.analysis is None
+    )
 
 
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:

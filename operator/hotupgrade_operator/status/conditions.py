@@ -9,14 +9,19 @@ from hotupgrade_api.resource_status import (
     PreflightLevel,
 )
 from hotupgrade_operator.analysis import metric_status
-from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
+from hotupgrade_operator.model.condition import (
+    ConditionContent,
+    ConditionType,
+    Reason,
+    false,
+    true,
+    unknown,
+)
 from hotupgrade_operator.model.standing import UNFETCHED, Standing, failed_hand_over
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.completion import stall
-from hotupgrade_operator.status.condition_content import ConditionContent, false, true, unknown
+from hotupgrade_operator.status.completion import is_scaled_to_zero, stall
 from hotupgrade_operator.status.pod_problems import (
     first_of,
     other_image,
@@ -24,8 +29,12 @@ from hotupgrade_operator.status.pod_problems import (
     with_standing,
 )
 from hotupgrade_operator.status.preflight import most_serious
-from hotupgrade_operator.status.progress import progress_text
-from hotupgrade_operator.status.ready import ready_condition, rejected_entry, step_waits
+from hotupgrade_operator.status.ready import (
+    progress_text,
+    ready_condition,
+    rejected_entry,
+    step_waits,
+)
 
 UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
 
@@ -36,11 +45,11 @@ def conditions(
     """By type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled.
     During a rollback both are True, so these tools wait for its end. Then they report a failure
     with the message of Stalled."""
-    rejected = rejected_entry(wanted, after, plan)
+    rejected = rejected_entry(wanted, after)
     ready = ready_condition(wanted, after, plan, complete)
     stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
-    waits = plan.refusal is not None and plan.refusal.temporary
-    refused = plan.refusal is not None and not waits
+    waits = wanted.refusal is not None and wanted.refusal.temporary
+    refused = wanted.refusal is not None and not waits
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in (Goal.UPGRADE, Goal.ROLL_BACK) and not (complete or stuck)
     moving = (waits or changes_pods) and not is_scaled_to_zero(wanted)
@@ -69,9 +78,9 @@ def conditions(
     }
 
 
-def phase(plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
+def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
     if plan.goal is Goal.REFUSE:
-        temporary = plan.refusal is not None and plan.refusal.temporary
+        temporary = wanted.refusal is not None and wanted.refusal.temporary
         return Phase.PENDING if temporary else Phase.INVALID
     if plan.goal is Goal.ROLL_BACK:
         return Phase.ABORTED if complete else Phase.ROLLING_BACK

@@ -4,7 +4,7 @@ from dataclasses import replace
 from enum import StrEnum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.kube.event import Event
+from hotupgrade_operator.kube.hot_upgrade import Event
 from hotupgrade_operator.model.condition import ConditionType
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.rollout.plan import Plan

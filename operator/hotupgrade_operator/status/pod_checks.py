@@ -5,21 +5,22 @@ from collections.abc import Callable, Iterator, Sequence
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Handoff, HandoffResources
+from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.delivery.lifecycle import unhonoured_in_pod
 from hotupgrade_operator.delivery.pods import missing_twin
+from hotupgrade_operator.model.condition import PreflightCheck
 from hotupgrade_operator.model.memory_headroom import mebibytes
-from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.second_process import can_enlarge, why_not_enlarged
 from hotupgrade_operator.model.standing import Standing, failed_hand_over, lacked_resources
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.own_servers import old_version_may_answer
 
 PASSED, WARN, BLOCK = PreflightLevel.PASSED, PreflightLevel.WARN, PreflightLevel.BLOCK
 
 Problem = tuple[AssessedPod, PreflightLevel, str]
+CONSEQUENCE = "the old version may answer, and only the probes after the flip test the new one"
 
 
 def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
@@ -62,6 +63,32 @@ def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
     yield from _findings(
         PreflightCheck.LAUNCHER_SETTINGS, text, _warnings(pods, lambda pod: pod.outdated_settings)
     )
+
+
+def old_version_may_answer(
+    launcher: LauncherStatus, handoff: Handoff
+) -> tuple[PreflightLevel, str] | None:
+    """A warning if the program's listeners suggest such calls. If they are only possible, a note
+    that passes. None if the launcher keeps every call within its version. docs/limits.md has
+    the cases: "Servers that call each other"."""
+    serving = [each for each in launcher.generations if each.state is ProcessState.SERVING]
+    if not serving or launcher.mode is Mode.PLAIN:
+        return None
+    sockets = serving[-1].sockets
+    datagrams = [socket for socket in sockets if socket.takes_datagrams]
+    why = _why_not_separated(launcher.mode, serving[-1], handoff)
+    if not why and not datagrams:
+        return None
+    if why and len(sockets) - len(datagrams) > 1:
+        calls = "if one server of the program calls another"
+        return PreflightLevel.WARN, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
+    local = [socket.address for socket in datagrams if socket.is_local]
+    if local and len(sockets) > 1:
+        return PreflightLevel.WARN, _datagrams(local[0])
+    if why:
+        calls = "if the program calls itself"
+        return PreflightLevel.PASSED, f"{why}: {calls} during the dark probe, {CONSEQUENCE}"
+    return PreflightLevel.PASSED, _datagrams(datagrams[0].address)
 
 
 def _findings(check: str, passed: str, problems: Iterator[Problem]) -> Iterator[PreflightFinding]:
@@ -144,3 +171,17 @@ def _warnings(
     pods: Sequence[AssessedPod], warning_of: Callable[[AssessedPod], str]
 ) -> Iterator[Problem]:
     return ((pod, WARN, text) for pod in pods if pod.injected and (text := warning_of(pod)))
+
+
+def _why_not_separated(mode: Mode, process: ProcessGeneration, handoff: Handoff) -> str:
+    if mode is not Mode.TRANSPARENT:
+        return f"the mode is {mode.value}"
+    if not handoff.calls_itself:
+        return "spec.handoff.callsItself is false"
+    if process.hidden:
+        return "the launcher may not inspect all processes of the program"
+    return ""
+
+
+def _datagrams(address: str) -> str:
+    return f"if the program sends to {address} during the dark probe, {CONSEQUENCE}"

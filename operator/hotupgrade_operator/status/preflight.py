@@ -8,18 +8,23 @@ from collections.abc import Iterator, Sequence
 from hotupgrade_api.resource import AutoscalingMode
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.delivery.table import delivery_of_next_release, facts_of
+from hotupgrade_operator.delivery.way import Delivery, Facts, Finding
 from hotupgrade_operator.kube.autoscaler import name_of
-from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.condition import PreflightCheck, Reason
 from hotupgrade_operator.model.image_process import uses_signal_of_image
-from hotupgrade_operator.model.preflight_check import PreflightCheck
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.pod_checks import BLOCK, PASSED, WARN, pod_findings
-from hotupgrade_operator.status.template_checks import template_findings
 
 MAX_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
 MAX_FINDINGS = 20
+WITHOUT_FINDINGS = {
+    PreflightCheck.PROBES: "every probe can ask the new process",
+    PreflightCheck.PRE_STOP_HOOKS: "no preStop hook depends on a process",
+    PreflightCheck.SHARED_VOLUMES: "no volume is for one process at a time",
+    PreflightCheck.PORTS: "every port can be handed over",
+}
 
 
 def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
@@ -54,6 +59,24 @@ def route_finding(problem: str) -> PreflightFinding:
         return PreflightFinding(check=PreflightCheck.ROUTES, level=BLOCK.value, message=problem)
     text = "every route in spec.trafficRouting exists and can be changed"
     return PreflightFinding(check=PreflightCheck.ROUTES, level=PASSED.value, message=text)
+
+
+def template_findings(facts: Facts, found: Delivery) -> list[PreflightFinding]:
+    levels = ((PreflightLevel.BLOCK, found.obstacles), (PreflightLevel.WARN, found.warnings))
+    findings = [
+        _finding(each.check, level, each.finding)
+        for level, of_level in levels
+        for each in of_level
+        if each.check is not None
+    ]
+    if not facts.app.name:
+        return findings  # nothing of the container was checked
+    reported = {each.check for each in findings}
+    return findings + [
+        _finding(check, PreflightLevel.PASSED, Finding("", text))
+        for check, text in WITHOUT_FINDINGS.items()
+        if check not in reported
+    ]
 
 
 def _key(finding: PreflightFinding) -> tuple[str, str, str, int]:
@@ -118,3 +141,7 @@ def _autoscaler_problems(wanted: Wanted) -> Iterator[str]:
         if each.error:
             what = "restored" if each.held else "held"
             yield f"{name_of(each.autoscaler)} cannot be {what}: {each.error}"
+
+
+def _finding(check: PreflightCheck, level: PreflightLevel, found: Finding) -> PreflightFinding:
+    return PreflightFinding(check=check, level=level.value, field=found.field, message=found.advice)

@@ -1,26 +1,30 @@
 """The condition Ready. Many people read only this one, so it names the most important fact."""
 
+import msgspec
+
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.analysis import metric_status
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.model import second_process
-from hotupgrade_operator.model.condition import Reason
+from hotupgrade_operator.model.condition import (
+    ConditionContent,
+    PreflightCheck,
+    Reason,
+    false,
+    true,
+)
 from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.preflight_check import PreflightCheck
-from hotupgrade_operator.model.revisions import entry, is_rejected
-from hotupgrade_operator.model.scaled_to_zero import is_scaled_to_zero
+from hotupgrade_operator.model.revisions import entry, is_rejected, version_name
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.model.version_name import version_name
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.completion import replaces_pods, stall
-from hotupgrade_operator.status.condition_content import ConditionContent, false, true
+from hotupgrade_operator.status.completion import is_scaled_to_zero, replaces_pods, stall
 from hotupgrade_operator.status.preflight import most_serious
-from hotupgrade_operator.status.progress import progress_text
 
 LAST_LINE = "its last line: "
 # With these reasons, the old process may have been the cause.
@@ -31,13 +35,13 @@ def ready_condition(
     wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> ConditionContent:
     progress = progress_text(wanted, after, plan)
-    if (rejected := rejected_entry(wanted, after, plan)) is not None:
+    if (rejected := rejected_entry(wanted, after)) is not None:
         return false(rejected.reason, _rolled_back(wanted, rejected, after, plan, progress))
-    if plan.refusal is not None and _waits_for_first_pod(wanted, plan):
+    if wanted.refusal is not None and _waits_for_first_pod(wanted):
         missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
-        return false(missing.reason, f"{missing.message}; {plan.refusal.message}")
-    if plan.refusal is not None:
-        return false(plan.refusal.reason, plan.refusal.message)
+        return false(missing.reason, f"{missing.message}; {wanted.refusal.message}")
+    if wanted.refusal is not None:
+        return false(wanted.refusal.reason, wanted.refusal.message)
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
     if arrived and plan.standings and not after.ready_pods and not replaces_pods(wanted):
         return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
@@ -72,16 +76,16 @@ def ready_condition(
     return _in_progress(wanted, after, plan, progress)
 
 
-def rejected_entry(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> HistoryEntry | None:
+def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | None:
     """The history entry of the plan's revision, if it is rejected."""
-    if _waits_for_first_pod(wanted, plan):
+    if _waits_for_first_pod(wanted):
         return None  # the spec has changed since, and no pod is left to roll back
-    if not is_rejected(after, after.rejected_revision, plan.generation):
+    if not is_rejected(after, after.rejected_revision, wanted.generation):
         return None
     known = entry(after, after.rejected_revision)
     # A pipeline that waits for the next followed image must not fail because of the one before.
     is_over = known is not None and wanted.followed_image not in ("", known.image)
-    return None if is_over and plan.refusal is not None else known
+    return None if is_over and wanted.refusal is not None else known
 
 
 def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
@@ -93,10 +97,20 @@ def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     return pause is not None and pause.duration_seconds is None
 
 
-def _waits_for_first_pod(wanted: Wanted, plan: Plan) -> bool:
+def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
+    target = version_name(plan.target.revision, plan.target.version, after)
+    pods = f"{after.updated_pods} of {after.pods} pods run {target}"
+    if after.stable_revision == after.update_revision:
+        return pods
+    if restart_of(plan.target.revision) and after.restart.cause:
+        pods += f"; a restart for {after.restart.cause}"
+    return pods + _step(wanted, after) + _analysis(after)
+
+
+def _waits_for_first_pod(wanted: Wanted) -> bool:
     """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
     waits for the check may be the one that would create the pods."""
-    return plan.refusal is not None and plan.refusal.temporary and not wanted.pods
+    return wanted.refusal is not None and wanted.refusal.temporary and not wanted.pods
 
 
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
@@ -124,7 +138,7 @@ def _rolled_back(
         text += _configuration_stays(wanted, after)
     elif wanted.seen.workload.held:
         text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
-    elif wanted.follows_workload and plan.refusal is None:
+    elif wanted.follows_workload and wanted.refusal is None:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
     if rejected.reason in NOT_STARTED and may_roll(wanted.spec):
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
@@ -133,9 +147,9 @@ def _rolled_back(
         text += (
             f"; if it only fails beside the old process, roll this and later releases: {command}"
         )
-    if plan.refusal is not None:
-        now = "waits" if plan.refusal.temporary else "is refused"
-        text += f"; the current spec {now}: {plan.refusal.message}"
+    if wanted.refusal is not None:
+        now = "waits" if wanted.refusal.temporary else "is refused"
+        text += f"; the current spec {now}: {wanted.refusal.message}"
     if plan.overdue and plan.fallback is not None:
         # A StatefulSet replaces no pod while one before it is not ready.
         text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
@@ -200,3 +214,22 @@ def _no_pods(wanted: Wanted) -> ConditionContent:
     ref, label = wanted.spec.workload_ref, f"{LABEL_NAME}: {wanted.seen.name}"
     text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
     return false(Reason.NO_PODS, text)
+
+
+def _step(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    steps, index = wanted.spec.strategy.steps, after.current_step_index
+    if after.going_back:
+        return "; it was stable before, so all pods get it at once"
+    if not steps:
+        return "; rollback window" if after.window_started_at else ""
+    if index >= len(steps):
+        return "; all steps are done" + (", rollback window" if after.window_started_at else "")
+    text = msgspec.json.encode(steps[index]).decode()
+    return f"; step {index + 1} of {len(steps)}: {text}"
+
+
+def _analysis(after: HotUpgradeStatus) -> str:
+    if not after.analysis:
+        return ""
+    result = metric_status.result(after.analysis)
+    return f"; analysis {result.phase.value}: {result.message}"

@@ -18,20 +18,19 @@ from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model import history
 from hotupgrade_operator.model.actions import StartRollingUpdate, StartUpgrade
+from hotupgrade_operator.model.condition import ConditionContent
 from hotupgrade_operator.model.image_source import tag_of
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import Target, last_accepted
-from hotupgrade_operator.model.scaled_to_zero import boots_new_revision, is_scaled_to_zero
+from hotupgrade_operator.model.stability import is_stable
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.pod_counts import pods_in_flight, updated
-from hotupgrade_operator.rollout.stability import is_stable
 from hotupgrade_operator.rollout.stable_versions import with_stable_image
-from hotupgrade_operator.status.completion import is_complete
-from hotupgrade_operator.status.condition_content import ConditionContent
+from hotupgrade_operator.status.completion import boots_new_revision, is_complete, is_scaled_to_zero
 from hotupgrade_operator.status.conditions import conditions, phase
 from hotupgrade_operator.status.connections import connections
 from hotupgrade_operator.status.plain_messages import with_plain_messages
@@ -55,8 +54,8 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         pods=sum(1 for p in wanted.pods if not p.is_ending),
         updated_pods=updated(plan.standings),
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
-        accepted_generation=before.accepted_generation if plan.refusal else wanted.seen.generation,
-        accepted_spec=before.accepted_spec if plan.refusal else encode_spec(wanted.spec),
+        accepted_generation=wanted.generation,
+        accepted_spec=before.accepted_spec if wanted.refusal else encode_spec(wanted.spec),
         update_version=_update_version(before, plan),
         image=wanted.image,
         image_configs=list(wanted.images.configs),
@@ -77,7 +76,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         cause = plan.rejection
         message = f"{cause.pod}: {cause.message}" if cause.pod else cause.message
         noted = HistoryEntry(revision="", reason=cause.reason, message=message, time=time)
-        after = history.rejected(after, cause.revision, plan.generation, noted)
+        after = history.rejected(after, cause.revision, wanted.generation, noted)
     begun = plan.goal in (Goal.UPGRADE, Goal.WAIT) and not plan.waits_for_rollout
     if begun and before.stable_revision != plan.target.revision:
         after = history.tried(after, plan.target, time, wanted.spec.revision_history_limit)
@@ -101,7 +100,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         conditions=[
             _condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
         ],
-        phase=phase(plan, contents, complete).value,
+        phase=phase(wanted, plan, contents, complete).value,
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
     )

@@ -66,7 +66,7 @@ def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> Upgr
         return UpgradeRecord(number=0, revision=target.revision, version=version)
     image, rejected = wanted.app.image, entry(status, status.rejected_revision)
     is_rejected = plan.goal is Goal.ROLL_BACK and rejected is not None and rejected.image == image
-    is_invalid = plan.refusal is not None and plan.refusal.reason is Reason.INVALID_SPEC
+    is_invalid = wanted.refusal is not None and wanted.refusal.reason is Reason.INVALID_SPEC
     if not image or is_rejected or is_invalid:
         return None
     is_checked = plan.goal in (Goal.UPGRADE, Goal.WAIT)

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from prometheus_client.core import GaugeMetricFamily
 from prometheus_client.registry import Collector
 
-from hotupgrade_operator.kube.object_key import ObjectKey
+from hotupgrade_operator.kube.resource import ObjectKey
 
 HOT_UPGRADE_LABELS = ("namespace", "name")
 

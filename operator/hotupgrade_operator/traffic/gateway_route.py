@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.model.traffic_view import CANARY, STABLE
-from hotupgrade_operator.traffic import gateway_weights, original_weights, service_selector
+from hotupgrade_operator.traffic import gateway_weights, original_weights, services
 from hotupgrade_operator.traffic.gateway_types import HttpRoute, OriginalWeights, Service
 from hotupgrade_operator.traffic.gateway_weights import RuleSplit, TrackServices
 from hotupgrade_operator.traffic.route_errors import RouteMismatch, not_found
@@ -31,7 +31,7 @@ class GatewayRoute:
         for track, name in ((STABLE, self.tracks.stable), (CANARY, self.tracks.canary)):
             if track not in self.services:
                 return not_found(f"Service {name}")
-            if why := service_selector.problem(self.services[track], self.hot_upgrade, self.pods):
+            if why := services.problem(self.services[track], self.hot_upgrade, self.pods):
                 return why
         try:
             self._splits()
@@ -48,7 +48,7 @@ class GatewayRoute:
 
     def revision_of(self, track: str) -> str:
         service = self.services.get(track)
-        return service_selector.revision_of(service) if service else ""
+        return services.revision_of(service) if service else ""
 
     def shift(self, weight: int, hot_upgrade: str) -> list[Patch]:
         splits = self._splits()
@@ -56,12 +56,12 @@ class GatewayRoute:
         return [patch] if patch else []
 
     def bind(self, revisions: Mapping[str, str]) -> list[Patch]:
-        patches = (service_selector.bind(self.services[t], r) for t, r in revisions.items())
+        patches = (services.bind(self.services[t], r) for t, r in revisions.items())
         return [patch for patch in patches if patch]
 
     def unbind(self, tracks: Sequence[str]) -> list[Patch]:
-        services = (self.services[track] for track in tracks if track in self.services)
-        return [patch for patch in map(service_selector.unbind, services) if patch]
+        found = (self.services[track] for track in tracks if track in self.services)
+        return [patch for patch in map(services.unbind, found) if patch]
 
     def restore(self, hot_upgrade: str) -> list[Patch]:
         patch = gateway_weights.restore(self.route, hot_upgrade)

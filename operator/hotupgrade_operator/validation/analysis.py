@@ -6,13 +6,12 @@ from dataclasses import dataclass
 
 from hotupgrade_api.analysis import AnalysisWebhook, Prometheus
 from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
+from hotupgrade_operator.allowed_requests import ANY, AllowedHosts, HostRefused, headers_problem
 from hotupgrade_operator.analysis import cel, rank_test, webhook
 from hotupgrade_operator.analysis.cel import InvalidCondition, Kind
 from hotupgrade_operator.analysis.evaluation import variables
 from hotupgrade_operator.analysis.metric_kinds import gates, provider_of, rank_test_of
 from hotupgrade_operator.analysis.queries import VARIABLES, unknown_variables
-from hotupgrade_operator.outbound.allowed_hosts import ANY, AllowedHosts, HostRefused
-from hotupgrade_operator.outbound.headers import headers_problem
 
 
 @dataclass(frozen=True)

@@ -1,10 +1,13 @@
-"""Replaces the templates of spec.analysis by their metrics, or refuses the spec."""
+"""Replaces the templates of spec.analysis by their metrics, and validates those."""
+
+import re
+from collections.abc import Mapping
 
 import msgspec
+from msgspec.structs import replace
 
-from hotupgrade_api.analysis import MAX_METRICS, Analysis
+from hotupgrade_api.analysis import MAX_METRICS, Analysis, AnalysisTemplateSpec, Metric
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_operator.analysis.templates import TemplateError, metrics_of
 from hotupgrade_operator.model.observation import Templates
 from hotupgrade_operator.validation.analysis import (
     ANY_HOSTS,
@@ -12,6 +15,9 @@ from hotupgrade_operator.validation.analysis import (
     metrics_problem,
     steps_problem,
 )
+
+ARGUMENT = re.compile(r"\$\(args\.([^()]*)\)")
+MAX_BYTES = 64 << 10  # of a template's metrics: status.acceptedSpec has a copy
 
 
 def template_names(spec: HotUpgradeSpec) -> list[str]:
@@ -45,3 +51,47 @@ def expanded(
     if problem := steps_problem(spec):
         raise TemplateError(problem)
     return spec
+
+
+class TemplateError(Exception):
+    """The message says what is wrong, and what it must be."""
+
+
+def metrics_of(template: AnalysisTemplateSpec, args: Mapping[str, str]) -> list[Metric]:
+    """With the template's provider, and with the arguments filled in. Raises TemplateError."""
+    known = [each.name for each in template.args]
+    if unknown := sorted(set(args) - set(known)):
+        raise TemplateError(f"it has no argument {unknown[0]!r}: must be one of {known}")
+    values = {each.name: each.value for each in template.args if each.value is not None}
+    values |= args
+    if missing := [name for name in known if name not in values]:
+        raise TemplateError(f"its argument {missing[0]!r} has no default: must be set in args")
+    metrics = [replace(m, provider=m.provider or template.provider) for m in template.metrics]
+    _check_size(metrics)
+    metrics = [_filled(metric, values) for metric in metrics]
+    _check_size(metrics)
+    return metrics
+
+
+def _check_size(metrics: list[Metric]) -> None:
+    if len(msgspec.json.encode(metrics)) > MAX_BYTES:
+        raise TemplateError(f"its metrics are too large: must have {MAX_BYTES} bytes at most")
+
+
+def _filled(metric: Metric, values: Mapping[str, str]) -> Metric:
+    def value_of(found: re.Match[str]) -> str:
+        if found[1] not in values:
+            raise TemplateError(f"{metric.name} has {found[0]}: must be one of {list(values)}")
+        return values[found[1]]
+
+    provider = metric.provider
+    if provider and (webhook := provider.webhook):
+        metadata = {name: ARGUMENT.sub(value_of, text) for name, text in webhook.metadata.items()}
+        provider = replace(provider, webhook=replace(webhook, metadata=metadata))
+    return replace(
+        metric,
+        provider=provider,
+        query=ARGUMENT.sub(value_of, metric.query),
+        success=ARGUMENT.sub(value_of, metric.success),
+        failure=ARGUMENT.sub(value_of, metric.failure),
+    )

@@ -16,11 +16,10 @@ from hotupgrade_api.resource import (
     StrategyType,
 )
 from hotupgrade_api.restart import RestartOn
-from hotupgrade_operator.kube import label_syntax
+from hotupgrade_operator.kube.labels import FORM, is_key, is_value
 from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.validation.analysis import ANY_HOSTS, AnalysisHosts, analysis_problem
-from hotupgrade_operator.validation.artifact import artifact_problem
-from hotupgrade_operator.validation.folder import folder_problem
+from hotupgrade_operator.validation.artifact import artifact_problem, folder_problem
 from hotupgrade_operator.validation.handoff import (
     activation_problem,
     kept_connections_problem,
@@ -139,6 +138,6 @@ def _cidr_problem(cidr: str) -> str:
 
 def _labels_problem(field: str, labels: Mapping[str, str]) -> str:
     for key, value in labels.items():
-        if not (label_syntax.is_key(key) and label_syntax.is_value(value)):
-            return f"{field} has {key!r}: {value!r}: {label_syntax.FORM}"
+        if not (is_key(key) and is_value(value)):
+            return f"{field} has {key!r}: {value!r}: {FORM}"
     return ""

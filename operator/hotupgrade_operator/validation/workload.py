@@ -5,7 +5,7 @@ from collections.abc import Sequence
 from hotupgrade_api.resource import Artifact, HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.workload import Container, Workload
-from hotupgrade_operator.validation.folder import may_be_folder
+from hotupgrade_operator.validation.artifact import may_be_folder
 from hotupgrade_operator.validation.handoff import restart_epoch
 
 # The launcher cannot replace a word within a shell script; the script can use this variable.

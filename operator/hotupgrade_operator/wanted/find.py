@@ -7,22 +7,21 @@ import msgspec
 
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
-from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.revision import program_of
 from hotupgrade_operator.delivery.way import Facts
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_process import ImageFacts
-from hotupgrade_operator.model.image_source import image_source, version_of
+from hotupgrade_operator.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.resolution import Refusal, Resolution, pinned_spec
 from hotupgrade_operator.model.revisions import (
-    Target,
     current_base,
     entry,
     is_rejected,
     last_accepted,
-    wanted_revision,
+    target_of,
 )
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.wanted import image, pods, restart
@@ -36,7 +35,7 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
     # 1. The spec, and the image that it names or follows.
     checked, refusal = checked_spec(seen)
-    scope = None if refusal else image.followed_scope(checked)
+    scope = None if refusal else followed_scope(checked.artifact)
     if scope and (why := image.why_not_followed(seen, scope)):
         refusal = Refusal(Reason.INVALID_SPEC, why)
     followed = image.followed_image(seen) if scope and not refusal else ""
@@ -65,22 +64,6 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
         assessed = pods.for_restart(assessed, known, goal, status.stable_revision)
     name = _name(named) if found.refusal and not refusal else ""
     return Wanted(seen, spec, status, target, found, assessed, images, scope, followed, rolls, name)
-
-
-def target_of(
-    seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus, followed: str = ""
-) -> Target:
-    """An upgrade keeps the image that it began with. One that begins now takes the current one."""
-    artifact = spec.artifact
-    revision, version = wanted_revision(artifact, status), artifact.version if artifact else ""
-    if followed:
-        return Target(revision, version, artifact, None, followed)
-    has_begun = revision in (status.update_revision, status.stable_revision)
-    known = entry(status, revision) if has_begun else None
-    if restart_of(revision) and program_of(status.stable_revision) == program_of(revision):
-        known = known or entry(status, status.stable_revision)  # a restart keeps its image
-    base = known.base if known and known.base else current_base(seen)
-    return Target(revision, version, artifact, base)
 
 
 def _in_force(

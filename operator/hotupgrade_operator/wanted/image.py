@@ -43,12 +43,6 @@ from hotupgrade_operator.ways.hot import HOT_WAYS
 NO_REF = "spec.artifact.source.oci.ref is not set"
 
 
-def followed_scope(spec: HotUpgradeSpec) -> OciScope | None:
-    """None if the spec does not follow the workload's image."""
-    source = image_source(spec.artifact)
-    return source.scope if source and not source.ref else None
-
-
 def why_not_followed(seen: Observation, scope: OciScope) -> str:
     ref = seen.spec.workload_ref
     if ref.api_version != "apps/v1" or ref.kind not in HOLD_FIELDS:

@@ -28,8 +28,14 @@ from hotupgrade_operator.kube.template_settings import TemplateSettings
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import STABLE, entry, is_rejected, stable, wanted_revision
-from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.model.revisions import (
+    STABLE,
+    entry,
+    is_rejected,
+    stable,
+    version_name,
+    wanted_revision,
+)
 
 # A person or a measurement has rejected the version. New configuration does not mend that.
 DECIDED = (Reason.ABORTED, Reason.UNDONE, Reason.ANALYSIS_FAILED)

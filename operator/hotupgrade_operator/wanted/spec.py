@@ -9,7 +9,6 @@ import msgspec
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.analysis.templates import TemplateError
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.workload import Container, Workload
 from hotupgrade_operator.model.condition import Reason
@@ -17,7 +16,11 @@ from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.resolution import Refusal
 from hotupgrade_operator.traffic import weights
 from hotupgrade_operator.validation.analysis import ANY_HOSTS, AnalysisHosts, analysis_problem
-from hotupgrade_operator.validation.analysis_templates import expanded, template_names
+from hotupgrade_operator.validation.analysis_templates import (
+    TemplateError,
+    expanded,
+    template_names,
+)
 from hotupgrade_operator.validation.spec import spec_problem
 from hotupgrade_operator.validation.workload import missing_workload, workload_problem
 

@@ -26,12 +26,17 @@ from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.resolution import Resolution
 from hotupgrade_operator.model.revisions import Target
-from hotupgrade_operator.model.standing import IN_FLIGHT, Standing, Standings, lacked_resources
+from hotupgrade_operator.model.standing import (
+    FINISHED,
+    IN_FLIGHT,
+    Standing,
+    Standings,
+    lacked_resources,
+)
 from hotupgrade_operator.model.standings import attempt, stable_target
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.validation.workload import replaced_path
 
-FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)
 # A pod may have memory or kernel resources again a moment later.
 MEMORY_TIMEOUT_SECONDS = 60.0
 MOST_TRIES = 3

@@ -18,18 +18,17 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import pruned
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import OciSource, Source
+from hotupgrade_operator import allowed_requests
 from hotupgrade_operator.admission.launcher_command import RUN
 from hotupgrade_operator.admission.removal import without_injection
 from hotupgrade_operator.analysis import cel
 from hotupgrade_operator.analysis.queries import RevisionPods, substitute, unknown_variables
-from hotupgrade_operator.kube import label_syntax
 from hotupgrade_operator.kube.env_expansion import Environment, Variable
 from hotupgrade_operator.kube.image_container import pull_problem
+from hotupgrade_operator.kube.labels import is_key, is_value
 from hotupgrade_operator.kube.quantity import parse_quantity
 from hotupgrade_operator.model.image_source import name_with_digest
-from hotupgrade_operator.outbound import allowed_hosts
-from hotupgrade_operator.validation.artifact import is_object_name
-from hotupgrade_operator.validation.folder import is_folder_path
+from hotupgrade_operator.validation.artifact import is_folder_path, is_object_name
 from hotupgrade_operator.validation.handoff import activation_problem
 
 MB = 1 << 20
@@ -107,7 +106,7 @@ def test_long_registry_is_no_host() -> None:
 def refused(read: Callable[[str], object], text: str) -> bool:
     try:
         read(text)
-    except (ValueError, allowed_hosts.HostRefused):
+    except (ValueError, allowed_requests.HostRefused):
         return True
     return False
 
@@ -127,8 +126,8 @@ READERS: dict[str, tuple[Callable[[str], object], list[str]]] = {
     "plain text": (plain_text.plain, ["line\n", "\\"]),
     "JSON": (lambda text: pruned(text.encode()), ['"', '\\"', "["]),
     "query": (unknown_variables, ["$(", "$(a"]),
-    "label": (lambda text: label_syntax.is_key(f"{text}/{text[:9]}"), ["a", "a."]),
-    "label value": (label_syntax.is_value, ["a"]),
+    "label": (lambda text: is_key(f"{text}/{text[:9]}"), ["a", "a."]),
+    "label value": (is_value, ["a"]),
     "object name": (is_object_name, ["a", "a-", "aa."]),
     "folder": (is_folder_path, ["/a", "/"]),
     "tag": (lambda text: name_with_digest(f"{text}/", f"a@sha256:{'0' * 64}"), [":", ":a"]),
@@ -137,7 +136,7 @@ READERS: dict[str, tuple[Callable[[str], object], list[str]]] = {
     "command ID": (lambda text: attempt_of(text, "a"), [".", ".1", "a"]),
     "address": (lambda text: listens(f"tcp://{text}"), ["1", "[:"]),
     "no proxy": (lambda text: Proxies(http="proxy:1", no_proxy=text).of(URL), ["[]:1", "a"]),
-    "host": (lambda text: refused(allowed_hosts.ANY.check, f"http://{text}"), ["a", "."]),
+    "host": (lambda text: refused(allowed_requests.ANY.check, f"http://{text}"), ["a", "."]),
 }
 
 

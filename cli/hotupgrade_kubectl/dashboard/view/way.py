@@ -6,8 +6,7 @@ from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, arriving, condition, is_upgrading
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.delivery.table import CHECKS
-from hotupgrade_operator.model.condition import ConditionType, Reason
-from hotupgrade_operator.model.preflight_check import PreflightCheck
+from hotupgrade_operator.model.condition import ConditionType, PreflightCheck, Reason
 
 # Other checks that block let the upgrade wait.
 NEED_NEW_PODS = (

@@ -5,9 +5,9 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from hotupgrade_operator.admission import held_controllers as rules
-from hotupgrade_operator.admission.held_status import TIMED_OUT, held_status
+from hotupgrade_operator.admission.held_controllers import TIMED_OUT, held_status
 from hotupgrade_operator.kube.hold import ANNOTATION_STATE, hold_record
-from hotupgrade_operator.kube.node_selector import Node
+from hotupgrade_operator.kube.labels import Node
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, labels_to_replace
 from tests.worlds.held_workloads import HELD, changed, images, replica_set, template
 

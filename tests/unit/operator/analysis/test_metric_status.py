@@ -19,7 +19,7 @@ from hotupgrade_api.resource import (
     Strategy,
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
-from hotupgrade_operator.analysis import metric_status, schedule
+from hotupgrade_operator.analysis import metric_status, queries
 from hotupgrade_operator.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.analysis.metric_status import Measurement
 from hotupgrade_operator.kube.timestamps import format_time
@@ -93,7 +93,7 @@ class Run:
 
     def due(self) -> list[MetricStatus]:
         assert self.spec.analysis is not None
-        names = [m.name for m in schedule.due(self.spec, self.status, self.now)]
+        names = [m.name for m in queries.due(self.spec, self.status, self.now)]
         return [m for m in self.status.analysis if m.name in names]
 
     def step(self, index: int) -> None:

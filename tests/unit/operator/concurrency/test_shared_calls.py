@@ -5,7 +5,7 @@ from functools import partial
 
 import pytest
 
-from hotupgrade_operator.concurrency.shared_calls import SharedCalls
+from hotupgrade_operator.concurrency.tasks import SharedCalls
 
 
 async def test_calls_under_way_are_shared_by_key_and_later_ones_are_new() -> None:

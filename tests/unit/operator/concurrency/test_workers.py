@@ -2,7 +2,7 @@ import asyncio
 
 import pytest
 
-from hotupgrade_operator.concurrency.workers import for_each
+from hotupgrade_operator.concurrency.tasks import for_each
 
 
 async def test_works_on_a_few_items_at_a_time() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.controller.back_off import (
+from hotupgrade_operator.controller.queue import (
     MAX_RETRY_AFTER_SECONDS,
     MAX_SECONDS,
     delay_seconds,

@@ -9,8 +9,8 @@ from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.image_copy import POD_SETTINGS, SET_BY_POD
 from hotupgrade_api.launcher_commands import PodSettings
 from hotupgrade_api.strategy import Strategy, StrategyType
+from hotupgrade_operator.admission.image_container import variables_with_values
 from hotupgrade_operator.admission.launcher_command import EXEC, with_launcher
-from hotupgrade_operator.admission.pod_variables import variables_with_values
 from hotupgrade_operator.admission.removal import as_written
 from hotupgrade_operator.kube.pod_template import PodTemplate
 from hotupgrade_operator.kube.template_image import differ_only_in_image

@@ -4,7 +4,7 @@ import pytest
 
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.model.version_name import version_name
+from hotupgrade_operator.model.revisions import version_name
 from tests.worlds.world import BAD, spec, world
 
 STATUS = HotUpgradeStatus(

@@ -8,7 +8,7 @@ import pytest
 
 from hotupgrade_api.artifact_host import Host
 from hotupgrade_api.resource import NetworkPolicyMode
-from hotupgrade_operator.model.network_condition import NetworkCondition
+from hotupgrade_operator.model.condition import NetworkCondition
 from hotupgrade_operator.networkpolicy import blocked_paths
 from hotupgrade_operator.networkpolicy.decision import Endpoint, PodEndpoint
 from hotupgrade_operator.networkpolicy.paths import NetworkView

@@ -9,7 +9,7 @@ import pytest
 from hotupgrade_api import resource
 from hotupgrade_api.artifact_host import Host
 from hotupgrade_api.resource import EgressPort, NetworkPolicyMode
-from hotupgrade_operator.kube.label_selector import LabelSelector
+from hotupgrade_operator.kube.labels import LabelSelector
 from hotupgrade_operator.networkpolicy.decision import (
     Allowed,
     Connection,

@@ -13,8 +13,8 @@ from hotupgrade_api.log_lines import JsonFormatter, log_fields
 from hotupgrade_api.notifications import ReceiverType, UpgradeEvent
 from hotupgrade_api.upgrade_record import FailureLog, UpgradeRecord
 from hotupgrade_operator.reporting import failure_log
+from hotupgrade_operator.reporting.delivery import NotSent, pause_seconds, refusal
 from hotupgrade_operator.reporting.failure_log import Line, read_lines, with_lines
-from hotupgrade_operator.reporting.not_sent import NotSent, pause_seconds, refusal
 from hotupgrade_operator.reporting.notice import Notice, body, signature_headers, signing_keys
 
 MARKUP = "<!channel> *a* [b](http://c) & {{DATE(2026-01-01T00:00:00Z)}}"

@@ -168,7 +168,7 @@ class Histories(RuleBasedStateMachine):
         status, seen = self.world.seen.status, self.world.seen
         for action in made.actions:
             if isinstance(action, StartUpgrade):
-                assert not is_rejected(status, action.target.revision, made.generation)
+                assert not is_rejected(status, action.target.revision, status.accepted_generation)
                 assert made.goal in (Goal.UPGRADE, Goal.ROLL_BACK)
                 forward = action.target.revision != status.stable_revision
                 assert not (seen.spec.paused and forward)

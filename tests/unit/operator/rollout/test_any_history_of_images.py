@@ -121,7 +121,7 @@ class Histories(RuleBasedStateMachine):
         )
         for action in made.actions:
             if isinstance(action, StartUpgrade):
-                assert not is_rejected(status, action.target.revision, made.generation)
+                assert not is_rejected(status, action.target.revision, status.accepted_generation)
             if isinstance(action, ReleaseWorkload | StartRollingUpdate):
                 assert not stays_held
             if isinstance(action, ReleaseWorkload) and action.upgraded:

@@ -5,7 +5,7 @@ import pytest
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.kube.pod_conditions import PodCondition, unready_since
+from hotupgrade_operator.kube.pod_status import PodCondition, unready_since
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.worlds.world import GOOD, NOW, world
 

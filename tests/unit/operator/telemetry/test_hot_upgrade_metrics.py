@@ -17,9 +17,9 @@ from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.metrics import hot_upgrade_metrics
 from hotupgrade_operator.telemetry.hot_upgrade_collector import (
     ConditionState,
     HotUpgradeCollector,
@@ -66,17 +66,17 @@ def test_pods_are_counted_by_standing_and_zeros_are_exposed() -> None:
 
 
 def test_revisions_come_from_the_agents_or_the_pod_labels() -> None:
-    cases = {
-        (pod("a", "r1"), pod("b", "r1")): 1,
-        (pod("a", "r1"), pod("b", "r2")): 2,
-        (pod("a", "r1"), pod("b", revision_label="r1")): 1,
-        (pod("a", "r1"), pod("b")): 2,  # nothing was published: it runs its image's own
-        (pod("a", "image"), pod("b")): 1,
-        (pod("a", "r1"), pod("b", "r2", terminating=True)): 1,
-        (pod("a", "r1"), pod("b", "r2", started=False)): 1,
-        (): 0,
-    }
-    for pods, expected in cases.items():
+    cases = [
+        ((pod("a", "r1"), pod("b", "r1")), 1),
+        ((pod("a", "r1"), pod("b", "r2")), 2),
+        ((pod("a", "r1"), pod("b", revision_label="r1")), 1),
+        ((pod("a", "r1"), pod("b")), 2),  # nothing was published: it runs its image's own
+        ((pod("a", "image"), pod("b")), 1),
+        ((pod("a", "r1"), pod("b", "r2", terminating=True)), 1),
+        ((pod("a", "r1"), pod("b", "r2", started=False)), 1),
+        ((), 0),
+    ]
+    for pods, expected in cases:
         assert hot_upgrade_metrics(seen(*pods), plan(), HotUpgradeStatus()).revisions == expected, (
             pods
         )

@@ -5,7 +5,7 @@ import json
 import msgspec
 import pytest
 
-from hotupgrade_operator.traffic.service_endpoints import are_current, ready_pods
+from hotupgrade_operator.traffic.services import are_current, ready_pods
 from tests.worlds.world import pod
 
 OLD, NEW = pod("old"), msgspec.structs.replace(pod("new"), revision_label="new")

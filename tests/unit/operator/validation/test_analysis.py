@@ -13,7 +13,7 @@ from hotupgrade_api.resource import (
     StepAnalysis,
     Strategy,
 )
-from hotupgrade_operator.outbound.allowed_hosts import AllowedHosts
+from hotupgrade_operator.allowed_requests import AllowedHosts
 from hotupgrade_operator.validation.analysis import AnalysisHosts
 from hotupgrade_operator.validation.spec import spec_problem
 from tests.worlds.world import GOOD, spec

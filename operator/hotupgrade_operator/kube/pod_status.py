@@ -1,0 +1,74 @@
+"""What a kubelet reports about a pod: its containers, readiness and resizes."""
+
+import re
+from collections.abc import Iterable
+
+import msgspec
+
+UNREADY = re.compile(r"containers with unready status: \[(.+)\]")  # the kubelet's message
+
+
+class _Waiting(msgspec.Struct, frozen=True, gc=False):
+    reason: str = ""
+
+
+class _Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    started_at: str = ""
+
+
+class _Terminated(msgspec.Struct, frozen=True, gc=False):
+    reason: str = ""
+
+
+class _State(msgspec.Struct, frozen=True, gc=False):
+    waiting: _Waiting | None = None
+    running: _Running | None = None
+    terminated: _Terminated | None = None
+
+
+class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    name: str
+    state: _State = _State()
+    restart_count: int = 0
+    image_id: str = msgspec.field(default="", name="imageID")
+
+    @property
+    def started_at(self) -> str:
+        """RFC 3339; empty unless it runs."""
+        return self.state.running.started_at if self.state.running else ""
+
+    @property
+    def reason(self) -> str:
+        """Why it does not run, such as CrashLoopBackOff; empty if it does."""
+        stopped = self.state.waiting or self.state.terminated
+        return stopped.reason if stopped else ""
+
+
+class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    type: str
+    status: str
+    reason: str = ""
+    message: str = ""
+    last_transition_time: str = ""
+
+
+def unready_since(conditions: Iterable[PodCondition], ignored: set[str]) -> str:
+    """RFC 3339; empty if the pod is ready, or would be without the ignored containers."""
+    for each in conditions:
+        if each.type == "Ready" and each.status == "False":
+            named = UNREADY.fullmatch(each.message)
+            return "" if named and set(named[1].split()) <= ignored else each.last_transition_time
+    return ""
+
+
+def resize_problem(conditions: Iterable[PodCondition]) -> str:
+    """Why the kubelet does not resize a container now; empty if it does, or has to resize none.
+    Deferred may end, Infeasible does not."""
+    pending = (each for each in conditions if each.type == "PodResizePending")
+    return next((f"{each.reason}: {each.message}" for each in pending if each.status == "True"), "")
+
+
+def resize_error(conditions: Iterable[PodCondition]) -> str:
+    """Why the kubelet has failed to apply a resize that it accepted. It tries again."""
+    running = (each for each in conditions if each.type == "PodResizeInProgress")
+    return next((each.message for each in running if each.reason == "Error"), "")

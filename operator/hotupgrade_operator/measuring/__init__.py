@@ -1,0 +1,1 @@
+"""Makes the measurements that the package `analysis` asks for. Start with runner.py."""

@@ -1,0 +1,47 @@
+"""No decision is passed on by replacing a part of what was observed or of what is wanted."""
+
+import ast
+from pathlib import Path
+
+import pytest
+
+import hotupgrade_operator
+
+ROOT = Path(hotupgrade_operator.__file__).parent
+
+
+@pytest.fixture(scope="module")
+def calls():
+    trees = {
+        str(file.relative_to(ROOT)): ast.parse(file.read_text()) for file in ROOT.rglob("*.py")
+    }
+    return [(f, n) for f, tree in trees.items() for n in ast.walk(tree) if isinstance(n, ast.Call)]
+
+
+def last_name(node):
+    return getattr(node, "attr", getattr(node, "id", ""))
+
+
+@pytest.mark.parametrize(
+    ("names", "files"),
+    [
+        ({"seen", "observed"}, {"controller/observer.py"}),
+        ({"agent"}, set()),
+        ({"wanted"}, set()),
+    ],
+)
+def test_who_makes_changed_copies(calls, names, files):
+    copies = ((file, call) for file, call in calls if last_name(call.func) == "replace")
+    assert {
+        file for file, call in copies if call.args and last_name(call.args[0]) in names
+    } == files
+
+
+def test_who_builds_them(calls):
+    built = {(last_name(call.func), file) for file, call in calls}
+    assert {each for each in built if each[0] in ("Observation", "Wanted", "AssessedPod")} == {
+        ("Observation", "controller/observer.py"),
+        ("Observation", "routers/controller.py"),  # of a HotUpgrade that was deleted
+        ("Wanted", "wanted/find.py"),
+        ("AssessedPod", "wanted/pods.py"),
+    }
