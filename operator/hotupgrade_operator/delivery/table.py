@@ -1,7 +1,16 @@
 """The table of all checks, and the functions that apply it.
 
 A release goes hot only if no check excludes the hot way of its spec. Otherwise Kubernetes replaces
-the pods, unless spec.strategy.type is HotOnly.
+the pods, unless spec.strategy.type is HotOnly. A release that rolled has a reason and a message in
+its entry of status.upgrades:
+
+    WorkloadRolling  the rollout was not held to its end: more than the image has changed, or a user
+                     ended the hold. See kube/hold.py
+    RequiresRestart  a row of CHECKS or IMAGE_CHECKS. `required_restart` also passes on what a node
+                     found in a followed image (status.image.refused): files outside the copied
+                     path (ways/image_comparison.py), another command (model/image_process.py)
+    ResourceShortage the last try of a pod: `_lasting_shortage` in ways/rolling.py
+    another Cause    the row of CHECKS or POD_CHECKS that has it
 """
 
 from collections.abc import Callable, Iterable, Iterator

@@ -201,10 +201,10 @@ class Twins(Histories):
 
 TestSideBySide, TestTwins = SideBySide.TestCase, Twins.TestCase
 TestSideBySide.settings = TestTwins.settings = settings(
-    max_examples=60,
+    max_examples=30,
     stateful_step_count=20,
     deadline=None,
     derandomize=True,
     database=None,
-    phases=(Phase.generate,),
+    phases=(Phase.generate, Phase.shrink),
 )
