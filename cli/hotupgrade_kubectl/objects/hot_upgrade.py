@@ -2,6 +2,7 @@
 
 import msgspec
 
+from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -80,6 +81,8 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     @property
     def stable(self) -> str:
         """The name of the stable version, for people."""
+        if self.status.stable_revision == IMAGE_REVISION and self.status.stable_name:
+            return self.status.stable_name  # the pods' own image may be one that is not ready
         return self.name_of(self.status.stable_revision, self.status.stable_version)
 
     @property

@@ -57,6 +57,9 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     pod, where = left[0]
     if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
         return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
+    if pod.crash_looping and pod.committed_revision == plan.target.revision:
+        text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
+        return false(Cause.UNREACHABLE.value, text)
     obstacle = obstacles[pod.name]
     # Here a deleted pod would boot the stable version, which may be what crashes.
     if hot_only and not stable:

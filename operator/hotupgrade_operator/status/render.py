@@ -127,9 +127,10 @@ def _stable_name(status: HotUpgradeStatus) -> str:
     if (program := program_of(status.stable_revision)) != IMAGE_REVISION:
         return status.stable_version or program
     known = running(status.upgrades)  # while pods have two images
+    # All pods may have got a broken image at once.
+    if known and known.image and known.version and not (status.ready_pods and status.image_version):
+        return known.version
     before = known.version if known and program_of(known.revision) == IMAGE_REVISION else ""
-    if before and known and known.image and not status.ready_pods:
-        return before  # all pods may have got a broken image at once
     return status.image_version or before or IMAGE_REVISION
 
 

@@ -155,7 +155,7 @@ def starts(w):
 def test_release_rolls_exactly_if_the_status_names_an_obstacle(case, named):
     w = case.world(GOOD if named else None)
     for each in w.seen.pods if w.seen.spec.handoff.signal else ():
-        w.change(each, mode="Signal")
+        w.change(each, mode="signal")
     if not named:
         w.settle(rounds=2)
         w.set_image("app:2")
