@@ -44,8 +44,7 @@ def hold(
     restarts: bool = False,
 ) -> Object:
     """The workload to store in place of `after`. container: the app's. hot_upgrade: empty if the
-    template no longer names one. user: who changed it. restarts: spec.restartOn has
-    PodTemplate."""
+    rollout must not be held. user: who changed it. restarts: spec.restartOn has PodTemplate."""
     if is_held_by_field(before):
         return _of_hold_by_field(before, after, hot_upgrade, container)
     held = read_hold(before)
@@ -112,9 +111,9 @@ def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container
 def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
     """Also removes the annotations of an old hold, which `kubectl rollout undo` may bring."""
     metadata = dict(workload["metadata"])
-    for part, wanted in metadata_patch(hot_upgrade, held).items():
+    for part, patch in metadata_patch(hot_upgrade, held).items():
         found = metadata.get(part) or {}
-        changed = {k: v for k, v in {**found, **wanted}.items() if v or k not in wanted}
+        changed = {k: v for k, v in {**found, **patch}.items() if v or k not in patch}
         if changed != found:
             metadata[part] = changed
     return {**workload, "metadata": metadata}

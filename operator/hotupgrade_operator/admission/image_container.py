@@ -85,9 +85,9 @@ def image_checker(name: str, image: str, app: Object, mounted_files: Collection[
     mounted_files: those of its mount points that are not folders."""
     files = sorted({posixpath.normpath(path) for path in mounted_files})
     paths = [mount["mountPath"] for mount in app.get("volumeMounts") or []]
-    wanted = {posixpath.normpath(posixpath.join("/", path)) for path in paths}
+    asked = {posixpath.normpath(posixpath.join("/", path)) for path in paths}
     mounts = Mounts(
-        files=files, folders=sorted(wanted - set(files)), work_dir=app.get("workingDir") or ""
+        files=files, folders=sorted(asked - set(files)), work_dir=app.get("workingDir") or ""
     )
     words = ["fits", literal(msgspec.json.encode(mounts).decode())]
     container = _container(name, image, words, _security_of(app))
@@ -126,12 +126,12 @@ def _listing(comparison: Comparison) -> str:
     return f"{STORE_IMAGES}/{comparison.listing}{LISTING}"
 
 
-def _described(app: Object, wanted: AppContainer) -> AppContainer:
+def _described(app: Object, asked: AppContainer) -> AppContainer:
     values = {each["name"]: each.get("value") or "" for each in app.get("env") or []}
     limit = ((app.get("resources") or {}).get("limits") or {}).get("ephemeral-storage", 0)
     read_only = (app.get("securityContext") or {}).get("readOnlyRootFilesystem")
     return msgspec.structs.replace(
-        wanted,
+        asked,
         command=[*(app.get("command") or []), *(app.get("args") or [])],
         work_dir=app.get("workingDir") or "",
         variables={name: value for name, value in values.items() if value.startswith("/")},

@@ -29,9 +29,9 @@ class AutoscalerObserver:
         Raises no error of the API server: the upgrade goes on without them."""
         key, now = (seen.namespace, seen.name), asyncio.get_running_loop().time()
         specs = (seen.spec, accepted_spec(seen.status))  # either may be in force
-        wanted = any(each and each.autoscaling.mode is AutoscalingMode.HOLD for each in specs)
+        must_hold = any(each and each.autoscaling.mode is AutoscalingMode.HOLD for each in specs)
         held = bool(self._autoscalers.held.names_of(*key))
-        if not self._autoscalers.enabled or not (wanted or held):
+        if not self._autoscalers.enabled or not (must_hold or held):
             self._busy_at.pop(key, None)
             return NO_AUTOSCALERS
         if busy := any(map(has_two_processes, seen.pods)):

@@ -1,22 +1,24 @@
 """The table of all checks, and the functions that apply it.
 
 A release goes hot only if no check excludes the hot way of its spec. Otherwise Kubernetes replaces
-the pods, unless spec.strategy.type is HotOnly. A release that rolled has a reason and a message in
-its entry of status.upgrades:
+the pods, unless spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes
+a reason and the check's message to status.upgrades:
 
-    WorkloadRolling  the rollout was not held to its end: more than the image has changed, or a user
-                     ended the hold. See kube/hold.py
-    RequiresRestart  a row of CHECKS or IMAGE_CHECKS. `required_restart` also passes on what a node
-                     found in a followed image (status.image.refused): files outside the copied
-                     path (ways/image_comparison.py), another command (model/image_process.py)
-    ResourceShortage the last try of a pod: `_lasting_shortage` in ways/rolling.py
-    another Cause    the row of CHECKS or POD_CHECKS that has it
+    RequiresRestart   "needs new pods": a row of CHECKS or IMAGE_CHECKS. `required_restart` passes
+                      on what a node found in a followed image (status.image.refused): files outside
+                      the copied path (ways/image_comparison.py), or another command or stop signal
+    NotHotCapable     a row of POD_CHECKS; also a pod that is older than a field of the spec, or
+                      cannot restart hot (`incapable` in wanted/pods.py)
+    ResourceShortage  a pod's last try (ways/rolling.py)
+    another Cause     the row that has it
+    WorkloadRolling   no check: the rollout was not held to its end (MUST_ROLL in kube/hold.py)
+    ScaledToZero      no check: there were no pods
 """
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 
-from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.artifact import OciScope, is_whole_image
 from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
 from hotupgrade_operator.delivery import lifecycle, overlap, pods, workload
 from hotupgrade_operator.delivery.way import (
@@ -30,7 +32,6 @@ from hotupgrade_operator.delivery.way import (
     Way,
 )
 from hotupgrade_operator.model.condition import PreflightCheck
-from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
@@ -44,7 +45,6 @@ class Check:
     excludes: frozenset[Way] = HOT
 
 
-WAY_OF_SCOPE = {OciScope.PATH: Way.SIDE_BY_SIDE, OciScope.IMAGE: Way.TWIN}
 # For all pods. The first obstacle is the one that the status names.
 CHECKS = (
     Check(workload.rolling_strategy, cause=Cause.ROLLING_UPDATE),
@@ -83,19 +83,21 @@ POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], st
 }
 
 
-def delivery(facts: Facts, hot: Way | None = None) -> Delivery:
-    """hot: the way to try; by default that of the spec's artifact."""
-    hot = hot or hot_way(facts.spec)
-    found = [
-        Obstacle(check.cause, finding, check.reported_as)
-        for check in CHECKS
-        if hot in check.excludes
-        for finding in check.find(facts)
-    ]
+def delivery(facts: Facts, scope: OciScope | None = None) -> Delivery:
+    hot = hot_way(facts.spec, scope)
+    every = [(check, finding) for check in CHECKS for finding in check.find(facts)]
+    alone = any(check.cause is Cause.NO_OVERLAP and not each.warning for check, each in every)
+    found = [Obstacle(c.cause, finding, c.reported_as) for c, finding in every if hot in c.excludes]
     obstacles = tuple(each for each in found if not each.finding.warning)
     warnings = tuple(each for each in found if each.finding.warning)
     otherwise = Way.ROLLING if may_roll(facts.spec) else None
-    return Delivery(otherwise if obstacles else hot, obstacles, warnings)
+    return Delivery(otherwise if obstacles else hot, obstacles, warnings, may_overlap=not alone)
+
+
+def hot_way(spec: HotUpgradeSpec, scope: OciScope | None = None) -> Way:
+    """The one to try. scope: by default that of the spec's artifact."""
+    is_whole = scope is OciScope.IMAGE if scope else is_whole_image(spec.artifact)
+    return Way.TWIN if is_whole else Way.SIDE_BY_SIDE
 
 
 def may_roll(spec: HotUpgradeSpec) -> bool:
@@ -113,7 +115,7 @@ def facts_of(wanted: Wanted) -> Facts:
 
 def delivery_of_next_release(wanted: Wanted) -> Delivery:
     """Between two followed images, the spec in force has no artifact that names the scope."""
-    return delivery(facts_of(wanted), WAY_OF_SCOPE[wanted.scope or OciScope.PATH])
+    return delivery(facts_of(wanted), wanted.scope or OciScope.PATH)
 
 
 def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
@@ -147,8 +149,3 @@ def _of_pod(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obsta
             lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
             return Obstacle(cause, Finding("", why), lasting=lasting)
     return None
-
-
-def hot_way(spec: HotUpgradeSpec) -> Way:
-    source = image_source(spec.artifact)
-    return WAY_OF_SCOPE[source.scope if source else OciScope.PATH]

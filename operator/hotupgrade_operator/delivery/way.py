@@ -95,13 +95,9 @@ class Delivery:
     way: Way | None
     obstacles: tuple[Obstacle, ...] = ()
     warnings: tuple[Obstacle, ...] = ()  # they include what could not be checked
+    may_overlap: bool = True  # a second process would do no harm
 
     @property
     def why_not_hot(self) -> str:
         """Empty if it goes hot."""
         return self.obstacles[0].message if self.obstacles else ""
-
-    @property
-    def may_overlap(self) -> bool:
-        """Whether a second process would do no harm."""
-        return all(each.cause is not Cause.NO_OVERLAP for each in self.obstacles)

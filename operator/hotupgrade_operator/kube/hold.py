@@ -13,8 +13,9 @@ field of the spec changes, so deploy tools see an ordinary rollout that has not 
                         +-----------------------> STALE -----------------------------+
 
 Two functions choose the event: `_event` in admission/hold.py for a change of the workload, and
-`_event` in rollout/hold.py for a reconcile. A hold also ends when a user removes its label, or
-deletes the HotUpgrade.
+`_event` in rollout/hold.py for a reconcile. A hold also ends with the operator's own rolling update
+(ways/rolling.py), and when a user removes the hold's label, the template's label or the HotUpgrade.
+None begins if `_rolls` in admission/rollout_webhook.py finds an obstacle in the template.
 """
 
 from collections.abc import Mapping
@@ -57,6 +58,7 @@ class HoldEvent(Enum):
     STUCK = auto()  # the spec is refused, or the upgrade is overdue
     REJECTED = auto()
     DELIVERED = auto()  # every pod runs the template's version
+    # More than the image has changed, no running pod can pull it or responds, or a check fails.
     MUST_ROLL = auto()
 
 

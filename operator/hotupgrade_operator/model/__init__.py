@@ -1,1 +1,1 @@
-"""What a reconcile knows and can do: observation, revisions, standings, actions. No IO."""
+"""The types of a reconcile: Observation, Wanted, revisions, standings and actions. No IO."""

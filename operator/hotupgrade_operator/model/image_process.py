@@ -115,7 +115,7 @@ def process_change(facts: ImageFacts, ref: str, image: ResolvedImage) -> str:
     kinds = {
         (pod.first_image, pod.first_image_key, pod.command): pod
         for pod in facts.pods
-        if pod.injected and not pod.terminating
+        if pod.injected and not pod.is_ending
     }
     found = (_other_command(facts, p, new) or _other_signal(facts, p, new) for p in kinds.values())
     return next(filter(None, found), "")

@@ -1,4 +1,4 @@
-"""What a reconcile observes of one HotUpgrade. Only the observer builds it, and it never changes.
+"""What a reconcile observes of one HotUpgrade. Once the observer returns it, it never changes.
 
 What follows from it is in wanted.py.
 """

@@ -78,7 +78,7 @@ class Wanted:
     resolution: Resolution
     pods: tuple[AssessedPod, ...] = ()
     images: ImageView = NO_IMAGES
-    scope: OciScope | None = None  # None: the spec does not follow the workload's image
+    scope: OciScope | None = None  # None: no valid spec follows the workload's image
     followed_image: str = ""  # of the pod template, if it comes hot or has come hot
     rolls_out_image: bool = False  # the workload's own rollout brings another image
     unresolved_name: str = ""  # for people: the present spec's version, if its image has no digest

@@ -1,5 +1,5 @@
-"""Tells people about upgrades: notifications, traces, and the log of a failed process.
+"""Tells people about upgrades: metrics, notifications, traces, and the log of a failed process.
 
-What is left to do is in the status, so the next operator goes on with it. The work is done in the
-background: it never delays a reconcile, and its failure changes no upgrade.
+What is left to do is in the status, so the next operator goes on with it. Messages are sent in the
+background: that never delays a reconcile, and its failure changes no upgrade.
 """

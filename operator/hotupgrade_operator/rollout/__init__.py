@@ -2,10 +2,11 @@
 
 Start with plan.make. Its phases, in order:
 
-    status_recovery   what the status has missed
-    requests          promote, pause, resume, abort, retry, restart, undo (stable_versions)
-    analysis_step     what the analysis measured
-    decision          upgrade, wait or roll back (rejection); then the step (steps, stage, waves)
-    action_list       the commands to agents (pod_commands, start_upgrade, resizes) and routes, what
+    1 status_recovery what the status has missed
+    2 requests        promote, pause, resume, abort, retry, restart, undo (stable_versions)
+    3 analysis_step   what the analysis measured
+    4 decision        upgrade, wait or roll back (rejection)
+    5 decision        the current step (steps, stage, waves), and whether pods must be replaced
+    6 action_list     the commands to agents (pod_commands, start_upgrade, resizes) and routes, what
                       the package `ways` adds, and the end of the hold (hold)
 """

@@ -59,7 +59,7 @@ def list_actions(
         actions += way.actions(wanted, PlanSoFar(status, target, state.standings, (*actions,)), now)
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
-    keep = weights.pods_that_keep_their_label(wanted.seen, traffic)
+    keep = weights.pods_that_keep_their_label(wanted, traffic)
     actions += _publish_revisions(state.standings, keep)
     return tuple(actions)
 

@@ -15,6 +15,7 @@ from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.traffic_view import CANARY, STABLE, ObservedRoute
+from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.traffic.route_errors import not_found
 
 UNBOUND = ""  # the revision of a track that selects pods of every revision
@@ -77,10 +78,10 @@ def patches(seen: Observation, desired: DesiredTraffic | None) -> list[Patch]:
     return found
 
 
-def pods_that_keep_their_label(seen: Observation, desired: DesiredTraffic | None) -> frozenset[str]:
+def pods_that_keep_their_label(wanted: Wanted, desired: DesiredTraffic | None) -> frozenset[str]:
     """Names of pods whose revision label must not change yet: a track that has weight, or gets it,
     would be without pods."""
-    named = seen.traffic.named
+    named = wanted.seen.traffic.named
     if named is None or not named.canary_weights:
         return frozenset()
     weights = named.canary_weights
@@ -91,12 +92,12 @@ def pods_that_keep_their_label(seen: Observation, desired: DesiredTraffic | None
     if desired is not None:
         bindings.add((STABLE, desired.stable))
     kept = set()
+    leaving = {pod.name for pod in wanted.pods if pod.agent and pod.revision != pod.revision_label}
     for track, revision in bindings:
-        members = _pods_of(seen, revision) if revision else []
-        leaving = [p for p in members if p.agent and p.agent.revision != p.revision_label]
+        members = _pods_of(wanted.seen, revision) if revision else []
         bound = track == STABLE and (named.revision_of(STABLE) or not named.settled_binding)
         used = highest[track] > 0 or not named.settled_weights or bound
-        if used and members and len(leaving) == len(members):
+        if used and members and all(pod.name in leaving for pod in members):
             kept.add(members[0].name)
     return frozenset(kept)
 

@@ -1,1 +1,1 @@
-"""Validates the spec. While it is refused, the last accepted one applies. No IO."""
+"""Says what is wrong with a spec. No IO."""

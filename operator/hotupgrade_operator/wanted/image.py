@@ -18,7 +18,7 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.delivery.pods import MAY_NOT_ADD, forbidden_container
-from hotupgrade_operator.delivery.table import WAY_OF_SCOPE, delivery, hot_way
+from hotupgrade_operator.delivery.table import delivery, hot_way
 from hotupgrade_operator.delivery.way import Facts, Way
 from hotupgrade_operator.kube.hold import HOLD_FIELDS
 from hotupgrade_operator.kube.image_container import NO_PERMISSION, PREFIX
@@ -111,7 +111,7 @@ def _rolled_out(seen: Observation, spec: HotUpgradeSpec, scope: OciScope) -> Res
         return known
     image = workload.app(spec.container).image
     is_new = bool(stable_images) and stable_images[-1].ref != image and not workload.held
-    why = delivery(Facts(spec, workload), WAY_OF_SCOPE[scope]).why_not_hot if is_new else ""
+    why = delivery(Facts(spec, workload), scope).why_not_hot if is_new else ""
     return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
 
 

@@ -68,7 +68,7 @@ def for_restart(
 
 def _without_launcher(pod: PodObservation) -> PodObservation:
     """A launcher in another container says nothing about the app."""
-    return replace(pod, injected=False, agent=None, command_of_image=False)
+    return replace(pod, injected=False, agent=None, agent_error="", command_of_image=False)
 
 
 def _incapable(pod: PodObservation, spec: HotUpgradeSpec, drift: Drift) -> str:

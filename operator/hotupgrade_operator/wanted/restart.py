@@ -1,14 +1,17 @@
 """When a restart for new configuration begins and ends. Only this module writes status.restart.
 
-A restart is a revision like every other. `_cause` lists what makes one, in any state.
+A restart is a revision like every other. `_cause` lists what makes a new one, in any state.
+`next_status` also begins one if the held template is undone after every pod has got its values.
 
           a cause              every pod has it
-    NONE ---------> UNDER_WAY ------------------> STABLE ----+
-     ^               |     ^                                 |
-     |      it fails |     | `retry`, an edit of the spec,   | another version, or
-     |               v     | or only newer pods are left     | an undo of the held template
-     +-------------- REJECTED                                |
-     +-------------------------------------------------------+
+    NONE ---------> UNDER_WAY ------------------> STABLE
+                     |     ^
+            it fails |     | `retry`, an edit of the spec, or only newer pods are left
+                     v     |
+                     REJECTED
+
+Another version leads back to NONE, unless it has to bring a restart that is not finished. So does
+an undo of the held template.
 
 status.restart is written before any pod gets a command. An agent reports a change until its pod has
 got today's values. So an operator that is killed neither loses a restart nor repeats one.

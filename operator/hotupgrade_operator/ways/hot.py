@@ -1,10 +1,14 @@
-"""What the plan asks of a hot way. Steps, waves and the commands to agents are the same for all.
+"""What the plan asks of a hot way. Steps and waves are the same for all.
 
 To add a way:
 1. Add it to `Way` in delivery/way.py.
 2. In delivery/table.py, let `hot_way` choose it, add its row to IMAGE_CHECKS, and say in CHECKS
-   which obstacles exclude it.
+   which obstacles exclude it. POD_CHECKS apply to every way.
 3. Write a module here with the four functions of `HotWay`, and add it to HOT_WAYS.
+4. If the agent must act differently, tell it in `upgrade_command` of controller/agent_commands.py.
+
+`Delivery.may_overlap` stays false for a way that needs no second process. It keeps the plan from
+retries and rollbacks that could damage data.
 """
 
 from collections.abc import Mapping

@@ -161,3 +161,16 @@ def test_route_that_the_spec_no_longer_names_is_restored(make: Make) -> None:
     routed.world.apply(spec(None))
     routed.until(routed.is_restored)
     assert routed.weights() == [100, 0]
+
+
+def test_canary_gets_its_weight_if_all_pods_are_newer_than_a_restart(make: Make) -> None:
+    routed = make(10)
+    w, canary = routed.world, routed.world.seen.spec
+    w.apply(spec(None))
+    w.request("restart/1")
+    w.settle()
+    for each in w.seen.pods:
+        w.replace_pod(each)
+    w.settle()
+    w.apply(canary)
+    routed.until(lambda: routed.weights() == [90, 10])
