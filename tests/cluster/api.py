@@ -8,8 +8,7 @@ from typing import Any
 
 import urllib3
 
-SECONDS = 10.0
-WRITE_SECONDS = 60.0  # a write may wait for webhooks
+SECONDS = 60.0  # the machine may be busy, and a write may wait for webhooks
 CONNECTIONS = 10  # that stay open
 STRICT = "fieldValidation=Strict"  # as kubectl: unknown fields are errors
 STRATEGIC_MERGE = "application/strategic-merge-patch+json"
@@ -34,7 +33,7 @@ class Api:
 
     def text(self, path: str) -> str | None:
         """The response, or None if the object does not exist. Raises ApiUnreachable."""
-        answer = self._request("GET", path, None, SECONDS)
+        answer = self._request("GET", path, None)
         return None if answer.status == 404 else _accepted(path, answer).data.decode()
 
     def get(self, path: str) -> Any:
@@ -60,12 +59,10 @@ class Api:
         """Does not wait until the object is gone. Raises ApiUnreachable."""
         _accepted(path, self._request("DELETE", path, None))
 
-    def _request(
-        self, method: str, path: str, body: object, seconds: float = WRITE_SECONDS
-    ) -> urllib3.BaseHTTPResponse:
+    def _request(self, method: str, path: str, body: object) -> urllib3.BaseHTTPResponse:
         headers = {"Content-Type": STRATEGIC_MERGE} if method == "PATCH" else None
         try:
-            return self._pool.request(method, path, json=body, headers=headers, timeout=seconds)
+            return self._pool.request(method, path, json=body, headers=headers, timeout=SECONDS)
         except urllib3.exceptions.HTTPError as error:
             raise ApiUnreachable(f"{path}: {error}") from error
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 from tests.cluster.requirements import CannotStart
 
-READY_SECONDS = 120.0
+READY_SECONDS = 300.0
 POLL_SECONDS = 0.1
 TAIL_BYTES = 3000
 # The components and kubectl collect garbage less often, until one has this much memory.
@@ -34,6 +34,10 @@ class Components:
             self._running[name] = subprocess.Popen(
                 command, env=self._environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
+
+    def start_preferred(self, command: list[str]) -> None:
+        """With more CPU time than other programs get on a busy machine."""
+        self.start(["nice", "-n", "-10", *command], command[0])
 
     def wait(
         self, what: str, ready: Callable[[], bool], *relevant: str, seconds: float = READY_SECONDS

@@ -15,7 +15,8 @@ class Request:
 def requests_of_operator(namespace: Namespace) -> list[Request]:
     """The requests about objects of this namespace, oldest first."""
     found = []
-    for line in namespace.cluster.layout.audit_log.read_text().splitlines():
+    *lines, _unfinished = namespace.cluster.layout.audit_log.read_text().split("\n")
+    for line in lines:
         event = json.loads(line)
         where = event.get("objectRef", {}).get("namespace")
         if where == namespace.name and event["user"]["username"] == OPERATOR_USER:

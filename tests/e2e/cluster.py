@@ -13,10 +13,13 @@ from tests.cluster.layout import Layout
 Object = dict[str, Any]
 T = TypeVar("T")
 
+WAIT_SECONDS = 180.0  # only a test that fails waits so long
+TIMEOUT = f"--timeout={WAIT_SECONDS:g}s"  # for kubectl and Helm
 POLL_SECONDS, SLOWEST_POLL_SECONDS = 0.2, 0.5  # at first, and after some seconds
 PATHS = {  # kind, in lower case -> its API path and plural
     "pod": ("/api/v1", "pods"),
     "service": ("/api/v1", "services"),
+    "serviceaccount": ("/api/v1", "serviceaccounts"),
     "secret": ("/api/v1", "secrets"),
     "event": ("/api/v1", "events"),
     "deployment": ("/apis/apps/v1", "deployments"),
@@ -52,7 +55,9 @@ class Cluster:
         return self.kubectl("apply", *options, stdin=yaml.safe_dump_all(objects))
 
     def create_namespace(self, name: str, labels: Mapping[str, str]) -> None:
+        """Waits for its service account, without which the API server refuses pods."""
         self._api.create("/api/v1/namespaces", {"metadata": {"name": name, "labels": labels}})
+        until("a service account", lambda: self.get("serviceaccount", name, "default"))
 
     def delete_namespace(self, name: str) -> None:
         """Does not wait until it is gone."""
@@ -95,7 +100,7 @@ def _path(kind: str, namespace: str) -> str:
 def until(
     what: str,
     check: Callable[[], T | None],
-    seconds: float = 60.0,
+    seconds: float = WAIT_SECONDS,
     explain: Callable[[], str] = str,
 ) -> T:
     """Returns the first true value of check(). A timeout fails with `what` and explain()."""

@@ -30,7 +30,6 @@ RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 NUMBERS = itertools.count(1)
 MAX_REASON_LENGTH = 600  # characters
 START_SECONDS = 900.0  # a cluster that cannot start ends sooner, with the reason
-OPERATOR_SECONDS = 180.0  # the kubelet waits longer each time before it restarts a container
 # Few tests, but long ones. If they started last, the other clusters would wait for them.
 LONGEST = ("test_whole_image.py", "test_operator_killed.py", "test_upgrade_under_load.py")
 
@@ -71,10 +70,10 @@ def images(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterat
         yield running
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def real_back_off(operator: Namespace) -> Iterator[None]:
-    """For the tests of a file, the kubelet waits from 10 s to 5 min before it restarts a container
-    again, as in any other cluster."""
+    """The kubelet waits from 10 s to 5 min before it restarts a container again, as in any other
+    cluster. Without this, a busy kubelet never reports CrashLoopBackOff."""
     set_back_off(operator, DEFAULT_BACK_OFF)
     yield
     set_back_off(operator, SHORT_BACK_OFF)
@@ -124,13 +123,13 @@ def namespace(
     words = re.sub(r"[^a-z0-9]+", "-", request.node.name.lower())
     # Numbers make names unique: deleting a namespace takes longer than until the next test.
     name = f"{words.removeprefix('test-')[:40].strip('-')}-{next(NUMBERS)}"
-    # The test before may have killed every replica: without the webhook, new pods get no launcher.
-    until("an operator is ready", lambda: is_ready(cluster), OPERATOR_SECONDS)
     cluster.create_namespace(name, RESTRICTED)
     made = Namespace(cluster, name)
     with made.at_end:
         yield made
     cluster.delete_namespace(name)
+    # The test may have killed replicas: without the webhook, the next pods would get no launcher.
+    operator.until("the operators are ready", lambda: is_ready(cluster))
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:

@@ -10,7 +10,7 @@ from tests.e2e.cluster import until
 
 STOP_SECONDS = 10
 # For clients and proxies at a fixed rate: on a busy machine, requests would queue up in them.
-PREFERRED = ("nice", "-n", "-10")
+PREFERRED = ("nice", "-n", "-15")
 
 
 @contextmanager

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 
-from tests.e2e.cluster import Cluster, Object
+from tests.e2e.cluster import TIMEOUT, Cluster, Object
 from tests.e2e.http_endpoint import LOOPBACK, Endpoint
 
 GROUP, VERSION = "external.metrics.k8s.io", "v1beta1"
@@ -62,7 +62,7 @@ def external_metric(cluster: Cluster) -> Iterator[ExternalMetric]:
         },
     )
     try:
-        cluster.kubectl("wait", "--for=condition=Available", f"apiservice/{name}", "--timeout=60s")
+        cluster.kubectl("wait", "--for=condition=Available", f"apiservice/{name}", TIMEOUT)
         yield metric
     finally:
         # Without its server, no namespace could be deleted.

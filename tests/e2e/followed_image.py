@@ -4,7 +4,7 @@ import json
 from dataclasses import replace
 
 from hotupgrade_api.resource import LABEL_HELD
-from tests.e2e.cluster import Object
+from tests.e2e.cluster import TIMEOUT, Object
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.registry import PULL_SECRET, pull_secret
@@ -28,7 +28,7 @@ def set_image(namespace: Namespace, image: str) -> None:
 
 
 def rolled_out(namespace: Namespace, kind: str = "Deployment") -> None:
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
+    namespace.kubectl("rollout", "status", f"{kind}/web", TIMEOUT)
     assert not is_held(namespace, kind)
 
 

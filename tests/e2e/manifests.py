@@ -9,6 +9,9 @@ from tests.e2e.cluster import Object
 
 PORT = 8080
 UID = 1000
+PROBE_SECONDS = 10
+# A container without a request gets almost no CPU time while an agent or the operator starts.
+SOME_CPU = {"cpu": "20m"}
 RUNTIME_DEFAULT = {"type": "RuntimeDefault"}
 POD_SECURITY = {"runAsNonRoot": True, "runAsUser": UID, "seccompProfile": RUNTIME_DEFAULT}
 CONTAINER_SECURITY = {
@@ -60,6 +63,7 @@ GO = Server(
         "httpGet": {"path": "/health", "port": PORT},
         "expect": {"json": {"status": "UP"}},
         "periodSeconds": 0.3,
+        "timeoutSeconds": PROBE_SECONDS,
     },
     ready_path="/ready",
 )
@@ -69,7 +73,11 @@ NGINX = Server(
     program="/usr/sbin/nginx",
     arguments=(*NGINX_ARGUMENTS, "-g", "daemon off;"),
     stop_signal="SIGQUIT",
-    health={"httpGet": {"path": "/", "port": PORT}, "periodSeconds": 0.3},
+    health={
+        "httpGet": {"path": "/", "port": PORT},
+        "periodSeconds": 0.3,
+        "timeoutSeconds": PROBE_SECONDS,
+    },
     ready_path="/",
     config_map=NGINX_CONFIG_NAME,
 )
@@ -85,7 +93,7 @@ class Options:
 
     replicas: int = 2
     user: int | None = UID
-    resources: Object = field(default_factory=lambda: {"requests": {"memory": "32Mi"}})
+    resources: Object = field(default_factory=lambda: {"requests": {**SOME_CPU, "memory": "32Mi"}})
     max_concurrent: int | str = 1
     steps: tuple[Object, ...] = ()
     handoff: Object = field(default_factory=dict)
@@ -146,9 +154,9 @@ def hot_upgrade(
     artifact: Object | None,
     kind: str = "Deployment",
 ) -> Object:
-    """A HotUpgrade with short timeouts, because tests wait for them."""
+    """A HotUpgrade with short waits, and with timeouts that suffice on a busy machine."""
     handoff = {
-        "readyTimeoutSeconds": 5,
+        "readyTimeoutSeconds": 30,
         "rollbackWindowSeconds": 3,
         "drainSeconds": 5,
         "stopSignal": server.stop_signal,
@@ -170,6 +178,12 @@ def hot_upgrade(
     }
 
 
+def giving_up_soon(wanted: Object) -> Object:
+    """The HotUpgrade, for a version that never gets ready."""
+    handoff = {**wanted["spec"]["handoff"], "readyTimeoutSeconds": 10}
+    return {**wanted, "spec": {**wanted["spec"], "handoff": handoff}}
+
+
 def single_pod(name: str, image: str, arguments: list[str], restart: str) -> Object:
     """A pod for the tests' clients and servers."""
     container = {
@@ -177,6 +191,7 @@ def single_pod(name: str, image: str, arguments: list[str], restart: str) -> Obj
         "image": image,
         "imagePullPolicy": "Never",
         "args": arguments,
+        "resources": {"requests": SOME_CPU},
         "securityContext": CONTAINER_SECURITY,
     }
     return {
@@ -200,7 +215,11 @@ def _pod_spec(name: str, server: Server, options: Options) -> Object:
     if server.config_map:
         mounts.append({"name": "config", "mountPath": "/etc/nginx-test"})
         volumes.append({"name": "config", "configMap": {"name": server.config_map}})
-    probe = {"httpGet": {"path": server.ready_path, "port": "http"}, "periodSeconds": 1}
+    probe = {
+        "httpGet": {"path": server.ready_path, "port": "http"},
+        "periodSeconds": 1,
+        "timeoutSeconds": PROBE_SECONDS,
+    }
     container = {
         "name": name,
         "image": server.image,

@@ -12,7 +12,7 @@ import msgspec
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST
 from hotupgrade_api.resource_status import Condition, HotUpgradeStatus
-from tests.e2e.cluster import Cluster, Object, until
+from tests.e2e.cluster import WAIT_SECONDS, Cluster, Object, until
 from tests.e2e.pod import Pod
 
 T = TypeVar("T")
@@ -115,12 +115,20 @@ class Namespace:
             if event["involvedObject"]["name"] == name
         ]
 
+    def until_event(self, name: str, reason: str = "", part: str = "") -> None:
+        """An event may come after the status. part: of its message."""
+
+        def is_there() -> bool:
+            return any(reason in ("", its) and part in text for its, text in self.events(name))
+
+        self.until(f"an event of {name}: {reason} {part}", is_there)
+
     def service_address(self, name: str) -> str:
         service = self.cluster.get("service", self.name, name)
         assert service is not None, f"cannot find Service {name}"
         return str(service["spec"]["clusterIP"])
 
-    def until(self, what: str, check: Callable[[], T | None], seconds: float = 60.0) -> T:
+    def until(self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
         return until(what, check, seconds, self.diagnostics)
 
     def diagnostics(self) -> str:

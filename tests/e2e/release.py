@@ -10,7 +10,7 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.images import names
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e import manifests
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import TIMEOUT, Cluster
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
 from tools import dockerfiles
@@ -29,6 +29,7 @@ def install(cluster: Cluster) -> Namespace:
     values = [f"image.registry={registry}", "istio.enabled=true", "gatewayAPI.enabled=true"]
     values += ["images.enabled=true", "images.follow=true", "images.whole=true"]
     values += ["autoscaling.enabled=true"]
+    values += ["operator.resources.requests.cpu=150m"]  # its webhooks answer while pods start
     values += [f"analysis.prometheus.ports={{9090,{PROTECTED_PORT}}}"]
     values += [f"analysis.webhook.ports={{{GATE_PORT}}}"]
     values += [f"analysis.webhook.allowedHosts={{{NODE_ADDRESS}:{GATE_PORT}}}"]
@@ -42,6 +43,7 @@ def install(cluster: Cluster) -> Namespace:
     assert done.returncode == 0, done.stderr
     namespace = Namespace(cluster, OPERATOR_NAMESPACE)
     namespace.kubectl("rollout", "status", DEPLOYMENT, "--timeout=300s")
+    namespace.until("the webhook is reached", lambda: injects(Namespace(cluster, "default")))
     return namespace
 
 
@@ -56,9 +58,11 @@ def _operator_tag() -> str:
 
 
 def is_ready(cluster: Cluster) -> bool:
-    """Whether a replica of the operator is ready."""
-    deployment = cluster.get("deployment", OPERATOR_NAMESPACE, DEPLOYMENT_NAME) or {}
-    return bool(deployment.get("status", {}).get("readyReplicas"))
+    """Whether every replica of the operator is ready."""
+    deployment = cluster.get("deployment", OPERATOR_NAMESPACE, DEPLOYMENT_NAME)
+    if deployment is None:
+        return False
+    return bool(deployment["status"].get("readyReplicas") == deployment["spec"]["replicas"])
 
 
 @contextmanager
@@ -66,11 +70,11 @@ def stopped_operator(operator: Namespace, namespace: Namespace) -> Iterator[None
     """No replica runs meanwhile. namespace: the test's own."""
     operator.kubectl("scale", DEPLOYMENT, "--replicas=0")
     try:
-        operator.kubectl("wait", "pods", "--all", "--for=delete", "--timeout=120s")
+        operator.kubectl("wait", "pods", "--all", "--for=delete", TIMEOUT)
         yield
     finally:
         operator.kubectl("scale", DEPLOYMENT, "--replicas=2")
-        operator.kubectl("rollout", "status", DEPLOYMENT, "--timeout=120s")
+        operator.kubectl("rollout", "status", DEPLOYMENT, TIMEOUT)
     namespace.until("the API server reaches the webhook", lambda: injects(namespace))
 
 

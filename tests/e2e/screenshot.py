@@ -49,7 +49,7 @@ def test_picture_of_an_upgrade(cluster, artifacts, prometheus):
         provider = {"prometheus": {"address": prometheus.url}}
         upgrade["spec"]["analysis"] = {"provider": provider, "metrics": METRICS}
         namespace.apply(upgrade)
-        namespace.until("the pause", lambda: namespace.status("web").current_step_index == 2, 180)
+        namespace.until("the pause", lambda: namespace.status("web").current_step_index == 2)
         with web_page("--namespace", "shop") as page:
             page.set_viewport_size({"width": 1360, "height": 852})
             page.get_by_role("link", name="web Paused").click()

@@ -19,7 +19,7 @@ def until_step(namespace: Namespace, index: int, percent: int) -> None:
         status = namespace.status("web")
         return status.current_step_index == index and status.weights.update == percent
 
-    namespace.until(f"step {index} at {percent} %", reached, 120)
+    namespace.until(f"step {index} at {percent} %", reached)
 
 
 def share_at(url: str) -> float:

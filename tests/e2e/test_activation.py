@@ -8,7 +8,7 @@ from tests.e2e.cluster import Cluster, Object
 from tests.e2e.kept_load import MAX_SECONDS
 from tests.e2e.load import HAND_OVER_RATE, Load
 from tests.e2e.local_load import LocalLoad
-from tests.e2e.manifests import GO, PORT, Options
+from tests.e2e.manifests import GO, PORT, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 from tests.functional.datagrams import Traffic
@@ -40,7 +40,7 @@ def test_program_that_reports_readiness_is_upgraded_without_failed_requests(
     workload.upgrade(artifacts.spec("v2", "v2"))
     after = workload.pods()
     served = [response(pod) for pod in after]
-    namespace.apply(workload.hot_upgrade(artifacts.spec("mute", "v3")))
+    namespace.apply(giving_up_soon(workload.hot_upgrade(artifacts.spec("mute", "v3"))))
     refused = workload.until_ready("NotReady")
     report = load.stop()
     certificate = operator_certificate(namespace.cluster)
@@ -68,7 +68,7 @@ def test_sockets_of_each_kind_are_handed_over_to_a_probed_program(
     local = LocalLoad(scratch, LOCAL, MAX_SECONDS)
     datagrams = Traffic(ECHO_PORT, pod.address, DATAGRAM_PAUSE)
     workload.upgrade(artifacts.spec("mute", "v2"))
-    namespace.apply(workload.hot_upgrade(artifacts.spec("down", "v3")))
+    namespace.apply(giving_up_soon(workload.hot_upgrade(artifacts.spec("down", "v3"))))
     workload.until_ready("ProbeFailed")
     answers = datagrams.stop()
     failed, by_path = local.stop()

@@ -9,7 +9,7 @@ from tests import monitoring_config
 from tests.e2e.agent import agent_process
 from tests.e2e.alertmanager import Alert, Alertmanager
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.manifests import GO, Options
+from tests.e2e.manifests import GO, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.prometheus import Prometheus
 from tests.e2e.workload import Workload
@@ -20,7 +20,7 @@ def first(alertmanager: Alertmanager, receiver: str, namespace: Namespace, statu
         found = alertmanager.sent(receiver, namespace.name)
         return next((alert for alert in found if alert.status == status), None)
 
-    return namespace.until(f"{receiver} gets a {status} alert", sent, seconds=180)
+    return namespace.until(f"{receiver} gets a {status} alert", sent)
 
 
 @dataclass(frozen=True)
@@ -52,7 +52,7 @@ def test_failed_upgrade_alerts_the_right_receiver_until_the_next_upgrade_succeed
     bad = artifacts.spec(case.artifact, "v3")
     if case.sha256:
         bad = artifacts.with_digest(case.artifact, "v3", case.sha256)
-    namespace.apply(workload.hot_upgrade(bad))
+    namespace.apply(giving_up_soon(workload.hot_upgrade(bad)))
     workload.until_ready(case.reason)
 
     sent = first(alertmanager, case.receiver, namespace, "firing")

@@ -83,6 +83,7 @@ def authors(operator: Namespace) -> Namespace:
     namespace = Namespace(operator.cluster, name)
     for user, rules in RULES.items():
         namespace.apply(*granted(user, rules))
+    namespace.until("the last role applies", lambda: not namespace.refusal(VALID, f"--as={OWNER}"))
     return namespace
 
 

@@ -18,7 +18,6 @@ from tests.e2e.workload import Workload
 HORIZONTAL, SCALED = "horizontalpodautoscaler", "scaledobject"
 PODS, MAX_PODS = 2, 3
 TARGET = 10  # the metric's value for each pod
-RESTORED_SECONDS = 180.0  # the metrics settle first
 IGNORE = json.dumps({"spec": {"autoscaling": {"mode": "Ignore"}}})
 BEHAVIORS: dict[str, Object] = {
     "default": {},
@@ -134,9 +133,7 @@ def test_load_during_an_upgrade_scales_only_after_it(
     assert replicas(namespace) == PODS
     namespace.request("web", "promote")
     workload.until_ready("Upgraded")
-    namespace.until(
-        "it scales again", lambda: replicas(namespace) == MAX_PODS, seconds=RESTORED_SECONDS
-    )
+    namespace.until("it scales again", lambda: replicas(namespace) == MAX_PODS)
     if behavior == "default":  # it keeps a `behavior` for five more minutes
         namespace.kubectl("patch", "hotupgrade", "web", "--type=merge", "--patch", IGNORE)
     namespace.until("it is restored", lambda: state(namespace, HORIZONTAL) == before)
@@ -149,15 +146,13 @@ def test_killed_operator_restores_it_and_keeps_changes_of_a_user(
     (before, changed) = applied(namespace, own, autoscaler("changed"))
     workload = half_upgraded(namespace, artifacts)
     assert is_held(state(namespace, HORIZONTAL))
-    namespace.until("the leader is killed", lambda: kill_leader(cluster), 120)
+    namespace.until("the leader is killed", lambda: kill_leader(cluster))
     change = {"spec": {"behavior": {"scaleUp": {"selectPolicy": "Min"}}}}
     patch = ("--type=merge", "--patch", json.dumps(change))
     namespace.kubectl("patch", HORIZONTAL, "changed", *patch)
     namespace.request("web", "promote")
     workload.until_ready("Upgraded")
-    namespace.until(
-        "it is restored", lambda: state(namespace, HORIZONTAL) == before, seconds=RESTORED_SECONDS
-    )
+    namespace.until("it is restored", lambda: state(namespace, HORIZONTAL) == before)
 
     def released() -> Object | None:
         found = state(namespace, HORIZONTAL, "changed")
@@ -187,5 +182,4 @@ def test_deleting_the_hotupgrade_restores_it(
     namespace.until(
         "both are restored",
         lambda: [state(namespace, HORIZONTAL), state(namespace, SCALED)] == before,
-        seconds=RESTORED_SECONDS,
     )

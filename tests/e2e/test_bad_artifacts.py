@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.load import HAND_OVER_RATE, Load
-from tests.e2e.manifests import GO
+from tests.e2e.manifests import GO, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
@@ -33,11 +33,11 @@ def test_bad_artifact_leaves_the_old_version_serving_and_names_the_reason(
         spec = artifacts.with_digest(file, "v3", WRONG_DIGEST)
     else:
         spec = artifacts.spec(artifact, "v3")
-    namespace.apply(workload.hot_upgrade(spec))
+    namespace.apply(giving_up_soon(workload.hot_upgrade(spec)))
     ready = workload.until_ready(reason)
     report = load.stop()
     assert report.failed == 0, report
-    assert set(report.versions) <= {"v1", "v3"}
+    assert set(report.versions) <= ({"v1", "v3"} if artifact == "crash" else {"v1"})
     assert [response(pod) for pod in before] == ["v1", "v1"]
     assert [pod.identity for pod in workload.pods()] == [pod.identity for pod in before]
     stalled = namespace.condition("web", "Stalled")
@@ -45,4 +45,4 @@ def test_bad_artifact_leaves_the_old_version_serving_and_names_the_reason(
     assert stalled is not None
     assert stalled.status == "True"
     assert any(pod.name in ready.message for pod in before), ready
-    assert reason in [found for found, _ in namespace.events("web")]
+    namespace.until_event("web", reason)

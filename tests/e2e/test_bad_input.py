@@ -119,11 +119,7 @@ def test_invalid_requests_are_answered_by_an_event(running: Running) -> None:
     running.workload.upgrade(None)
     for request, says in REQUESTS:
         make_request(request, namespace)
-
-        def reported(says: str = says) -> bool:
-            return any(says in message for _, message in namespace.events("web"))
-
-        namespace.until(f"an event says {says}", reported)
+        namespace.until_event("web", part=says)
     assert running.is_unchanged()
 
 

@@ -13,7 +13,7 @@ from tests.e2e import manifests
 from tests.e2e.agent import agent_process, agent_status, operator_certificate
 from tests.e2e.agent_pod import agent_container, copy_pod
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.cluster import Cluster, Object
+from tests.e2e.cluster import TIMEOUT, Cluster, Object
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
@@ -109,7 +109,7 @@ def test_job_with_the_label_runs_once(namespace: Namespace) -> None:
     template = {"metadata": {"labels": {LABEL_NAME: "web"}}, "spec": spec}
     job = {"apiVersion": "batch/v1", "kind": "Job", "spec": {"template": template}}
     namespace.apply({**job, "metadata": {"name": "migrate"}})
-    namespace.kubectl("wait", "job/migrate", "--for=condition=complete", "--timeout=60s")
+    namespace.kubectl("wait", "job/migrate", "--for=condition=complete", TIMEOUT)
     assert namespace.kubectl("logs", "job/migrate").splitlines() == ["migrated"]
     workload.until_ready("Upgraded")
 

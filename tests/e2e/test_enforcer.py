@@ -187,7 +187,7 @@ def test_kernel_allows_what_the_policies_allow(
     world: World, case: tuple[list[Object], set[str]]
 ) -> None:
     _, expected = case
-    world.home.until(f"only {sorted(expected)} connect", lambda: world.reached() == expected, 20)
+    world.home.until(f"only {sorted(expected)} connect", lambda: world.reached() == expected)
     assert connects(None, world.server.address, WEB), "a node reaches its pods"
 
 

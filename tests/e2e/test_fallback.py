@@ -15,10 +15,6 @@ from tests.e2e.workload import Workload, response
 FALLS_BACK: Object = {"requires": "Restart"}
 
 
-def has_event(namespace: Namespace, reason: str) -> bool:
-    return reason in [found for found, _ in namespace.events("web")]
-
-
 def test_artifact_that_requires_a_restart_gets_a_rolling_update_and_the_next_one_a_hot_upgrade(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
@@ -28,7 +24,7 @@ def test_artifact_that_requires_a_restart_gets_a_rolling_update_and_the_next_one
     after = workload.until_pods_are_ready(3)
     assert not {pod.uid for pod in before} & {pod.uid for pod in after}
     assert [response(pod) for pod in after] == ["v2"] * 3
-    assert has_event(namespace, "RequiresRestart")
+    namespace.until_event("web", "RequiresRestart")
     status = namespace.status("web")
     assert (status.stable_version, status.fallback_revision) == ("v2", "")
     namespace.apply(workload.hot_upgrade(artifacts.spec("v4", "v4")))
@@ -49,7 +45,7 @@ def test_queue_worker_without_a_listener_gets_its_version_by_a_rolling_update(
     logs = partial(namespace.kubectl, "logs", new.name, "--container=web")
     namespace.until("the worker runs v2", lambda: "worker v2" in logs())
     assert "worker v1" not in logs()
-    assert has_event(namespace, "NotHotCapable")
+    namespace.until_event("web", "NotHotCapable")
 
 
 def test_rolled_version_that_no_pod_can_fetch_is_taken_back(
@@ -60,7 +56,7 @@ def test_rolled_version_that_no_pod_can_fetch_is_taken_back(
     wanted = workload.hot_upgrade({**missing, **FALLS_BACK})
     wanted["spec"]["progressDeadlineSeconds"] = 30
     namespace.apply(wanted)
-    namespace.until("v3 is rejected", lambda: namespace.status("web").rejected_revision, 180)
+    namespace.until("v3 is rejected", lambda: namespace.status("web").rejected_revision)
     after = namespace.until("ready pods", partial(ready, namespace, 3), 300)
     assert [response(pod) for pod in after] == ["v1"] * 3
     assert workload.until_ready("ProgressDeadlineExceeded").status == "False"
@@ -82,10 +78,10 @@ def test_pods_created_without_a_running_operator_get_a_rolling_update(
         namespace.apply(manifests.hot_upgrade(kind.lower(), GO, options, spec, kind))
     for kind in KINDS:
         name = kind.lower()
-        namespace.until(f"{kind} runs v2", partial(stable, namespace, name), 180)
+        namespace.until(f"{kind} runs v2", partial(stable, namespace, name))
         new = one_ready(namespace, kind)
         assert (response(new), new.uid != old[kind].uid) == ("v2", True)
-        assert "NotInjected" in [reason for reason, _ in namespace.events(name)]
+        namespace.until_event(name, "NotInjected")
 
 
 def test_pods_older_than_their_hotupgrade_are_replaced_with_the_first_version(
@@ -100,12 +96,12 @@ def test_pods_older_than_their_hotupgrade_are_replaced_with_the_first_version(
     wanted = manifests.hot_upgrade("web", GO, options, artifacts.spec("v2", "v2"))
     wanted["spec"]["command"] = [GO.program]
     namespace.apply(wanted)
-    namespace.until("every pod runs v2", partial(stable, namespace, "web"), 180)
+    namespace.until("every pod runs v2", partial(stable, namespace, "web"))
     new = namespace.until("ready pods", partial(ready, namespace, 2))
     assert not {pod.uid for pod in old} & {pod.uid for pod in new}
     assert [response(pod) for pod in new] == ["v2", "v2"]
     assert all(AGENT_CONTAINER in pod.containers for pod in new)
-    assert has_event(namespace, "NotInjected")
+    namespace.until_event("web", "NotInjected")
 
 
 def ready(namespace: Namespace, count: int) -> list[Pod]:

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from tests.e2e import manifests
-from tests.e2e.cluster import Object
+from tests.e2e.cluster import TIMEOUT, Object
 from tests.e2e.followed_image import (
     FOLLOWS,
     app,
@@ -90,7 +90,7 @@ def test_sets_keep_their_pods_and_fail_no_request(
         manifests.service("web"),
         manifests.deployment("web", server, options, kind),
     )
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
+    namespace.kubectl("rollout", "status", f"{kind}/web", TIMEOUT)
     namespace.until_condition("web", "Ready", "Upgraded")
     before = namespace.pods("web")
     load = Load(namespace, "web", kept=True)
@@ -105,7 +105,9 @@ def test_sets_keep_their_pods_and_fail_no_request(
     assert set(report.versions) == set(report.kept_versions) == {"v2", "v4"}
 
     namespace.kubectl("delete", "pod", before[0].name)
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=60s")
+    # The status of the set may still count the deleted pod.
+    namespace.until("a new pod", lambda: sum(p.ready for p in namespace.pods("web")) == len(before))
+    rolled_out(namespace, kind)
     assert before[0].uid not in {pod.uid for pod in namespace.pods("web")}
     assert versions(namespace) == {"v4"}
 

@@ -32,7 +32,6 @@ from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.workload import Workload, response
 
 LIBRARY = "libz.so.1"
-STEP_SECONDS = 120.0  # another replica leads after 15 s, and a killed one starts again later
 
 
 def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
@@ -50,9 +49,9 @@ def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
         "the ReplicaSet of the pods has the new image": lambda: is_adopted(namespace, second),
     }
     for step, reached in steps.items():
-        namespace.until(step, reached, STEP_SECONDS)
+        namespace.until(step, reached)
         namespace.until("a leader to kill", lambda: kill_leader(cluster))
-    namespace.until("the hold ends", lambda: not is_held(namespace), STEP_SECONDS)
+    namespace.until("the hold ends", lambda: not is_held(namespace))
     rolled_out(namespace)
     workload.until_ready("Upgraded")
     report = load.stop()
@@ -109,6 +108,7 @@ def fail_and_go_back(workload: Workload, image: str, reason: str, old: str) -> N
     assert versions(namespace) == {"v2"}
 
 
+@pytest.mark.usefixtures("real_back_off")
 @pytest.mark.parametrize("reason", ["CrashLoopBackOff", "ImagePullBackOff"])
 def test_an_image_that_fixes_pods_of_which_none_serves_is_rolled_out(
     reason: str, namespace: Namespace, images: Registry
@@ -122,7 +122,7 @@ def test_an_image_that_fixes_pods_of_which_none_serves_is_rolled_out(
         manifests.hot_upgrade("web", server, options, FOLLOWS),
         manifests.deployment("web", server, options),
     )
-    namespace.until(reason, lambda: reason in json.dumps(raw(namespace)), STEP_SECONDS)
+    namespace.until(reason, lambda: reason in json.dumps(raw(namespace)))
     set_image(namespace, good)
     assert {response(pod) for pod in namespace.pods("web") if pod.ready} == {"v4"}
 
@@ -147,8 +147,7 @@ def test_an_image_with_another_library_is_refused_hot_and_rolled_out_if_it_is_fo
     after = workload.until_pods_are_ready(2)
     assert [response(pod) for pod in after] == [new, new]
     assert not {pod.uid for pod in after} & {pod.uid for pod in before}
-    why = [message for reason, message in namespace.events("web") if reason == "RequiresRestart"]
-    assert any(f"{LIBRARY} differs" in message for message in why), why
+    namespace.until_event("web", "RequiresRestart", f"{LIBRARY} differs")
 
 
 def other_library() -> Entry:

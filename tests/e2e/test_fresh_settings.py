@@ -8,6 +8,7 @@ from pathlib import Path
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import Entry, program
 from tests.e2e import manifests
+from tests.e2e.cluster import TIMEOUT
 from tests.e2e.followed_image import FOLLOWS, set_image
 from tests.e2e.manifests import GO, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
@@ -55,14 +56,14 @@ def test_values_labels_and_probes_are_new_and_a_changed_sub_path_rolls(namespace
     hot_upgrade = manifests.hot_upgrade("web", GO, Options(), FOLLOWS)
     del hot_upgrade["spec"]["artifact"]["replaces"]
     namespace.apply(pull_secret(), hot_upgrade, deployment(first, "1"))
-    namespace.kubectl("rollout", "status", "deployment/web", "--timeout=120s")
+    namespace.kubectl("rollout", "status", "deployment/web", TIMEOUT)
     namespace.until_condition("web", "Ready", "Upgraded")
     (before,) = namespace.pods("web")
 
     namespace.put("ConfigMap", "settings", LEVEL="new")
     namespace.put("Secret", "login", t="new $(LEVEL)")
     namespace.apply(deployment(second, "2"))
-    namespace.kubectl("rollout", "status", "deployment/web", "--timeout=180s")
+    namespace.kubectl("rollout", "status", "deployment/web", TIMEOUT)
     (pod,) = namespace.pods("web")
     assert pod.identity == before.identity, namespace.diagnostics()
     answers = [response(pod, path) for path in ("/", "/env?LEVEL", "/env?TOKEN")]
@@ -70,12 +71,12 @@ def test_values_labels_and_probes_are_new_and_a_changed_sub_path_rolls(namespace
     assert (
         namespace.cluster.get("pod", namespace.name, pod.name)["metadata"]["labels"][VERSION] == "2"
     )
-    assert in_serving_version(namespace, "cat", "version", "/tmp/probed") == "v4v4"
+    read = ("cat", "version", "/tmp/probed")
+    namespace.until("a probe of v4", lambda: in_serving_version(namespace, *read) == "v4v4")
     assert "$(LEVEL)" not in json.dumps(namespace.cluster.get("hotupgrade", namespace.name, "web"))
 
     namespace.put("ConfigMap", "file", conf="new")
     set_image(namespace, first)
     namespace.until("the pod is replaced", lambda: namespace.ready_pod("web").uid != pod.uid)
     assert in_serving_version(namespace, "cat", "version", "/etc/app.conf") == "v2new"
-    named = [message for _, message in namespace.events("web") if "/etc/app.conf" in message]
-    assert named, namespace.events("web")
+    namespace.until_event("web", part="/etc/app.conf")

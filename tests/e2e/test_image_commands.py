@@ -13,6 +13,7 @@ from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.image import Image
 from tests.cluster.images.layer import layer_of, program, write_layer
 from tests.e2e import manifests
+from tests.e2e.cluster import TIMEOUT
 from tests.e2e.manifests import GO, PORT, Options
 from tests.e2e.namespace import OPERATOR_USER, Namespace
 from tests.e2e.registry import PULL_SECRET, pull_secret
@@ -47,9 +48,11 @@ def release(namespace, image, **more):
 
 
 def arrived(namespace):
-    namespace.kubectl("rollout", "status", "deployment/web", "--timeout=180s")
+    namespace.kubectl("rollout", "status", "deployment/web", TIMEOUT)
     namespace.until_condition("web", "Ready", "Upgraded")
-    assert not namespace.cluster.list("pod", namespace.name, LABEL)
+    namespace.until(
+        "no pod inspects", lambda: not namespace.cluster.list("pod", namespace.name, LABEL)
+    )
     pod = namespace.ready_pod("web")
     assert AGENT_CONTAINER in pod.containers
     return pod

@@ -11,7 +11,7 @@ from hotupgrade_operator.admission.image_container import (
     variables_set_by_pod,
 )
 from tests.cluster.images import names
-from tests.e2e.cluster import Object
+from tests.e2e.cluster import TIMEOUT, Object
 from tests.e2e.manifests import GO, Options, single_pod
 from tests.e2e.namespace import AS_OPERATOR, Namespace
 from tests.e2e.workload import Workload
@@ -113,7 +113,7 @@ def test_operator_may_only_add_containers_that_copy(unrestricted: Namespace) -> 
     own: Object = {"name": "web", "envFrom": [{"secretRef": {"name": "own", "optional": True}}]}
     template = {"spec": {"template": {"spec": {"containers": [own]}}}}
     unrestricted.kubectl("patch", "deployment", "web", "--patch", json.dumps(template))
-    unrestricted.kubectl("rollout", "status", "deployment/web", "--timeout=120s")
+    unrestricted.kubectl("rollout", "status", "deployment/web", TIMEOUT)
     (pod,) = workload.until_pods_are_ready(1)
     assert add(unrestricted, pod.name, {})
     assert add(unrestricted, pod.name, variables_set_by_pod({**own, "env": [{"name": "A"}]}))

@@ -8,17 +8,15 @@ import pytest
 
 from tests.e2e import manifests
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.cluster import Object
+from tests.e2e.cluster import TIMEOUT, Object
 from tests.e2e.load import Load
-from tests.e2e.manifests import GO, Options
+from tests.e2e.manifests import GO, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.steps import PAUSE, until_step, weight
 from tests.e2e.workload import Workload, response
 
-LONG = "--timeout=120s"
 
-
-def wait_for(namespace: Namespace, condition: str, timeout: str = LONG) -> str:
+def wait_for(namespace: Namespace, condition: str, timeout: str = TIMEOUT) -> str:
     """Runs `kubectl wait`. Raises AssertionError after the timeout."""
     return namespace.kubectl("wait", "hotupgrade/web", f"--for=condition={condition}", timeout)
 
@@ -54,7 +52,7 @@ def test_kubectl_wait_for_stalled_returns_after_a_rollback(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
     workload = Workload(namespace, "web", GO)
-    namespace.apply(workload.hot_upgrade(artifacts.spec("down", "v3")))
+    namespace.apply(giving_up_soon(workload.hot_upgrade(artifacts.spec("down", "v3"))))
     wait_for(namespace, "Stalled")
     assert answers(workload) == ["v1", "v1"]
     namespace.apply(workload.hot_upgrade(artifacts.spec("v2", "v2")))
@@ -82,7 +80,7 @@ class Release:
         ):
             (self._chart / "templates" / f"{name}.yaml").write_text(json.dumps(made))
         return subprocess.run(
-            ["helm", "upgrade", "--install", "web", str(self._chart), "--wait", LONG,
+            ["helm", "upgrade", "--install", "web", str(self._chart), "--wait", TIMEOUT,
              "--namespace", self._namespace.name],
             capture_output=True, text=True, check=False,
         )  # fmt: skip

@@ -31,11 +31,9 @@ def test_upgrade_is_linted_followed_promoted_and_undone(
     lint(file)
     assert "no upgrade is under way" in plugin(namespace, "promote", "web", code=1)
     namespace.apply(wanted)
-    namespace.until(
-        "a pause that is shown",
-        lambda: "now   pause until promote" in plugin(namespace, "status", "web"),
-    )
+    namespace.until_condition("web", "Paused", "PauseStep")
     shown = plugin(namespace, "status", "web", "--processes")
+    assert "now   pause until promote" in shown, shown
     assert ("1 process," in shown, "2 processes," in shown) == (True, True), shown
     assert "2 pods, 1 updated, 2 ready" in shown, shown
     assert all(pod.name in shown for pod in workload.pods()), shown
@@ -45,5 +43,6 @@ def test_upgrade_is_linted_followed_promoted_and_undone(
     assert [response(pod) for pod in workload.pods()] == ["v2", "v2"]
     print(plugin(namespace, "list"), plugin(namespace, "history", "web"))
     print(plugin(namespace, "undo", "web"))
-    namespace.until("v1 everywhere", lambda: {response(pod) for pod in workload.pods()} == {"v1"})
+    workload.until_ready("Undone")
+    assert [response(pod) for pod in workload.pods()] == ["v1", "v1"]
     assert "Rejected" in plugin(namespace, "history", "web")

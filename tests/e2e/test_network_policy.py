@@ -111,11 +111,14 @@ def test_artifact_is_reachable_only_with_the_operators_policy(
     namespace.apply(hot_upgrade(workload, artifact, MANAGE))
     workload.until_ready("Upgraded")
     assert [response(p) for p in workload.pods()] == ["v2", "v2"]
-    made = [r for r in audit.writes(namespace) if "networkpolicies" in r.uri]
-    assert {request.verb for request in made} == {"create", "delete"}
+    namespace.until("egress is blocked", lambda: operators_policies(namespace, "Egress") == [])
+
+    def verbs() -> set[str]:
+        return {each.verb for each in audit.writes(namespace) if "networkpolicies" in each.uri}
+
+    namespace.until("the audit log has both", lambda: verbs() == {"create", "delete"})
     network_ready(namespace, "Managed")
-    assert operators_policies(namespace, "Egress") == []
-    assert not reaches(pod, artifact)
+    namespace.until("the policy is enforced", lambda: not reaches(pod, artifact))
 
 
 def test_foreign_pod_cannot_reach_an_agent_that_the_operator_reaches(
@@ -177,7 +180,7 @@ def test_policies_are_removed_although_the_operator_was_killed_during_a_fetch(
     assert reaches(pod, artifact)
     namespace.until("a leader to kill", lambda: kill_leader(cluster))
     namespace.kubectl("delete", "hotupgrade", "web", "--wait=false")
-    namespace.until("egress is blocked", lambda: operators_policies(namespace, "Egress") == [], 90)
+    namespace.until("egress is blocked", lambda: operators_policies(namespace, "Egress") == [])
     namespace.until("agents, too", lambda: operators_policies(namespace, "Ingress") == [])
     namespace.until("the policy is enforced", lambda: not reaches(pod, artifact))
     assert [response(p) for p in workload.pods()] == ["v1", "v1"]

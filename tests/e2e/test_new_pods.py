@@ -18,7 +18,8 @@ def first_answer(namespace: Namespace, pod: Pod) -> str:
 
     def answer() -> str:
         try:
-            return response(namespace.pod(pod.name))
+            found = namespace.pod(pod.name)
+            return response(found) if found.address else ""
         except OSError:
             return ""
 

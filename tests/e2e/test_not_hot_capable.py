@@ -33,7 +33,7 @@ def check_hot_only(workload: Workload, wanted: Object) -> Condition:
     assert stalled is not None
     assert capable is not None
     assert (ready.status, stalled.status, capable.status) == ("False", "True", "False")
-    assert "NotHotCapable" in [reason for reason, _ in namespace.events("web")]
+    namespace.until_event("web", "NotHotCapable")
     assert [pod.identity for pod in workload.pods()] == [pod.identity for pod in before]
     reason = capable.message.partition(": ")[2]
     assert reason in ready.message
@@ -49,7 +49,7 @@ def check_rolling_update(workload: Workload, wanted: Object, reason: str, versio
     after = workload.until_pods_are_ready(len(before))
     assert not {pod.uid for pod in before} & {pod.uid for pod in after}
     assert [response(pod) for pod in after] == [version] * len(after)
-    assert reason in [found for found, _ in namespace.events("web")]
+    namespace.until_event("web", reason)
 
 
 def test_pods_in_another_mode_are_kept_or_replaced(

@@ -147,7 +147,7 @@ def test_ready_is_false_if_all_pods_get_a_rejected_image_at_once(namespace, imag
 
     def has_crashed():
         assert namespace.condition("web", "Ready").status == "False"
-        return "CrashLoopBackOff" in json.dumps(raw(namespace))
+        return any(pod.restarts >= 2 for pod in namespace.pods("web"))
 
     namespace.until("a crash", has_crashed)
     assert images_of_pods(namespace) == [bad]

@@ -10,7 +10,7 @@ def test_pod_that_turns_unready_in_the_window_is_rolled_back(namespace, artifact
     """The version passes the command in spec.health, and fails the kubelet's probe."""
     check = [GO.program, "check", f"http://127.0.0.1:{PORT}/ready"]
     server = replace(GO, health={"exec": {"command": check}, "timeoutSeconds": 10}, ready_path="/")
-    handoff = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 600}
+    handoff = {"rollbackWindowSeconds": 600}
     workload = Workload(namespace, "web", server, Options(replicas=1, handoff=handoff))
     (before,) = workload.pods()
     namespace.apply(workload.hot_upgrade(artifacts.spec("failing", "v3")))

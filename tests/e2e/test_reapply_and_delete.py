@@ -3,6 +3,7 @@
 from hotupgrade_api.resource import PLURAL
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.audit import reads, writes
+from tests.e2e.cluster import TIMEOUT
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
@@ -33,9 +34,9 @@ def test_deleting_the_hotupgrade_keeps_the_servers_and_blocks_no_deletion(
     workload = Workload(namespace, "web", GO)
     workload.upgrade(artifacts.spec("v2", "v2"))
     before = workload.pods()
-    namespace.kubectl("delete", PLURAL, "web", "--wait=true", "--timeout=30s")
+    namespace.kubectl("delete", PLURAL, "web", "--wait=true", TIMEOUT)
     after = workload.pods()
     assert [response(pod) for pod in after] == ["v2", "v2"]
     assert [pod.identity for pod in after] == [pod.identity for pod in before]
-    namespace.kubectl("delete", "deployment", "web", "--cascade=foreground", "--timeout=60s")
+    namespace.kubectl("delete", "deployment", "web", "--cascade=foreground", TIMEOUT)
     assert workload.pods() == []

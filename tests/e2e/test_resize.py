@@ -19,7 +19,6 @@ from tests.e2e.workload import Workload, response
 AMOUNTS = {"cpu": "200m", "memory": "96Mi"}
 GUARANTEED: Object = {"requests": AMOUNTS, "limits": AMOUNTS}  # a resize must not change that
 OPTIONS = Options(replicas=1, resources=GUARANTEED, handoff={"resources": "Resize"})
-KUBELET_SECONDS = 180.0  # before it lowers a limit, it measures the use, and may have to try again
 LEFT = 8 << 20  # bytes on a full node; the container needs more
 
 
@@ -45,7 +44,7 @@ def until_restored(namespace: Namespace, name: str) -> None:
         noted = ANNOTATION in raw["metadata"]["annotations"]
         return not noted and spec["resources"] == status["resources"] == GUARANTEED
 
-    namespace.until(f"the resources of {name} are restored", restored, KUBELET_SECONDS)
+    namespace.until(f"the resources of {name} are restored", restored)
 
 
 def test_pod_is_upgraded_hot_and_has_its_original_resources_afterwards(

@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from hotupgrade_api.revision import restart_of
 from tests.e2e import manifests
+from tests.e2e.cluster import TIMEOUT
 from tests.e2e.commands import plugin, run
 from tests.e2e.followed_image import FOLLOWS, identities, rolled_out
 from tests.e2e.load import Load
@@ -44,8 +45,8 @@ def until_restart_ends(namespace, last, reason):
         ready = namespace.condition("web", "Ready")
         return ready if ready and ready.reason == reason else None
 
-    namespace.until("a restart", has_begun, 180)
-    return namespace.until(f"Ready is {reason}", has_ended, 180)
+    namespace.until("a restart", has_begun)
+    return namespace.until(f"Ready is {reason}", has_ended)
 
 
 def test_a_request_and_changed_objects_restart_the_same_pods(namespace):
@@ -67,6 +68,7 @@ def test_a_request_and_changed_objects_restart_the_same_pods(namespace):
     namespace.apply(resource, manifests.service("web"), workload)
     rolled_out(namespace)
     namespace.until_condition("web", "Ready", "Upgraded")
+    namespace.until("the agents run", lambda: all(pod.revision for pod in namespace.pods("web")))
     before, paths = identities(namespace), ("/config", "/env?LEVEL", "/env?TOKEN")
     load = Load(namespace, "web")
 
@@ -119,7 +121,7 @@ def test_helm_brings_an_image_a_checksum_and_a_value_and_takes_a_bad_one_back(
         file = {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "file"}}
         for each in (resource, workload, file | {"data": {"conf": conf}}):
             (tmp_path / f"templates/{each['kind']}.yaml").write_text(json.dumps(each))
-        words = ("--install", "--rollback-on-failure", "--timeout=120s")
+        words = ("--install", "--rollback-on-failure", TIMEOUT)
         return run(namespace, binary("helm"), "upgrade", "web", tmp_path, *words)
 
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")

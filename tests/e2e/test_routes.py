@@ -31,11 +31,11 @@ def test_steps_set_the_weights_of_the_route_and_keep_changes_of_users(
     measured = {10: routed.share()}
     routed.change_as_user()
     for index, percent in ((3, 50), (5, 100)):
-        namespace.until("a leader is killed", lambda: kill_leader(cluster), 120)
+        namespace.until("a leader is killed", lambda: kill_leader(cluster))
         namespace.request("web", "promote")
         routed.until_share(index, percent)
         measured[percent] = routed.share()
-    namespace.until("a leader is killed", lambda: kill_leader(cluster), 120)
+    namespace.until("a leader is killed", lambda: kill_leader(cluster))
     namespace.request("web", "promote")
     routed.workload.until_ready("Upgraded")
     namespace.until("the route is restored", routed.is_restored)
@@ -81,9 +81,9 @@ def test_route_is_restored_if_the_hotupgrade_is_deleted_while_the_operator_resta
     load = routed.load()
     namespace.apply(routed.hot_upgrade(artifacts.spec("v2", "v2")))
     routed.until_share(1, 50)
-    namespace.until("a leader is killed", lambda: kill_leader(cluster), 120)
+    namespace.until("a leader is killed", lambda: kill_leader(cluster))
     namespace.kubectl("delete", "hotupgrade", "web", "--wait=true")
-    namespace.until("the route is restored", routed.is_restored, 120)
+    namespace.until("the route is restored", routed.is_restored)
     report = load.stop()
     assert report.failed == 0, report
 

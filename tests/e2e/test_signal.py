@@ -39,7 +39,7 @@ def test_nginx_is_upgraded_and_a_broken_build_is_rolled_back(
     assert {pod.version for pod in after} == {NEW}
     # The rest of the message depends on when the process ended.
     assert "what it said is in the app's log" in refused.message
-    assert ("ProcessExited", refused.message) in namespace.events("web")
+    namespace.until_event("web", "ProcessExited", "what it said is in the app's log")
     logs = [namespace.kubectl("logs", pod.name, "--container", "web") for pod in after]
     assert any('unknown directive "scgi_temp_path"' in text for text in logs), logs
     certificate = operator_certificate(cluster)

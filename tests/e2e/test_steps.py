@@ -88,7 +88,7 @@ def test_upgrade_continues_in_the_same_step_after_the_leader_is_killed(
         index = namespace.status("web").current_step_index
         if index > seen:
             seen = index
-            namespace.until("a leader is killed", lambda: kill_leader(cluster), 120)
+            namespace.until("a leader is killed", lambda: kill_leader(cluster))
     workload.until_ready("Upgraded")
     report = load.stop()
     assert seen >= 3

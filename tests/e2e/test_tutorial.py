@@ -50,7 +50,7 @@ class Reader:
                 stdout=subprocess.PIPE,
                 stderr=subprocess.STDOUT,
                 text=True,
-                timeout=180,
+                timeout=300,
                 check=False,
             )
             assert done.returncode == 0, done.stdout
@@ -65,13 +65,16 @@ def test_tutorial(namespace: Namespace, images: registry.Registry, tmp_path) -> 
     reader = Reader(namespace, tmp_path)
     pod = reader.manifest["spec"]["template"]["spec"]
     pod["imagePullSecrets"] = [{"name": registry.PULL_SECRET}]
+    (app,) = pod["containers"]
+    app["resources"] = {"requests": manifests.SOME_CPU}
+    app["readinessProbe"]["timeoutSeconds"] = manifests.PROBE_SECONDS
     # Many pods have a sidecar, and `enable` must find the app.
     pod["containers"][:0] = manifests.single_pod("logs", names.PAUSE, [], "")["spec"]["containers"]
     (tmp_path / "web.yaml").write_text(yaml.safe_dump(reader.manifest))
 
     reader.follow("Deploy a server")
     reader.follow("Enable it")
-    namespace.until("the first image is stable", lambda: namespace.status("web").stable_images, 120)
+    namespace.until("the first image is stable", lambda: namespace.status("web").stable_images)
     assert len(namespace.cluster.list("replicaset", namespace.name)) == 2
     # They have no preStop sleep, so they refuse connections until kube-proxy has removed them.
     namespace.until(

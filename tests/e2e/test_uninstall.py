@@ -21,7 +21,7 @@ def test_operator_can_be_uninstalled_when_unused_and_installed_again(
     assert "helm rollback hotupgrade" in refusal
 
     workload.upgrade(None)  # without an artifact, new pods need no operator
-    namespace.until("the operator is uninstalled", lambda: not release.uninstall(), 120)
+    namespace.until("the operator is uninstalled", lambda: not release.uninstall())
     assert response(workload.pods()[0]) == "v1"
 
     release.install(cluster)

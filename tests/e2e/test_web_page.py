@@ -34,6 +34,7 @@ def test_buttons_and_details_follow_the_rights_of_the_user(namespace, artifacts,
     of_anna = ("--kubeconfig", str(kubeconfig))
     namespace.kubectl("config", "set-context", "--current", *of_anna)  # sets its namespace
 
+    namespace.until_condition("web", "Paused", "PauseStep")
     assert completed("pro") == ["promote", ":4"]
     namespace.until("names", lambda: completed("status", *of_anna, *AS_ANNA, "") == ["web", ":4"])
     namespace.until("namespaces", lambda: namespace.name in completed("status", "--namespace="))

@@ -9,7 +9,6 @@ from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.node import processes_of
 from tests.e2e.whole_image import (
-    SECONDS,
     assert_same_and_always_ready,
     containers,
     deployed,
@@ -30,7 +29,7 @@ def until_paused(namespace, pod):
     """Until the analysis has passed, and both versions answer."""
     namespace.until_condition("web", "Paused", "PauseStep")
     both = {"v2", "v4"}
-    namespace.until("both answer", lambda: {response(pod) for _ in range(40)} == both, SECONDS)
+    namespace.until("both answer", lambda: {response(pod) for _ in range(40)} == both)
 
 
 def has_image(namespace, container, image):
@@ -76,7 +75,7 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     set_image(namespace, second)
     for container in ("web-twin", "web"):
         changed = partial(has_image, namespace, container, second)
-        namespace.until(f"{container} has the image", changed, SECONDS)
+        namespace.until(f"{container} has the image", changed)
         agents = [
             each for each in processes_of(pod.uid, "serve") if "supervise" not in each.command
         ]

@@ -63,8 +63,9 @@ def images(**by_container: str) -> Object:
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_operator_may_set_no_image_of_another_repository(pending: Namespace, kind: str) -> None:
+    refused = pending.until("a refusal", lambda: refusal(pending, kind, images(web=NEXT + ONE)))
+    assert f"the pod or its {kind} names" in refused
     assert refusal(pending, kind, images(web_twin=f"{FIRST}:made-up{ONE}")) == ""
-    assert f"the pod or its {kind} names" in refusal(pending, kind, images(web=NEXT + ONE))
 
 
 def test_operator_may_set_the_digest_that_the_template_names(pending: Namespace) -> None:

@@ -6,12 +6,12 @@ from dataclasses import replace
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import Entry, program
 from tests.e2e import manifests
+from tests.e2e.cluster import TIMEOUT
 from tests.e2e.followed_image import is_held, raw
 from tests.e2e.manifests import GO, MOVE, Options
 from tests.e2e.registry import PULL_SECRET, pull_secret
 
 WHOLE = {"source": {"oci": {"scope": "Image"}}}
-SECONDS = 180.0  # of one upgrade, on a busy machine
 SETTINGS = "etc/web.conf"  # the pod mounts a file there
 
 
@@ -25,7 +25,7 @@ def release(images, name, version, *files):
 def deployed(namespace, image, kind="Deployment", app=None, spec=None, **options):
     """One replica with all three probes behind a Service. app: other fields of its container.
     spec: of the HotUpgrade. Returns the pod."""
-    handoff = {**MOVE, "readyTimeoutSeconds": 30, "rollbackWindowSeconds": 1}
+    handoff = {**MOVE, "rollbackWindowSeconds": 1}
     resources = {"requests": {"cpu": "100m", "memory": "32Mi"}, "limits": {"memory": "128Mi"}}
     usual = Options(1, handoff=handoff, pull_secrets=(PULL_SECRET,), resources=resources)
     server, chosen = replace(GO, image=image), replace(usual, **options)
@@ -34,8 +34,8 @@ def deployed(namespace, image, kind="Deployment", app=None, spec=None, **options
     workload = manifests.deployment("web", server, chosen, kind)
     pod = workload["spec"]["template"]["spec"]
     (container,) = pod["containers"]
-    probe = container["readinessProbe"] | {"timeoutSeconds": 10}
-    container |= {"readinessProbe": probe, "livenessProbe": probe}
+    probe = container["readinessProbe"]
+    container |= {"livenessProbe": probe}
     container |= {"startupProbe": probe | {"failureThreshold": 30}, **(app or {})}
     mount = {"name": "settings", "mountPath": f"/{SETTINGS}", "subPath": "web.conf"}
     container["volumeMounts"].append(mount)
@@ -52,8 +52,8 @@ def set_image(namespace, image, kind="Deployment"):
 
 
 def until_upgraded(namespace, kind="Deployment"):
-    namespace.until("the hold ends", lambda: not is_held(namespace, kind), SECONDS)
-    namespace.kubectl("rollout", "status", f"{kind}/web", "--timeout=120s")
+    namespace.until("the hold ends", lambda: not is_held(namespace, kind))
+    namespace.kubectl("rollout", "status", f"{kind}/web", TIMEOUT)
     namespace.until_condition("web", "Ready", "Upgraded")
 
 
@@ -65,7 +65,7 @@ def until_rejected(namespace, image):
         text = found["metadata"]["annotations"].get("hotupgrade.io/hold-state", "")
         return text if text.startswith(f"Failed: {image} was rolled back") else None
 
-    return namespace.until(f"{image} is rejected", state, SECONDS)
+    return namespace.until(f"{image} is rejected", state)
 
 
 def containers(namespace):

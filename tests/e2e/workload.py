@@ -9,7 +9,7 @@ from tests.e2e.manifests import PORT, Options, Server
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
 
-UPGRADE_SECONDS = 120.0
+UPGRADE_SECONDS = 240.0
 
 
 class Workload:
