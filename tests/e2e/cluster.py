@@ -23,6 +23,8 @@ PATHS = {  # kind, in lower case -> its API path and plural
     "secret": ("/api/v1", "secrets"),
     "event": ("/api/v1", "events"),
     "deployment": ("/apis/apps/v1", "deployments"),
+    "statefulset": ("/apis/apps/v1", "statefulsets"),
+    "daemonset": ("/apis/apps/v1", "daemonsets"),
     "replicaset": ("/apis/apps/v1", "replicasets"),
     "networkpolicy": ("/apis/networking.k8s.io/v1", "networkpolicies"),
     "horizontalpodautoscaler": ("/apis/autoscaling/v2", "horizontalpodautoscalers"),

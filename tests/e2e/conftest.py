@@ -30,14 +30,31 @@ RESTRICTED = {"pod-security.kubernetes.io/enforce": "restricted"}
 NUMBERS = itertools.count(1)
 MAX_REASON_LENGTH = 600  # characters
 START_SECONDS = 900.0  # a cluster that cannot start ends sooner, with the reason
-# Few tests, but long ones. If they started last, the other clusters would wait for them.
-LONGEST = ("test_whole_image.py", "test_operator_killed.py", "test_upgrade_under_load.py")
+# The longest first. If they started last, the other clusters would wait for them.
+LONGEST = (
+    "programs",
+    "routes",
+    "tutorial",
+    "followed_image",
+    "followed_image_faults",
+    "whole_image",
+    "whole_image_faults",
+    "pipelines",
+    "autoscaling",
+    "restart",
+    "image_commands",
+    "bad_input",
+)
+SLOWEST_FILES = 10  # that the end of the log names
+SECONDS_OF_FILES = Counter[str]()
 
 
+@pytest.hookimpl(trylast=True)  # after the selection
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """The longest files first, then those with the most tests."""
+    """Files with many tests come last: they only ask the API server, and fill the gaps."""
     tests = Counter(item.path for item in items)
-    items.sort(key=lambda item: (item.path.name not in LONGEST, -tests[item.path]))
+    places = {f"test_{name}": place for place, name in enumerate(LONGEST)}
+    items.sort(key=lambda item: (places.get(item.path.stem, len(places)), tests[item.path]))
 
 
 @pytest.fixture(scope="session")
@@ -134,6 +151,7 @@ def namespace(
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
     """Prints each result at once, so that a failure can be read while other tests run."""
+    SECONDS_OF_FILES[report.fspath] += report.duration
     if report.when == "call" or report.failed:
         print(f"\n{report.nodeid}: {report.outcome} in {report.duration:.1f} s")
         if report.failed:
@@ -141,10 +159,12 @@ def pytest_runtest_logreport(report: pytest.TestReport) -> None:
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:
-    """Prints the failed tests again at the end of the log."""
+    """Prints the slowest files, and the failed tests again, at the end of the log."""
     reporter = config.pluginmanager.get_plugin("terminalreporter")
-    if reporter is None:
+    if reporter is None or hasattr(config, "workerinput"):
         return
+    for file, seconds in SECONDS_OF_FILES.most_common(SLOWEST_FILES):
+        print(f"{seconds:5.0f} s {file}")
     for report in [*reporter.stats.get("failed", []), *reporter.stats.get("error", [])]:
         what = report.longreprtext.splitlines()
         reason = next((line for line in what if line.startswith("E ")), "")

@@ -1,6 +1,5 @@
 """A workload whose HotUpgrade follows its image, and what its tests look at."""
 
-import json
 from dataclasses import replace
 
 from hotupgrade_api.resource import LABEL_HELD
@@ -33,8 +32,7 @@ def rolled_out(namespace: Namespace, kind: str = "Deployment") -> None:
 
 
 def is_held(namespace: Namespace, kind: str = "Deployment") -> bool:
-    found = json.loads(namespace.kubectl("get", kind, "web", "--output=json"))
-    return LABEL_HELD in found["metadata"].get("labels", {})
+    return LABEL_HELD in namespace.get(kind, "web")["metadata"].get("labels", {})
 
 
 def versions(namespace: Namespace) -> set[str]:

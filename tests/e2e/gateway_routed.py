@@ -58,9 +58,9 @@ class GatewayRouted(Routed):
         return [backend["weight"] for backend in self._rules()[RULE]["backendRefs"]]
 
     def is_restored(self) -> bool:
-        services = [self.object("service", name) for name in (STABLE, CANARY)]
+        services = [self.namespace.get("service", name) for name in (STABLE, CANARY)]
         bound = any(LABEL_REVISION in service["spec"]["selector"] for service in services)
-        annotations = self.object("httproute", "web")["metadata"]["annotations"]
+        annotations = self.namespace.get("httproute", "web")["metadata"]["annotations"]
         noted = any("hotupgrade.io/" in key for key in annotations)
         return self.weights() == [100, 0] and not bound and not noted
 
@@ -81,5 +81,5 @@ class GatewayRouted(Routed):
         return same and primary["timeouts"] == {"request": "9s"}
 
     def _rules(self) -> dict[str, Object]:
-        rules = self.object("httproute", "web")["spec"]["rules"]
+        rules = self.namespace.get("httproute", "web")["spec"]["rules"]
         return {rule["name"]: rule for rule in rules}

@@ -38,9 +38,9 @@ class IstioRouted(Routed):
         return [d.get("weight", 0) for d in self._routes()[ROUTE]["route"]]
 
     def is_restored(self) -> bool:
-        subsets = self.object("destinationrule", "web")["spec"]["subsets"]
+        subsets = self.namespace.get("destinationrule", "web")["spec"]["subsets"]
         bound = any(LABEL_REVISION in s.get("labels", {}) for s in subsets)
-        annotations = self.object("virtualservice", "web")["metadata"]["annotations"]
+        annotations = self.namespace.get("virtualservice", "web")["metadata"]["annotations"]
         noted = any("hotupgrade.io/" in key for key in annotations)
         return self.weights() == [100, 0] and not bound and not noted
 
@@ -55,5 +55,5 @@ class IstioRouted(Routed):
         return routes["others"] == USERS_ROUTE and routes[ROUTE]["timeout"] == "9s"
 
     def _routes(self) -> dict[str, Object]:
-        http = self.object("virtualservice", "web")["spec"]["http"]
+        http = self.namespace.get("virtualservice", "web")["spec"]["http"]
         return {route["name"]: route for route in http}

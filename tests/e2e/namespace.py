@@ -58,15 +58,18 @@ class Namespace:
     def kubectl(self, *arguments: str) -> str:
         return self.cluster.kubectl("--namespace", self.name, *arguments)
 
+    def get(self, kind: str, name: str) -> Object:
+        found = self.cluster.get(kind.lower(), self.name, name)
+        assert found is not None, f"cannot find {kind} {name}"
+        return found
+
     def pods(self, app: str) -> list[Pod]:
         """The pods that are not terminating, by name."""
         found = [Pod.of(raw) for raw in self.cluster.list("pod", self.name, f"app={app}")]
         return sorted((p for p in found if not p.terminating), key=lambda p: p.name)
 
     def pod(self, name: str) -> Pod:
-        raw = self.cluster.get("pod", self.name, name)
-        assert raw is not None, f"cannot find pod {name}"
-        return Pod.of(raw)
+        return Pod.of(self.get("pod", name))
 
     def ready_pod(self, app: str) -> Pod:
         """Waits for one."""
@@ -124,9 +127,7 @@ class Namespace:
         self.until(f"an event of {name}: {reason} {part}", is_there)
 
     def service_address(self, name: str) -> str:
-        service = self.cluster.get("service", self.name, name)
-        assert service is not None, f"cannot find Service {name}"
-        return str(service["spec"]["clusterIP"])
+        return str(self.get("service", name)["spec"]["clusterIP"])
 
     def until(self, what: str, check: Callable[[], T | None], seconds: float = WAIT_SECONDS) -> T:
         return until(what, check, seconds, self.diagnostics)

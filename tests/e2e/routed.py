@@ -65,8 +65,3 @@ class Routed(ABC):
     def until_share(self, index: int, percent: int) -> None:
         until_step(self.namespace, index, percent)
         assert self.weights() == [100 - percent, percent]
-
-    def object(self, kind: str, name: str) -> Object:
-        found = self.namespace.cluster.get(kind, self.namespace.name, name)
-        assert found is not None, f"cannot find {kind} {name}"
-        return found

@@ -66,8 +66,7 @@ def test_agent_with_another_pods_token_is_refused(
 def real_pod(workload: Workload) -> tuple[Object, str]:
     """The workload's only pod, and its UID."""
     (pod,) = workload.pods()
-    raw = workload.namespace.cluster.get("pod", workload.namespace.name, pod.name)
-    assert raw is not None
+    raw = workload.namespace.get("pod", pod.name)
     return raw, pod.uid
 
 

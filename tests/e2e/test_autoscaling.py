@@ -91,8 +91,7 @@ def half_upgraded(namespace: Namespace, artifacts: Artifacts) -> Workload:
 
 def state(namespace: Namespace, kind: str, name: str = "web") -> Object:
     """What a user has set."""
-    found = namespace.cluster.get(kind, namespace.name, name)
-    assert found is not None, f"cannot find {kind} {name}"
+    found = namespace.get(kind, name)
     metadata = {key: found["metadata"].get(key) or {} for key in ("labels", "annotations")}
     return {**metadata, "spec": found["spec"]}
 

@@ -67,8 +67,7 @@ def kill_agent(namespace: Namespace, pod: Pod) -> None:
 def test_agent_that_exceeds_its_memory_cap_never_changes_ready(namespace: Namespace) -> None:
     workload = Workload(namespace, "web", GO, Options(replicas=1))
     (model,) = workload.pods()
-    raw = namespace.cluster.get("pod", namespace.name, model.name)
-    assert raw is not None
+    raw = namespace.get("pod", model.name)
     pod = copy_pod(raw, "small")
     command = agent_container(pod)["command"]
     command[command.index("--memory-limit") + 1] = TINY_CAP_BYTES

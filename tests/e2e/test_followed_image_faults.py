@@ -65,7 +65,7 @@ def test_the_upgrade_happens_once_if_the_leader_is_killed_at_each_step(
 
 def observed_hold_state(namespace: Namespace) -> str:
     """Empty until the controller has reacted to it."""
-    found = json.loads(namespace.kubectl("get", "deployment/web", "--output=json"))
+    found = namespace.get("deployment", "web")
     meta = found["metadata"]
     is_observed = found["status"]["observedGeneration"] == meta["generation"]
     return meta["annotations"].get("hotupgrade.io/hold-state", "") if is_observed else ""

@@ -1,6 +1,7 @@
 """The operator may add only containers that copy a file of their image into the store."""
 
 import json
+from collections.abc import Iterator
 
 import pytest
 
@@ -11,10 +12,9 @@ from hotupgrade_operator.admission.image_container import (
     variables_set_by_pod,
 )
 from tests.cluster.images import names
-from tests.e2e.cluster import TIMEOUT, Object
-from tests.e2e.manifests import GO, Options, single_pod
+from tests.e2e.cluster import Object
+from tests.e2e.manifests import GO, Options, deployment, hot_upgrade, single_pod
 from tests.e2e.namespace import AS_OPERATOR, Namespace
-from tests.e2e.workload import Workload
 
 OWN = image_container("hotupgrade-image-1", names.APP_V5, "/app/server", "0" * 16, 65532, "node")
 COMMAND = OWN["command"]
@@ -101,20 +101,22 @@ def add(namespace: Namespace, pod: str, change: Object) -> str:
 
 
 @pytest.fixture(scope="module")
-def unrestricted(operator: Namespace) -> Namespace:
+def unrestricted(operator: Namespace) -> Iterator[Namespace]:
     """A namespace without pod security, which would refuse some containers first."""
     name = "unrestricted"
     operator.cluster.create_namespace(name, {})
-    return Namespace(operator.cluster, name)
+    yield Namespace(operator.cluster, name)
+    operator.cluster.delete_namespace(name)
 
 
 def test_operator_may_only_add_containers_that_copy(unrestricted: Namespace) -> None:
-    workload = Workload(unrestricted, "web", GO, Options(replicas=1))
     own: Object = {"name": "web", "envFrom": [{"secretRef": {"name": "own", "optional": True}}]}
-    template = {"spec": {"template": {"spec": {"containers": [own]}}}}
-    unrestricted.kubectl("patch", "deployment", "web", "--patch", json.dumps(template))
-    unrestricted.kubectl("rollout", "status", "deployment/web", TIMEOUT)
-    (pod,) = workload.until_pods_are_ready(1)
+    workload = deployment("web", GO, Options(replicas=1))
+    spec = workload["spec"]["template"]["spec"]
+    spec["containers"][0] |= own
+    spec["schedulerName"] = "none"  # a policy needs no running pod
+    unrestricted.apply(hot_upgrade("web", GO, Options(), None), workload)
+    (pod,) = unrestricted.until("a pod", lambda: unrestricted.pods("web"))
     assert add(unrestricted, pod.name, {})
     assert add(unrestricted, pod.name, variables_set_by_pod({**own, "env": [{"name": "A"}]}))
     assert add(unrestricted, pod.name, {"command": [*COMMAND[:4], COMMAND[-1]]})

@@ -100,8 +100,7 @@ def running_generations(status: AgentStatus) -> list[tuple[int, int, float, str]
 
 def app_container(pod: Pod, namespace: Namespace) -> tuple[str, int]:
     """The ID and restart count of the app's container."""
-    raw = namespace.cluster.get("pod", namespace.name, pod.name)
-    assert raw is not None
+    raw = namespace.get("pod", pod.name)
     (status,) = raw["status"]["containerStatuses"]
     return status["containerID"], status["restartCount"]
 

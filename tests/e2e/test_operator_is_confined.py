@@ -38,11 +38,12 @@ def patch(namespace: Namespace, change: Object, *options: str) -> str:
 
 @pytest.fixture(scope="module")
 def confined(operator: Namespace) -> Namespace:
-    """A namespace with one pod."""
+    """A namespace with one pod and one Deployment."""
     name = "confined"
     operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     namespace.apply(single_pod("p", names.PAUSE, [], "Always"))
+    namespace.apply(manifests.deployment("d", manifests.GO, manifests.Options(replicas=0)))
     return namespace
 
 
@@ -61,10 +62,6 @@ def test_operator_may_not_change_anything_else_of_a_pod(what: str, confined: Nam
 
 def test_administrator_is_not_restricted(confined: Namespace) -> None:
     assert patch(confined, REFUSED["a new label"][0])
-
-
-def deployment(confined: Namespace) -> None:
-    confined.apply(manifests.deployment("d", manifests.GO, manifests.Options(replicas=0)))
 
 
 def patch_workload(namespace: Namespace, change: Object) -> str:
@@ -92,7 +89,6 @@ REFUSED_OF_A_WORKLOAD: dict[str, tuple[Object, str]] = {
 
 
 def test_operator_may_start_a_rolling_update(confined: Namespace) -> None:
-    deployment(confined)
     assert patch_workload(
         confined, template({"metadata": {"annotations": {ANNOTATION_ROLLED: "1"}}})
     )
@@ -102,14 +98,12 @@ def test_operator_may_start_a_rolling_update(confined: Namespace) -> None:
 def test_operator_may_not_change_anything_else_of_a_workload(
     what: str, confined: Namespace
 ) -> None:
-    deployment(confined)
     change, why = REFUSED_OF_A_WORKLOAD[what]
     with pytest.raises(AssertionError, match=why):
         patch_workload(confined, change)
 
 
 def test_operator_may_not_scale_a_workload(confined: Namespace) -> None:
-    deployment(confined)
     with pytest.raises(AssertionError, match="may not scale"):
         confined.kubectl("scale", "deployment/d", "--replicas=3", *AS_OPERATOR)
 

@@ -38,15 +38,13 @@ def until_restart_ends(namespace, last, reason):
     once, and else after a minute."""
 
     def has_begun():
-        namespace.kubectl("annotate", "pods", "--all", "--overwrite", f"test={uuid.uuid4()}")
+        change = {"metadata": {"annotations": {"test": str(uuid.uuid4())}}}
+        for pod in namespace.pods("web"):
+            namespace.cluster.patch("pod", namespace.name, pod.name, change)
         return namespace.status("web").restart.number > last
 
-    def has_ended():
-        ready = namespace.condition("web", "Ready")
-        return ready if ready and ready.reason == reason else None
-
     namespace.until("a restart", has_begun)
-    return namespace.until(f"Ready is {reason}", has_ended)
+    return namespace.until_condition("web", "Ready", reason)
 
 
 def test_a_request_and_changed_objects_restart_the_same_pods(namespace):

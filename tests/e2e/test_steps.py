@@ -8,7 +8,7 @@ from hotupgrade_api.launcher_messages import ProcessState
 from hotupgrade_api.resource import IMAGE_REVISION
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.cluster import Cluster, Object
+from tests.e2e.cluster import POLL_SECONDS, Cluster, Object
 from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, MOVE, PORT, Options
@@ -85,6 +85,7 @@ def test_upgrade_continues_in_the_same_step_after_the_leader_is_killed(
     seen = -1
     deadline = time.monotonic() + 240
     while seen < 4 and time.monotonic() < deadline:
+        time.sleep(POLL_SECONDS)
         index = namespace.status("web").current_step_index
         if index > seen:
             seen = index

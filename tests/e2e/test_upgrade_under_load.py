@@ -52,8 +52,7 @@ def test_every_pod_serves_the_new_version_and_no_request_failed(
 
 def unrestricted(namespace: Namespace, pod: Pod) -> list[str]:
     """Violations of restricted pod security, in injected containers, too."""
-    raw = namespace.cluster.get("pod", namespace.name, pod.name)
-    assert raw is not None
+    raw = namespace.get("pod", pod.name)
     spec = raw["spec"]
     writable = [
         f"{container['name']}: writable root"

@@ -1,6 +1,5 @@
 """A workload with scope Image, and what its tests look at."""
 
-import json
 from dataclasses import replace
 
 from tests.cluster.images.artifacts import artifact
@@ -61,7 +60,7 @@ def until_rejected(namespace, image):
     """Returns what the rollout reports."""
 
     def state():
-        found = json.loads(namespace.kubectl("get", "deployment/web", "--output=json"))
+        found = namespace.get("deployment", "web")
         text = found["metadata"]["annotations"].get("hotupgrade.io/hold-state", "")
         return text if text.startswith(f"Failed: {image} was rolled back") else None
 
