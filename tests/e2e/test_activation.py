@@ -2,6 +2,8 @@
 
 import dataclasses
 
+import pytest
+
 from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
@@ -57,6 +59,7 @@ def test_program_that_reports_readiness_is_upgraded_without_failed_requests(
         assert serving.says == "v2 serves"
 
 
+@pytest.mark.long
 def test_sockets_of_each_kind_are_handed_over_to_a_probed_program(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:

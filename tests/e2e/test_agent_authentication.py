@@ -35,6 +35,7 @@ def test_agent_refuses_callers_without_the_operators_certificate(
     assert agent_status(pod, operator_certificate(cluster)).pod_uid == pod.uid
 
 
+@pytest.mark.long
 def test_agent_of_another_pod_on_a_reused_address_is_refused(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:

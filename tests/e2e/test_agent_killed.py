@@ -3,6 +3,7 @@
 import time
 
 import msgspec
+import pytest
 
 from hotupgrade_agent.store import JOURNAL
 from hotupgrade_agent.upgrade.journal import Journal
@@ -10,7 +11,7 @@ from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.pod_layout import STORE_VOLUME
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import WAIT_SECONDS, Cluster
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
@@ -29,7 +30,7 @@ STEPS = (
     PodState.COMMITTING,
 )
 MAX_UPGRADES = 40  # some states last a millisecond, so the kill needs several attempts
-STEP_SECONDS = 60.0
+LASTING = (PodState.PROBING, PodState.WATCHING)
 
 
 def journal(namespace: Namespace, pod: Pod) -> Journal | None:
@@ -44,8 +45,10 @@ def journal(namespace: Namespace, pod: Pod) -> Journal | None:
 def kill_at(step: PodState, namespace: Namespace, pod: Pod, artifact_version: str) -> PodState:
     """Kills the agent in this state or a later one. Returns the state in the journal."""
     (agent,) = processes_of(pod.uid, PROGRAM)[-1:]
-    deadline = time.monotonic() + STEP_SECONDS
+    deadline = time.monotonic() + WAIT_SECONDS
     while time.monotonic() < deadline:
+        if step in LASTING:
+            time.sleep(0.02)
         found = journal(namespace, pod)
         if found is None or found.command.version != artifact_version:
             continue
@@ -65,15 +68,18 @@ def reached(state: PodState, step: PodState) -> bool:
     return state in order and order.index(state) >= order.index(step)
 
 
+@pytest.mark.parametrize(
+    "states", [LASTING, pytest.param(STEPS, marks=pytest.mark.long)], ids=["lasting", "all"]
+)
 def test_upgrade_succeeds_if_the_agent_is_killed_in_any_state(
-    namespace: Namespace, artifacts: Artifacts, cluster: Cluster
+    states: tuple[PodState, ...], namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
     workload = Workload(
         namespace, "web", GO, Options(replicas=1, handoff={"rollbackWindowSeconds": 1})
     )
     (pod,) = workload.pods()
     load = Load(namespace, "web", rate=200)
-    missing, upgrades = list(STEPS), 0
+    missing, upgrades = list(states), 0
     while missing and upgrades < MAX_UPGRADES:
         upgrades += 1
         # Each upgrade has a different version, which identifies it in the journal.

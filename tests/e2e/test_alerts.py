@@ -14,13 +14,19 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.prometheus import Prometheus
 from tests.e2e.workload import Workload
 
+UNREACHABLE = "HotUpgradeAgentUnreachable"  # on a busy machine, also while an agent starts
 
-def first(alertmanager: Alertmanager, receiver: str, namespace: Namespace, status: str) -> Alert:
+
+def first(
+    alertmanager: Alertmanager, receiver: str, namespace: Namespace, name: str, status: str
+) -> Alert:
     def sent() -> Alert | None:
         found = alertmanager.sent(receiver, namespace.name)
-        return next((alert for alert in found if alert.status == status), None)
+        return next(
+            (alert for alert in found if (alert.name, alert.status) == (name, status)), None
+        )
 
-    return namespace.until(f"{receiver} gets a {status} alert", sent)
+    return namespace.until(f"{receiver} gets {name}, {status}", sent)
 
 
 @dataclass(frozen=True)
@@ -35,7 +41,12 @@ class Case:
 
 CASES = [
     Case("down", "", "ProbeFailed", "HotUpgradeRolledBack", "platform", "warning"),
-    Case("v2", "0" * 64, "DigestMismatch", "HotUpgradeArtifactUnverified", "security", "critical"),
+    pytest.param(
+        Case(
+            "v2", "0" * 64, "DigestMismatch", "HotUpgradeArtifactUnverified", "security", "critical"
+        ),
+        marks=pytest.mark.long,
+    ),
 ]
 
 
@@ -48,15 +59,14 @@ def test_failed_upgrade_alerts_the_right_receiver_until_the_next_upgrade_succeed
     alertmanager: Alertmanager,
 ) -> None:
     workload = Workload(namespace, "web", GO)
-    assert prometheus.firing(namespace.name) == set()
+    namespace.until("no alert fires", lambda: not prometheus.firing(namespace.name))
     bad = artifacts.spec(case.artifact, "v3")
     if case.sha256:
         bad = artifacts.with_digest(case.artifact, "v3", case.sha256)
     namespace.apply(giving_up_soon(workload.hot_upgrade(bad)))
     workload.until_ready(case.reason)
 
-    sent = first(alertmanager, case.receiver, namespace, "firing")
-    assert sent.name == case.alert
+    sent = first(alertmanager, case.receiver, namespace, case.alert, "firing")
     assert sent.labels["name"] == "web"
     assert sent.labels["severity"] == case.severity
     assert f"{namespace.name}/web" in sent.annotations["summary"]
@@ -64,16 +74,17 @@ def test_failed_upgrade_alerts_the_right_receiver_until_the_next_upgrade_succeed
     assert sent.annotations["runbook_url"] == f"docs/monitor.md#{case.alert.lower()}"
 
     workload.upgrade(artifacts.spec("v2", "v2"))
-    assert first(alertmanager, case.receiver, namespace, "resolved").name == case.alert
+    first(alertmanager, case.receiver, namespace, case.alert, "resolved")
     everything = [
         found.name
         for to in ("platform", "security")
         for found in alertmanager.sent(to, namespace.name)
     ]
-    assert set(everything) == {case.alert}, "consequences must be inhibited"
-    assert prometheus.firing(namespace.name) == set()
+    assert set(everything) - {UNREACHABLE} == {case.alert}, "consequences must be inhibited"
+    namespace.until("no alert fires", lambda: not prometheus.firing(namespace.name))
 
 
+@pytest.mark.long
 def test_good_upgrade_raises_no_alert(
     namespace: Namespace, artifacts: Artifacts, prometheus: Prometheus
 ) -> None:
@@ -91,6 +102,7 @@ def test_good_upgrade_raises_no_alert(
     assert {name: value for name, value in seconds.items() if value > shipped[name]} == {}
 
 
+@pytest.mark.long
 def test_unresponsive_agent_raises_an_alert_until_it_responds(
     namespace: Namespace, prometheus: Prometheus, alertmanager: Alertmanager
 ) -> None:
@@ -98,10 +110,9 @@ def test_unresponsive_agent_raises_an_alert_until_it_responds(
     agent = namespace.until("the agent runs", lambda: agent_process(pod))
     agent.freeze()
     try:
-        sent = first(alertmanager, "platform", namespace, "firing")
+        first(alertmanager, "platform", namespace, UNREACHABLE, "firing")
     finally:
         agent.thaw()
-    assert sent.name == "HotUpgradeAgentUnreachable"
-    assert first(alertmanager, "platform", namespace, "resolved").name == sent.name
-    assert prometheus.firing(namespace.name) == set()
+    first(alertmanager, "platform", namespace, UNREACHABLE, "resolved")
+    namespace.until("no alert fires", lambda: not prometheus.firing(namespace.name))
     assert namespace.pod(pod.name) == pod

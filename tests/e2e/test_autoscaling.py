@@ -119,7 +119,7 @@ def replicas(namespace: Namespace) -> int:
     return int(found["spec"]["replicas"])
 
 
-@pytest.mark.parametrize("behavior", BEHAVIORS)
+@pytest.mark.parametrize("behavior", ["default", pytest.param("own", marks=pytest.mark.long)])
 def test_load_during_an_upgrade_scales_only_after_it(
     behavior: str, namespace: Namespace, artifacts: Artifacts, metric: ExternalMetric
 ) -> None:
@@ -138,6 +138,7 @@ def test_load_during_an_upgrade_scales_only_after_it(
     namespace.until("it is restored", lambda: state(namespace, HORIZONTAL) == before)
 
 
+@pytest.mark.long
 def test_killed_operator_restores_it_and_keeps_changes_of_a_user(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
@@ -162,6 +163,7 @@ def test_killed_operator_restores_it_and_keeps_changes_of_a_user(
     assert policies == {"scaleUp": "Min", "scaleDown": "Max"}
 
 
+@pytest.mark.long
 def test_deleting_the_hotupgrade_restores_it(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:

@@ -15,11 +15,13 @@ WRONG_DIGEST = "0" * 64
     ("artifact", "reason"),
     [
         ("wrong-digest", "DigestMismatch"),
-        ("missing", "FetchFailed"),
+        pytest.param("missing", "FetchFailed", marks=pytest.mark.long),
         ("exit", "ProcessExited"),
-        ("silent", "NotReady"),
+        pytest.param("silent", "NotReady", marks=pytest.mark.long),
         ("down", "ProbeFailed"),
-        ("crash", "ProcessExited"),  # within the rollback window
+        pytest.param(
+            "crash", "ProcessExited", marks=pytest.mark.long
+        ),  # within the rollback window
     ],
 )
 def test_bad_artifact_leaves_the_old_version_serving_and_names_the_reason(

@@ -4,12 +4,16 @@ import json
 from collections.abc import Iterator
 from typing import Any
 
+import pytest
+
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.prometheus import Prometheus
 from tests.e2e.workload import Workload
 from tests.monitoring_config import RULES
+
+pytestmark = pytest.mark.long
 
 WINDOW = "10m"  # instead of Grafana's shorter value, so that it covers the whole test
 

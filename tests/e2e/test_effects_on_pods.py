@@ -32,6 +32,7 @@ ATTEMPTS = (
 GUARANTEED = {"cpu": "100m", "memory": "64Mi"}
 
 
+@pytest.mark.long
 def test_killing_the_agent_twenty_times_never_changes_ready(
     namespace: Namespace, cluster: Cluster
 ) -> None:
@@ -64,6 +65,7 @@ def kill_agent(namespace: Namespace, pod: Pod) -> None:
     namespace.until("the agent runs again", another)
 
 
+@pytest.mark.long
 def test_agent_that_exceeds_its_memory_cap_never_changes_ready(namespace: Namespace) -> None:
     workload = Workload(namespace, "web", GO, Options(replicas=1))
     (model,) = workload.pods()
@@ -88,7 +90,9 @@ def exceeded(namespace: Namespace) -> int:
     ("resources", "expected"),
     [
         ({"requests": GUARANTEED, "limits": GUARANTEED}, "Guaranteed"),
-        ({"requests": {"cpu": "10m", "memory": "32Mi"}}, "Burstable"),
+        pytest.param(
+            {"requests": {"cpu": "10m", "memory": "32Mi"}}, "Burstable", marks=pytest.mark.long
+        ),
     ],
     ids=["guaranteed", "burstable"],
 )

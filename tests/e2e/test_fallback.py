@@ -2,6 +2,8 @@
 
 from functools import partial
 
+import pytest
+
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.e2e import manifests
 from tests.e2e.artifacts import Artifacts
@@ -48,6 +50,7 @@ def test_queue_worker_without_a_listener_gets_its_version_by_a_rolling_update(
     namespace.until_event("web", "NotHotCapable")
 
 
+@pytest.mark.long
 def test_rolled_version_that_no_pod_can_fetch_is_taken_back(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
@@ -65,6 +68,7 @@ def test_rolled_version_that_no_pod_can_fetch_is_taken_back(
 KINDS = ("Deployment", "StatefulSet", "DaemonSet")
 
 
+@pytest.mark.long
 def test_pods_created_without_a_running_operator_get_a_rolling_update(
     namespace: Namespace, operator: Namespace, artifacts: Artifacts
 ) -> None:
@@ -84,6 +88,7 @@ def test_pods_created_without_a_running_operator_get_a_rolling_update(
         namespace.until_event(name, "NotInjected")
 
 
+@pytest.mark.long
 def test_pods_older_than_their_hotupgrade_are_replaced_with_the_first_version(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:

@@ -55,6 +55,7 @@ def test_set_image_and_undo_keep_the_pods_and_fail_no_request(
     workload.until_ready("Upgraded")
 
 
+@pytest.mark.long
 def test_variables_of_the_image_come_along_and_those_of_the_pod_win(
     namespace: Namespace, images: Registry
 ) -> None:
@@ -78,7 +79,7 @@ def test_variables_of_the_image_come_along_and_those_of_the_pod_win(
     assert found == {("2", "debug", "green")}
 
 
-@pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet"])
+@pytest.mark.parametrize("kind", ["StatefulSet", pytest.param("DaemonSet", marks=pytest.mark.long)])
 def test_sets_keep_their_pods_and_fail_no_request(
     kind: str, namespace: Namespace, images: Registry
 ) -> None:
@@ -112,6 +113,7 @@ def test_sets_keep_their_pods_and_fail_no_request(
     assert versions(namespace) == {"v4"}
 
 
+@pytest.mark.long
 def test_a_held_rollout_goes_on_when_its_hot_upgrade_is_deleted(
     namespace: Namespace, images: Registry
 ) -> None:

@@ -31,6 +31,8 @@ from tests.e2e.prometheus import UPGRADED_PODS, Prometheus, analysed
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.workload import Workload, response
 
+pytestmark = pytest.mark.long
+
 LIBRARY = "libz.so.1"
 
 

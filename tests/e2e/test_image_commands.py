@@ -69,6 +69,7 @@ def test_the_same_command_goes_hot_and_another_comes_with_new_pods(namespace, im
     assert response(release(namespace, renamed, **not_held)) == "v2"
 
 
+@pytest.mark.long
 def test_a_whole_image_with_another_entrypoint_rolls(namespace, images):
     namespace.cluster.apply(manifests.runtime_class("runc"))
     first = push(images, "cmd-v2", "v2", (GO.program,), (LISTEN,))

@@ -11,7 +11,9 @@ from tests.image_corpus.cases import CASES, Case
 from tests.image_corpus.trial import try_case
 
 QUICK = [
-    case for case in CASES if case.layout is layouts.shell and case.release != "code and assets"
+    pytest.param(case, marks=() if "system file" in case.release else pytest.mark.long)
+    for case in CASES
+    if case.layout is layouts.shell and case.release != "code and assets"
 ]
 
 

@@ -2,6 +2,8 @@
 
 from dataclasses import replace
 
+import pytest
+
 from tests.e2e.app_images import WITH_LOGIN, from_image
 from tests.e2e.load import Load
 from tests.e2e.manifests import GO, MOVE, Options
@@ -36,6 +38,7 @@ def test_every_pod_gets_the_image_that_the_tag_named_first(
     assert namespace.status("web").image.image == resolved
 
 
+@pytest.mark.long
 def test_missing_image_is_reported_and_used_after_its_push(
     namespace: Namespace, images: Registry
 ) -> None:
@@ -48,6 +51,7 @@ def test_missing_image_is_reported_and_used_after_its_push(
     workload.until_ready("Upgraded")
 
 
+@pytest.mark.long
 def test_pod_without_the_registrys_secret_is_told_what_it_lacks(
     namespace: Namespace, images: Registry
 ) -> None:

@@ -2,12 +2,16 @@
 
 import json
 
+import pytest
+
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, PLURAL
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.release import DEPLOYMENT
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 LEVELS = 1_200  # metadata.managedFields is as deep as the value
 FINALIZER = "kopf.zalando.org/KopfFinalizerMarker"

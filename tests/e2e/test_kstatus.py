@@ -35,6 +35,7 @@ def test_kubectl_wait_returns_when_every_pod_serves_the_spec_that_was_just_appli
         assert answers(workload) == [version, version]
 
 
+@pytest.mark.long
 def test_kubectl_wait_continues_during_a_pause(namespace: Namespace, artifacts: Artifacts) -> None:
     options = Options(max_concurrent="100%", steps=(weight(50), PAUSE))
     workload = Workload(namespace, "web", GO, options)
@@ -48,6 +49,7 @@ def test_kubectl_wait_continues_during_a_pause(namespace: Namespace, artifacts: 
     assert answers(workload) == ["v2", "v2"]
 
 
+@pytest.mark.long
 def test_kubectl_wait_for_stalled_returns_after_a_rollback(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
@@ -89,6 +91,7 @@ class Release:
         return [response(pod) for pod in self._namespace.pods("web")]
 
 
+@pytest.mark.long
 def test_helm_wait_returns_with_the_new_version_in_every_pod_and_fails_with_a_bad_one(
     namespace: Namespace, artifacts: Artifacts, tmp_path: Path
 ) -> None:

@@ -52,7 +52,9 @@ TRANSPARENT = Case("transparent", GO, {}, "v2", "v1", "v2")
 SIGNAL = Case("signal", NGINX_DAEMON, MODE_SIGNAL, "nginx", OLD_NGINX, NEW_NGINX)
 
 
-@pytest.mark.parametrize("case", [TRANSPARENT, SIGNAL], ids=lambda case: case.mode)
+@pytest.mark.parametrize(
+    "case", [TRANSPARENT, pytest.param(SIGNAL, marks=pytest.mark.long)], ids=lambda case: case.mode
+)
 def test_app_keeps_its_process_and_its_connections_while_its_launcher_is_replaced(
     case: Case, namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:

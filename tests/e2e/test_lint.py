@@ -7,6 +7,8 @@ that both refuse the same.
 import json
 from typing import Any
 
+import pytest
+
 from hotupgrade_kubectl.lint.document import documents
 from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_kubectl.lint.linter import lint
@@ -46,6 +48,7 @@ def test_lint_reports_no_error_for_specs_that_the_api_server_accepts(namespace: 
         assert (namespace.refusal(manifest), errors(manifest)) == ("", []), (path, value)
 
 
+@pytest.mark.long
 def test_kubectl_accepts_and_refuses_what_the_tests_of_lint_say(namespace: Namespace) -> None:
     for text in (WHOLE, *ACCEPTED):
         assert not namespace.refusal_of_text(text, "create"), text

@@ -12,6 +12,8 @@ from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
+pytestmark = pytest.mark.long
+
 LIMIT = {"limits": {"memory": "96Mi"}, "requests": {"memory": "96Mi"}}
 
 

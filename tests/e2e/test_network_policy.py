@@ -144,6 +144,7 @@ def test_foreign_pod_cannot_reach_an_agent_that_the_operator_reaches(
     namespace.until("every port is reachable", lambda: connects(foreign, pod.address, AGENT_PORT))
 
 
+@pytest.mark.long
 def test_egress_is_blocked_again_after_a_failed_fetch(
     workload: Workload, artifacts: Artifacts
 ) -> None:
@@ -158,6 +159,7 @@ def test_egress_is_blocked_again_after_a_failed_fetch(
     assert [response(p) for p in workload.pods()] == ["v1", "v1"]
 
 
+@pytest.mark.long
 def test_policies_are_removed_although_the_operator_was_killed_during_a_fetch(
     workload: Workload, cluster: Cluster
 ) -> None:

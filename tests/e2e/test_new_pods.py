@@ -2,6 +2,8 @@
 
 import contextlib
 
+import pytest
+
 from hotupgrade_api.pod_layout import BOOT_CONTAINER
 from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import NAME as SOURCE
@@ -55,6 +57,7 @@ def test_new_pods_answer_the_new_version_from_their_first_response(
     assert set(report.versions) == {"v2"}, report
 
 
+@pytest.mark.long
 def test_new_pod_retries_and_reports_an_unavailable_artifact_server(namespace: Namespace) -> None:
     own = Artifacts(namespace)
     workload = Workload(namespace, "web", GO, Options(replicas=1))
@@ -79,6 +82,7 @@ def last_message_of_boot(namespace: Namespace, pod: Pod) -> str:
     return ""
 
 
+@pytest.mark.long
 def test_crashed_app_restarts_with_the_new_version(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:

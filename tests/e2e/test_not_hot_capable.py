@@ -14,6 +14,8 @@ from tests.e2e.manifests import GO, MODE_SIGNAL, NGINX, NGINX_DAEMON, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
+pytestmark = pytest.mark.long
+
 OLD, NEW = versions.NGINX, other_version(versions.NGINX)
 # Forbids the system call seccomp, which the launcher needs, as some runtimes and profiles do.
 PROFILE = {

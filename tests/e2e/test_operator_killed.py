@@ -1,7 +1,9 @@
-"""Kills the leading operator at random moments of ten upgrades."""
+"""Kills the leading operator at random moments of upgrades."""
 
 import random
 import time
+
+import pytest
 
 from hotupgrade_api.resource_status import Phase
 from tests.e2e.agent import generations
@@ -13,12 +15,12 @@ from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
-KILLS = 10
 UPGRADE_SECONDS = 8.0  # about the time of one upgrade
 
 
+@pytest.mark.parametrize("kills", [2, pytest.param(10, marks=pytest.mark.long)])
 def test_upgrade_succeeds_exactly_once_in_every_pod_if_the_leader_is_killed(
-    namespace: Namespace, artifacts: Artifacts, cluster: Cluster
+    kills: int, namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
     workload = Workload(
         namespace, "web", GO, Options(replicas=2, handoff={"rollbackWindowSeconds": 1})
@@ -27,10 +29,12 @@ def test_upgrade_succeeds_exactly_once_in_every_pod_if_the_leader_is_killed(
     load = Load(namespace, "web")
     moments = random.Random(4)
     phases = []
-    for kill in range(1, KILLS + 1):
+    for kill in range(1, kills + 1):
         version = ("v4", "v2")[kill % 2]
         namespace.apply(workload.hot_upgrade(artifacts.spec(version, version)))
-        time.sleep(moments.uniform(0, UPGRADE_SECONDS))
+        namespace.until("it begins", lambda: namespace.conditions("web"))
+        if kill > 1:
+            time.sleep(moments.uniform(0, UPGRADE_SECONDS))
         phases.append(namespace.status("web").phase)
         namespace.until("a leader to kill", lambda: kill_leader(cluster))
         workload.until_ready("Upgraded")

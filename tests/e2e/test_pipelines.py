@@ -28,7 +28,8 @@ def objects(image, kind="Deployment", **spec):
 
 
 @pytest.mark.parametrize(
-    ("helm", "atomic"), [("helm3", "--atomic"), ("helm", "--rollback-on-failure")]
+    ("helm", "atomic"),
+    [pytest.param("helm3", "--atomic", marks=pytest.mark.long), ("helm", "--rollback-on-failure")],
 )
 def test_helm_rolls_a_broken_image_back_and_brings_the_fix_hot(
     helm, atomic, namespace, images, tmp_path
@@ -68,7 +69,9 @@ STRATEGIES = {
 }
 
 
-@pytest.mark.parametrize("strategy", STRATEGIES)
+@pytest.mark.parametrize(
+    "strategy", ["recreate", pytest.param("ordered", marks=pytest.mark.long), "surge"]
+)
 def test_a_rejected_image_stays_rejected_until_it_is_undone(strategy, namespace, images):
     kind, spec = STRATEGIES[strategy]
     name = f"{kind}/web"
@@ -101,6 +104,7 @@ def test_a_rejected_image_stays_rejected_until_it_is_undone(strategy, namespace,
     assert versions(namespace) == {"v2"}
 
 
+@pytest.mark.long
 def test_a_rejected_image_stays_held_without_the_operator_until_its_label_is_removed(
     namespace, operator, images
 ):
@@ -135,6 +139,7 @@ def images_of_pods(namespace):
     return [container["image"] for pod in raw(namespace) for container in app(pod)]
 
 
+@pytest.mark.long
 def test_ready_is_false_if_all_pods_get_a_rejected_image_at_once(namespace, images):
     good, bad = images.push("follow-1", "v2"), images.push("follow-exits", "exit")
     at_once = {"strategy": {"type": "Recreate"}}
@@ -153,6 +158,7 @@ def test_ready_is_false_if_all_pods_get_a_rejected_image_at_once(namespace, imag
     assert images_of_pods(namespace) == [bad]
 
 
+@pytest.mark.long
 def test_a_hold_outlasts_the_deployments_deadline_and_ends_with_its_label(namespace, images):
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
     no_surge = {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}

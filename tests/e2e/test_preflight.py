@@ -1,9 +1,13 @@
 """Preflight checks find a lack of memory before an upgrade starts."""
 
+import pytest
+
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 OPTIONS = Options(
     replicas=1, resources={"limits": {"memory": "96Mi"}, "requests": {"memory": "96Mi"}}

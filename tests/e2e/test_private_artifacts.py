@@ -1,5 +1,7 @@
 """A private artifact server: only new pods mount the Secret, and only into boot and agent."""
 
+import pytest
+
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_CONTAINER, SECRET_VOLUME
 from tests.cluster.images import artifacts, names
 from tests.e2e import manifests
@@ -7,6 +9,8 @@ from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 PORT = 8081
 # busybox' httpd asks for this login, for all its files.

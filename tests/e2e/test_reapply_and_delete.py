@@ -1,5 +1,7 @@
 """Applying an unchanged HotUpgrade writes nothing, and deleting one blocks nothing."""
 
+import pytest
+
 from hotupgrade_api.resource import PLURAL
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.audit import reads, writes
@@ -11,6 +13,7 @@ from tests.e2e.workload import Workload, response
 RECONCILES = 2  # additional ones, which must not write
 
 
+@pytest.mark.long
 def test_applying_the_same_spec_again_writes_nothing(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:

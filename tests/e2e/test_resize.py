@@ -16,6 +16,8 @@ from tests.e2e.namespace import AS_OPERATOR, Namespace
 from tests.e2e.pod import Pod
 from tests.e2e.workload import Workload, response
 
+pytestmark = pytest.mark.long
+
 AMOUNTS = {"cpu": "200m", "memory": "96Mi"}
 GUARANTEED: Object = {"requests": AMOUNTS, "limits": AMOUNTS}  # a resize must not change that
 OPTIONS = Options(replicas=1, resources=GUARANTEED, handoff={"resources": "Resize"})

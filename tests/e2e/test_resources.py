@@ -2,6 +2,8 @@
 
 from pathlib import Path
 
+import pytest
+
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.cgroups import hierarchies
 from tests.e2e.artifacts import Artifacts
@@ -10,6 +12,8 @@ from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.node import processes_of
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 RESOURCES = {"cpu": "100m", "memory": "64Mi"}
 AGENT_PROGRAM = "/usr/local/bin/hotupgrade-agent"

@@ -4,6 +4,8 @@ import json
 import uuid
 from dataclasses import replace
 
+import pytest
+
 from hotupgrade_api.revision import restart_of
 from tests.e2e import manifests
 from tests.e2e.cluster import TIMEOUT
@@ -101,6 +103,7 @@ def test_a_request_and_changed_objects_restart_the_same_pods(namespace):
     assert restart_of(stable) == namespace.status("web").restart.number
 
 
+@pytest.mark.long
 def test_helm_brings_an_image_a_checksum_and_a_value_and_takes_a_bad_one_back(
     namespace, images, tmp_path
 ):

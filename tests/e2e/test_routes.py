@@ -16,7 +16,11 @@ from tests.e2e.steps import PAUSE, near, weight
 from tests.e2e.workload import response
 
 Kind = type[IstioRouted] | type[GatewayRouted]
-EITHER = pytest.mark.parametrize("kind", [IstioRouted, GatewayRouted], ids=["istio", "gateway-api"])
+EITHER = pytest.mark.parametrize(
+    "kind",
+    [IstioRouted, pytest.param(GatewayRouted, marks=pytest.mark.long)],
+    ids=["istio", "gateway-api"],
+)
 
 
 @EITHER
@@ -50,6 +54,7 @@ def test_steps_set_the_weights_of_the_route_and_keep_changes_of_users(
     assert [pod.identity for pod in routed.workload.pods()] == [pod.identity for pod in before]
 
 
+@pytest.mark.long
 @EITHER
 @pytest.mark.parametrize("percent", [50, 100])
 def test_abort_sends_all_requests_to_the_old_version(
@@ -73,6 +78,7 @@ def test_abort_sends_all_requests_to_the_old_version(
     assert report.failed == 0, report
 
 
+@pytest.mark.long
 @EITHER
 def test_route_is_restored_if_the_hotupgrade_is_deleted_while_the_operator_restarts(
     kind: Kind, namespace: Namespace, artifacts: Artifacts, mesh: Mesh, cluster: Cluster
@@ -88,6 +94,7 @@ def test_route_is_restored_if_the_hotupgrade_is_deleted_while_the_operator_resta
     assert report.failed == 0, report
 
 
+@pytest.mark.long
 @EITHER
 def test_missing_rule_is_reported_with_the_existing_ones(
     kind: Kind, namespace: Namespace, artifacts: Artifacts, mesh: Mesh
@@ -99,6 +106,7 @@ def test_missing_rule_is_reported_with_the_existing_ones(
     assert routed.answer() == "v1"
 
 
+@pytest.mark.long
 def test_stable_service_always_has_endpoints(
     namespace: Namespace, artifacts: Artifacts, mesh: Mesh
 ) -> None:

@@ -46,6 +46,7 @@ def test_nginx_is_upgraded_and_a_broken_build_is_rolled_back(
     assert {agent_status(pod, certificate).mode for pod in after} == {"signal"}
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("how", ["previous version applied", "abort"])
 def test_within_the_rollback_window_the_old_process_serves_again(
     how: str, namespace: Namespace, artifacts: Artifacts, cluster: Cluster

@@ -51,6 +51,7 @@ def test_weights_are_measured_in_each_pod_and_promote_ends_each_pause(
     assert [pod.identity for pod in workload.pods()] == [pod.identity for pod in before]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("verb", ["abort", "undo"])
 def test_abort_and_undo_fail_no_request(
     verb: str, namespace: Namespace, artifacts: Artifacts
@@ -74,6 +75,7 @@ def test_abort_and_undo_fail_no_request(
         workload.until_ready("Upgraded")
 
 
+@pytest.mark.long
 def test_upgrade_continues_in_the_same_step_after_the_leader_is_killed(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:
@@ -99,6 +101,7 @@ def test_upgrade_continues_in_the_same_step_after_the_leader_is_killed(
     assert newest == [2, 2]
 
 
+@pytest.mark.long
 def test_deleting_the_hotupgrade_during_a_step_keeps_only_the_old_process(
     namespace: Namespace, artifacts: Artifacts, cluster: Cluster
 ) -> None:

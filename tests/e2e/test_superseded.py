@@ -1,11 +1,15 @@
 """A rolling update to another image supersedes a hot upgrade, until the user undoes it."""
 
+import pytest
+
 from tests.cluster.images import names
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import TIMEOUT
 from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 
 def superseded(namespace: Namespace, status: str) -> bool:

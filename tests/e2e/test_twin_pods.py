@@ -2,6 +2,8 @@
 
 import contextlib
 
+import pytest
+
 from hotupgrade_api.twin import twin_name
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
@@ -10,6 +12,8 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
 from tests.e2e.whole_image import WHOLE
 from tests.e2e.workload import response
+
+pytestmark = pytest.mark.long
 
 LIMITS = {"cpu": "500m", "memory": "64Mi"}
 RESOURCES: dict[str, Object] = {

@@ -1,5 +1,7 @@
 """The operator can only be uninstalled when no pod needs it, and can be installed again."""
 
+import pytest
+
 from tests.e2e import release
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster
@@ -7,6 +9,8 @@ from tests.e2e.load import Load
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
+
+pytestmark = pytest.mark.long
 
 
 def test_operator_can_be_uninstalled_when_unused_and_installed_again(

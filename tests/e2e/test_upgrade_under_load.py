@@ -20,7 +20,10 @@ NGINX_OLD, NGINX_NEW = versions.NGINX, other_version(versions.NGINX)
 
 @pytest.mark.parametrize(
     ("server", "artifact", "old", "new"),
-    [(GO, "v2", "v1", "v2"), (NGINX, "nginx", NGINX_OLD, NGINX_NEW)],
+    [
+        (GO, "v2", "v1", "v2"),
+        pytest.param(NGINX, "nginx", NGINX_OLD, NGINX_NEW, marks=pytest.mark.long),
+    ],
     ids=["go", "nginx"],
 )
 def test_every_pod_serves_the_new_version_and_no_request_failed(

@@ -35,10 +35,11 @@ def as_root(images):
     return images.push_image("whole-root", Image("web", (layer_of(layer),), (), user="0"))
 
 
-def test_ten_upgrades_and_three_bad_images_fail_no_request_and_leave_the_pod_ready(
-    namespace, images
+@pytest.mark.parametrize("upgrades", [3, pytest.param(len(RELEASES), marks=pytest.mark.long)])
+def test_upgrades_and_bad_images_fail_no_request_and_leave_the_pod_ready(
+    upgrades, namespace, images
 ):
-    versions = {name: ("v2", "v4")[int(name) % 2] for name in ("0", *RELEASES)}
+    versions = {name: ("v2", "v4")[int(name) % 2] for name in ("0", *RELEASES[:upgrades])}
     good = {name: release(images, name, version) for name, version in versions.items()}
     bad = {  # after which upgrade, and why
         0: (release(images, "down", "down"), "DOWN"),
@@ -47,7 +48,7 @@ def test_ten_upgrades_and_three_bad_images_fail_no_request_and_leave_the_pod_rea
     }
     pod = deployed(namespace, good["0"], user=None)
     load = Load(namespace, "web", kept=True)
-    for number, name in enumerate(RELEASES):
+    for number, name in enumerate(RELEASES[:upgrades]):
         set_image(namespace, good[name])
         until_upgraded(namespace)
         assert (response(pod), response(pod, "/env?RELEASE")) == (versions[name], name)
@@ -64,9 +65,10 @@ def test_ten_upgrades_and_three_bad_images_fail_no_request_and_leave_the_pod_rea
     assert report.failed == 0, report
     assert set(report.versions) == set(report.kept_versions) == {"v2", "v4"}
     restarts = [each["status"]["restartCount"] for each in containers(namespace).values()]
-    assert restarts == [len(RELEASES), len(RELEASES) + 2]
+    assert restarts == [upgrades, upgrades + 2]
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet"])
 def test_a_set_keeps_its_pod(kind, namespace, images):
     pod = deployed(namespace, release(images, "0", "v2"), kind)

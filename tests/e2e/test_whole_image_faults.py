@@ -2,6 +2,8 @@
 
 from functools import partial
 
+import pytest
+
 from tests.e2e.app_images import panicking_image
 from tests.e2e.commands import plugin
 from tests.e2e.followed_image import is_held
@@ -38,6 +40,7 @@ def has_image(namespace, container, image):
     return found.startswith(f"{image}@") or ":hotupgrade-" in found
 
 
+@pytest.mark.long
 def test_weights_analysis_and_a_warm_rollback_and_then_a_deleted_pod(namespace, images):
     first, second = release(images, "0", "v2"), release(images, "1", "v4")
     pod = deployed(namespace, first, spec=ANALYSIS, steps=STEPS)
@@ -66,6 +69,7 @@ def test_weights_analysis_and_a_warm_rollback_and_then_a_deleted_pod(namespace, 
     assert containers(namespace)["web"]["image"].startswith(f"{second}@")
 
 
+@pytest.mark.long
 def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     namespace, images, cluster
 ):
@@ -95,6 +99,7 @@ def test_operator_and_agent_are_killed_and_a_second_image_comes_in_the_middle(
     assert report.failed == 0, report
 
 
+@pytest.mark.long
 def test_new_configuration_comes_without_the_twin_and_stays_with_the_next_image(namespace, images):
     namespace.put("ConfigMap", "level", LEVEL="one")
     reads = {"envFrom": [{"configMapRef": {"name": "level"}}]}
@@ -121,6 +126,7 @@ def test_the_log_of_a_failed_version_is_that_of_the_twin(namespace, images):
     assert sorted(namespace.status("web").failure_log.lines) == ["no key", "reading the key"]
 
 
+@pytest.mark.long
 def test_a_pod_that_cannot_have_a_twin_is_rolled_and_preflight_says_why(namespace, images):
     hook = {"lifecycle": {"preStop": {"httpGet": {"path": "/", "port": "http"}}}}
     pod = deployed(namespace, release(images, "0", "v2"), app=hook)
