@@ -102,13 +102,19 @@ cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e t
 CLUSTERS := 3  # at the same time; each runs one test file after the other
 OPERATOR_ARCHIVE := $(CURDIR)/build/operator.tar
 IN_CLUSTER := $(BIN)/python -m tests.cluster run -- $(BIN)/python
+FETCH_PROGRAMS := $(BIN)/python -m tests.programs redis nginx
+# The argument selects tests by marker. A fetch fails if apt's lists are missing or out of date.
+define run-e2e
+mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
+$(FETCH_PROGRAMS) || { apt-get update -qq && $(FETCH_PROGRAMS); }
+CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
+  $(BIN)/pytest tests/e2e -m '$(1)' -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
+  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
+  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
+endef
+
 e2e: cluster-build  ## runs the tests on a real Kubernetes, which it builds once; needs root on Linux
-	mkdir -p build && $(BIN)/python -m tools.dockerfiles $(OPERATOR_ARCHIVE)
-	$(BIN)/python -m tests.programs redis nginx
-	CI=1 HOTUPGRADE_CLUSTER_EARLY=1 HOTUPGRADE_OPERATOR_ARCHIVE=$(OPERATOR_ARCHIVE) \
-	  $(BIN)/pytest tests/e2e -p no:rerunfailures --dist loadfile --no-loadscope-reorder \
-	  --tx '$(strip $(CLUSTERS))*popen//python=$(IN_CLUSTER)' \
-	  --tb=short --no-summary $(ARGS); code=$$?; $(BIN)/python -m tests.cluster clean; exit $$code
+	$(call run-e2e,not long)
 
 cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with KUBECONFIG
 	$(BIN)/python -m tests.cluster shell
@@ -125,6 +131,10 @@ test-long:  ## runs all long tests, also after a failure; takes hours, and needs
 
 test-variations: packages-test $(VENV)/stamp  ## runs the tests with the marker `long` that need no cluster
 	$(PYTEST) --numprocesses $(strip $(WORKERS)) -m long
+
+e2e-long: cluster-build  ## runs the tests with the marker `long` on a real Kubernetes; needs root on Linux
+	$(BIN)/python -m tools.go_tools helm3
+	$(call run-e2e,long)
 
 test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on Debian's kernels with cgroup v2, under qemu; ONLY=bookworm
 	$(BIN)/python -m tests.kernels $(ONLY) -- $(ARGS)

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.release import CHART, NAME, helm
+from tests.e2e.release import NAME, helm
+from tools.chart import CHART
 
 RELEASED = sorted((Path(__file__).parents[1] / "contract/released").iterdir())
 pytestmark = pytest.mark.parametrize("folder", RELEASED, ids=lambda folder: folder.name)
