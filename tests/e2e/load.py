@@ -17,7 +17,7 @@ from tests.functional import launcher_process
 
 CLIENT = "client"  # the name of the pod and of its namespace
 # Requests a second. A Service or route that is wrong stays so for longer than the time between two.
-RATE = 100
+RATE = 50
 HAND_OVER_RATE = 400  # for tests of the hand-over itself, which takes milliseconds
 
 

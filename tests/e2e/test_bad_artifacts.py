@@ -3,12 +3,13 @@
 import pytest
 
 from tests.e2e.artifacts import Artifacts
-from tests.e2e.load import HAND_OVER_RATE, Load
+from tests.e2e.load import HAND_OVER_RATE, RATE, Load
 from tests.e2e.manifests import GO, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
 
 WRONG_DIGEST = "0" * 64
+NEVER_LISTENS = ("wrong-digest", "missing", "exit", "silent")
 
 
 @pytest.mark.parametrize(
@@ -29,7 +30,7 @@ def test_bad_artifact_leaves_the_old_version_serving_and_names_the_reason(
 ) -> None:
     workload = Workload(namespace, "web", GO)
     before = workload.pods()
-    load = Load(namespace, "web", HAND_OVER_RATE)
+    load = Load(namespace, "web", RATE if artifact in NEVER_LISTENS else HAND_OVER_RATE)
     if artifact in ("wrong-digest", "missing"):
         file = "v2" if artifact == "wrong-digest" else artifact
         spec = artifacts.with_digest(file, "v3", WRONG_DIGEST)

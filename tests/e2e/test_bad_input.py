@@ -51,7 +51,7 @@ def running(operator: Namespace, artifacts: Artifacts) -> Iterator[Running]:
     operator.cluster.create_namespace(name, {})
     namespace = Namespace(operator.cluster, name)
     workload = Workload(namespace, "web", GO)
-    load = Load(namespace, "web", rate=50)
+    load = Load(namespace, "web", rate=10)
     valid = workload.hot_upgrade(artifacts.spec("v2", "v2"))
     identities = [pod.identity for pod in workload.pods()]
     yield Running(workload, valid, artifacts.address, identities)

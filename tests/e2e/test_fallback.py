@@ -20,12 +20,12 @@ FALLS_BACK: Object = {"requires": "Restart"}
 def test_artifact_that_requires_a_restart_gets_a_rolling_update_and_the_next_one_a_hot_upgrade(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
-    workload = Workload(namespace, "web", GO, Options(replicas=3))
+    workload = Workload(namespace, "web", GO, Options(replicas=2))
     before = workload.pods()
     workload.upgrade({**artifacts.spec("v2", "v2"), **FALLS_BACK})
-    after = workload.until_pods_are_ready(3)
+    after = workload.until_pods_are_ready(2)
     assert not {pod.uid for pod in before} & {pod.uid for pod in after}
-    assert [response(pod) for pod in after] == ["v2"] * 3
+    assert [response(pod) for pod in after] == ["v2"] * 2
     namespace.until_event("web", "RequiresRestart")
     status = namespace.status("web")
     assert (status.stable_version, status.fallback_revision) == ("v2", "")

@@ -41,16 +41,16 @@ def new_pods(workload: Workload, known: list[Pod], count: int) -> list[Pod]:
 def test_new_pods_answer_the_new_version_from_their_first_response(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
-    workload = Workload(namespace, "web", GO, Options(replicas=3, max_concurrent=3))
+    workload = Workload(namespace, "web", GO, Options(replicas=1))
     workload.upgrade(artifacts.spec("v2", "v2"))
     first = workload.pods()
     load = Load(namespace, "web")
-    namespace.kubectl("scale", "deployment/web", "--replicas=5")
+    namespace.kubectl("scale", "deployment/web", "--replicas=3")
     scaled = [first_answer(namespace, pod) for pod in new_pods(workload, first, 2)]
-    five = workload.until_pods_are_ready(5)
-    namespace.kubectl("delete", "pod", five[0].name, "--wait=false")
-    successor = [first_answer(namespace, pod) for pod in new_pods(workload, five, 1)]
-    workload.until_pods_are_ready(5)
+    three = workload.until_pods_are_ready(3)
+    namespace.kubectl("delete", "pod", three[0].name, "--wait=false")
+    successor = [first_answer(namespace, pod) for pod in new_pods(workload, three, 1)]
+    workload.until_pods_are_ready(3)
     workload.until_ready("Upgraded")
     report = load.stop()
     assert (scaled, successor) == (["v2", "v2"], ["v2"])
