@@ -48,7 +48,10 @@ def main(names):
         _queue(Path(folder, "queue.log")),
         ThreadPoolExecutor(AT_ONCE) as pool,
     ):
-        results = list(pool.map(lambda program: _try(program, cluster, images), chosen))
+        # The failed requests of a single pod measure a time, so it has the machine to itself.
+        results = [_try(program, cluster, images) for program in chosen if program.data]
+        others = [program for program in chosen if not program.data]
+        results += pool.map(lambda program: _try(program, cluster, images), others)
     print(f"written to {write_report('programs', HEAD + ''.join(rows for rows, _ in results))}")
     right = sum(not found for _, found in results)
     print(f"{right} of {len(results)} programs ended as they must")
