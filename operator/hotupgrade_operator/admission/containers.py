@@ -48,11 +48,7 @@ Secrets = Mapping[str, str]  # names of Secrets, by volume
 
 
 def boot_and_agent(
-    spec: Object,
-    app: Object,
-    injection: Injection,
-    health: HealthDefault,
-    allocation: Allocation,
+    spec: Object, app: Object, injection: Injection, health: HealthDefault, allocation: Allocation
 ) -> list[Object]:
     """spec: of the pod, without boot and agent. app: its container."""
     common = _common(spec, injection, allocation)

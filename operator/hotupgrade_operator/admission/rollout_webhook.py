@@ -5,10 +5,7 @@ import logging
 import msgspec
 from aiohttp import web
 
-from hotupgrade_api.resource import (
-    LABEL_NAME,
-    HotUpgradeSpec,
-)
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_operator.admission.admission_review import (
     Name,

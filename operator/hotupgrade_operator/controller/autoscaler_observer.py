@@ -27,7 +27,7 @@ class AutoscalerObserver:
     async def observe(self, seen: Observation) -> AutoscalerView:
         """Makes no request if none is to be held.
         Raises no error of the API server: the upgrade goes on without them."""
-        key, now = (seen.namespace, seen.name), asyncio.get_running_loop().time()
+        key, now = seen.key, asyncio.get_running_loop().time()
         specs = (seen.spec, accepted_spec(seen.status))  # either may be in force
         must_hold = any(each and each.autoscaling.mode is AutoscalingMode.HOLD for each in specs)
         held = bool(self._autoscalers.held.names_of(*key))

@@ -76,7 +76,7 @@ class Executor:
         the next observation, and so a rollback, does not wait for them. Raises nothing: an action
         that failed is planned again from the next observation.
         """
-        self._orphans.forget(wanted.seen.namespace, wanted.seen.name)
+        self._orphans.forget(*wanted.seen.key)
         published = {each.pod.uid for each in actions if isinstance(each, PublishRevision)}
         self._give_up_labels({pod.uid for pod in wanted.pods} - published)
         by_pod: dict[str, list[PodAction]] = {}
@@ -134,7 +134,7 @@ class Executor:
     async def _write_label(self, pod_uid: str, wanted: Wanted, address: str) -> None:
         while True:
             async with self._label_limit:
-                reconciled = self._reconciled.get((wanted.seen.namespace, wanted.seen.name))
+                reconciled = self._reconciled.get(wanted.seen.key)
                 if reconciled is None or reconciled.is_set():
                     if action := self._revisions.get(pod_uid):
                         await self._pod_actions.execute(action, wanted, address)

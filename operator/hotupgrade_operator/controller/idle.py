@@ -53,7 +53,7 @@ class IdleTracker:
 
     def record(self, wanted: Wanted, plan: Plan) -> None:
         """Call it after a full reconcile that found nothing to do."""
-        key, now = (wanted.seen.namespace, wanted.seen.name), asyncio.get_running_loop().time()
+        key, now = wanted.seen.key, asyncio.get_running_loop().time()
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
         seconds = full_reconcile_seconds(wanted, plan, len(self._idle))
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)

@@ -62,8 +62,7 @@ class ImageInspector:
                 around = await self._surroundings(wanted, self._settings)
                 log.info(
                     "audit: %s/%s: inspect image %s",
-                    wanted.seen.namespace,
-                    wanted.seen.name,
+                    *wanted.seen.key,
                     asked.ref,
                 )
                 pod = inspection_pod(wanted, asked, program, around)
@@ -72,8 +71,7 @@ class ImageInspector:
             except ApiError as error:
                 log.warning(
                     "%s/%s: cannot inspect an image: %s",
-                    wanted.seen.namespace,
-                    wanted.seen.name,
+                    *wanted.seen.key,
                     error,
                 )
                 _, since = self._errors.get(key) or ("", time.monotonic())

@@ -105,7 +105,7 @@ class Observer:
 
     async def observe_agents(self, seen: Observation) -> Observation:
         """The same observation with the agents' new status. Does not call the API server."""
-        key = (seen.namespace, seen.name)
+        key = seen.key
         self._observe_pods(key, seen.spec.workload_ref, seen.workload)
         pods = await self._pod_observers[key].with_agents()
         return replace(seen, pods=pods, trust=self._trust_digest())

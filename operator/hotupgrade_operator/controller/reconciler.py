@@ -130,24 +130,17 @@ class Reconciler:
         return agents.watch(responding, reports_fetch=acts_on_fetches(wanted))
 
     async def _write(
-        self,
-        seen: Observation,
-        plan: Plan,
-        status: HotUpgradeStatus,
-        version: str,
-        now: datetime,
+        self, seen: Observation, plan: Plan, status: HotUpgradeStatus, version: str, now: datetime
     ) -> None:
         """Events come first: if the operator is killed in between, the next one writes the same
         ones, which have the same names. The status comes before the actions: a kill must not lose a
         rejection."""
         await self._reporter.record_events(seen, plan, status, now)
-        key = (seen.namespace, seen.name)
+        key = seen.key
         await self._cluster.hot_upgrades.write_status(key, version, status)
 
 
 def _update_metrics(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> None:
     if plan.rejection is not None:
         metrics.REJECTIONS.labels(plan.rejection.reason).inc()
-    metrics.HOT_UPGRADES.put(
-        wanted.seen.namespace, wanted.seen.name, hot_upgrade_metrics(wanted, plan, status)
-    )
+    metrics.HOT_UPGRADES.put(*wanted.seen.key, hot_upgrade_metrics(wanted, plan, status))

@@ -43,11 +43,11 @@ class WorkloadActions:
 
     async def execute(self, action: WorkloadAction, wanted: Wanted) -> None:
         """Raises nothing: a failure is logged and counted."""
-        ref = wanted.spec.workload_ref
-        workload = f"{ref.kind} {wanted.seen.namespace}/{ref.name}"
+        seen, ref = wanted.seen, wanted.spec.workload_ref
+        workload = f"{ref.kind} {seen.namespace}/{ref.name}"
         match action:
             case StartRollingUpdate():
-                token = f"{wanted.seen.namespace}/{action.token}"
+                token = f"{seen.namespace}/{action.token}"
                 log.info("audit: %s: roll %s %s", token, ref.kind, ref.name)
                 with _counted(action, f"cannot start a rolling update of {workload}"):
                     await self._start_rolling_update(action, wanted)
@@ -58,40 +58,32 @@ class WorkloadActions:
             case ReportHold():
                 held = self._cluster.held_rollouts[ref.kind]
                 with _counted(action, f"cannot write the state of the held rollout of {workload}"):
-                    await held.report(wanted.seen.namespace, ref.name, action.image, action.hold)
+                    await held.report(seen.namespace, ref.name, action.image, action.hold)
             case MoveTraffic():
-                route = (
-                    f"{action.patch.resource.plural} {wanted.seen.namespace}/{action.patch.name}"
-                )
+                route = f"{action.patch.resource.plural} {seen.namespace}/{action.patch.name}"
                 with _counted(action, f"cannot patch {route}"):
-                    await self._routes.apply(wanted.seen.namespace, action.patch)
+                    await self._routes.apply(seen.namespace, action.patch)
             case _:
-                await self._patch_autoscaler(action, wanted.seen)
+                await self._patch_autoscaler(action, seen)
         if isinstance(action, StartRollingUpdate | ReleaseWorkload | ReportHold):
-            self._cluster.workloads.forget(wanted.seen.namespace, ref)
+            self._cluster.workloads.forget(seen.namespace, ref)
 
     async def _start_rolling_update(self, action: StartRollingUpdate, wanted: Wanted) -> None:
-        ref = wanted.spec.workload_ref
-        if wanted.seen.workload.held:
+        seen, ref = wanted.seen, wanted.spec.workload_ref
+        if seen.workload.held:
             held = self._cluster.held_rollouts[ref.kind]
-            await held.release(
-                wanted.seen.namespace, ref.name, action.token, wanted.seen.workload.generation
-            )
+            await held.release(seen.namespace, ref.name, action.token, seen.workload.generation)
         else:
-            await self._cluster.start_rolling_update(wanted.seen.namespace, ref, action.token)
+            await self._cluster.start_rolling_update(seen.namespace, ref, action.token)
 
     async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
-        ref = wanted.spec.workload_ref
+        seen, ref = wanted.seen, wanted.spec.workload_ref
         held = self._cluster.held_rollouts[ref.kind]
         if action.upgraded and await self._label_pods(wanted):
-            image, settings = wanted.held_image, wanted.seen.workload.hold.new_settings
-            await held.release_upgraded(
-                wanted.seen.namespace, ref.name, wanted.app.name, image, settings
-            )
+            image, settings = wanted.held_image, seen.workload.hold.new_settings
+            await held.release_upgraded(seen.namespace, ref.name, wanted.app.name, image, settings)
         else:
-            await held.release(
-                wanted.seen.namespace, ref.name, generation=wanted.seen.workload.generation
-            )
+            await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
 
     async def _label_pods(self, wanted: Wanted) -> bool:
         """Gives them the version labels of the template. Returns False if that is not allowed: then
@@ -112,16 +104,14 @@ class WorkloadActions:
         except ApiError as error:
             if not error.refused:
                 raise
-            log.warning(
-                "%s/%s: cannot label the pods: %s", wanted.seen.namespace, wanted.seen.name, error
-            )
+            log.warning("%s/%s: cannot label the pods: %s", *wanted.seen.key, error)
             return False
         return True
 
     async def _patch_autoscaler(self, action: AutoscalerAction, seen: Observation) -> None:
         autoscaler, holds = action.autoscaler, isinstance(action, HoldAutoscaler)
         what = f"{'hold' if holds else 'release'} {name_of(autoscaler)}"
-        log.info("audit: %s/%s: %s", seen.namespace, seen.name, what)
+        log.info("audit: %s/%s: %s", *seen.key, what)
         body = action.patch if isinstance(action, ReleaseAutoscaler) else autoscaler.hold(seen.name)
         with _counted(action, f"{seen.namespace}/{seen.name}: cannot {what}"):
             await self._cluster.autoscalers.patch(seen.namespace, autoscaler, body)

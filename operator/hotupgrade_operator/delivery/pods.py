@@ -7,11 +7,7 @@ from hotupgrade_operator.kube.image_container import NO_PERMISSION, reader_name
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.image_source import image_source
 from hotupgrade_operator.model.observation import PodObservation
-from hotupgrade_operator.model.standing import (
-    failed_hand_over,
-    fetch_failed,
-    found_other_libraries,
-)
+from hotupgrade_operator.model.standing import failed_hand_over, fetch_failed, found_other_libraries
 from hotupgrade_operator.model.wanted import AssessedPod
 
 MAY_NOT_ADD = "the operator may not add a container to running pods"

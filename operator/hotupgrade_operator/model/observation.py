@@ -8,11 +8,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from hotupgrade_api.agent_messages import (
-    AgentStatus,
-    PodState,
-    Progress,
-)
+from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
 from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.image_status import ImageConfig
@@ -27,6 +23,7 @@ from hotupgrade_operator.kube import managed_fields
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.inspection import InspectionPod
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.kube.twin_pod import TwinPod
 from hotupgrade_operator.kube.workload import Workload
@@ -170,3 +167,7 @@ class Observation:
     autoscalers: AutoscalerView = NO_AUTOSCALERS
     trust: str = ""  # digest of the CA bundle for the agents; empty: do not send it
     authors: managed_fields.Authors = managed_fields.UNKNOWN
+
+    @property
+    def key(self) -> ObjectKey:
+        return self.namespace, self.name

@@ -6,10 +6,7 @@ from itertools import combinations
 import msgspec
 
 from hotupgrade_api.image_copy import AppContainer
-from hotupgrade_api.resource import (
-    ArtifactRequires,
-    HotUpgradeSpec,
-)
+from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.image_source import with_digest

@@ -8,10 +8,7 @@ from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.image_source import (
-    follows_workload,
-    with_digest,
-)
+from hotupgrade_operator.model.image_source import follows_workload, with_digest
 from hotupgrade_operator.model.observation import Observation
 
 STABLE = "Stable"  # HistoryEntry.result

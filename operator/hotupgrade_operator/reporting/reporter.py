@@ -79,14 +79,14 @@ class Reporter:
         """Call it before the status is written."""
         found = events(seen, status, plan)
         for event in found:
-            words = (seen.namespace, seen.name, event.reason, event.message)
+            words = (*seen.key, event.reason, event.message)
             log.info("%s/%s: %s: %s", *words, extra={"fields": {"reason": event.reason}})
-        record = partial(self._events.record, seen.namespace, seen.name, seen.uid)
+        record = partial(self._events.record, *seen.key, seen.uid)
         await asyncio.gather(*(record(event, now) for event in found))
 
     def written(self, wanted: Wanted, status: HotUpgradeStatus) -> None:
         """Call it with the status that the API server has now."""
-        key, work = (wanted.seen.namespace, wanted.seen.name), self._work_of(wanted.seen)
+        key, work = wanted.seen.key, self._work_of(wanted.seen)
         if key in self._work and self._work[key] is not work:
             self.forget(key)  # it was created again
         for each in outbox.happened(wanted.seen.status, status):
@@ -124,7 +124,7 @@ class Reporter:
             self._tracer.close()
 
     def _work_of(self, seen: Observation) -> _Work:
-        work = self._work.get((seen.namespace, seen.name))
+        work = self._work.get(seen.key)
         return work if work is not None and work.uid == seen.uid else _Work(seen.uid)
 
     def _start(
@@ -159,9 +159,7 @@ class Reporter:
         if record is None or message.event not in set(UpgradeEvent):
             return None
         event = UpgradeEvent(message.event)
-        notice = Notice(
-            wanted.seen.namespace, wanted.seen.name, event, record, message.time, message.text
-        )
+        notice = Notice(*wanted.seen.key, event, record, message.time, message.text)
         receiver = next(x for x in wanted.spec.notifications if x.secret_ref.name == message.secret)
         return partial(self._notifier.send, receiver, message.id, notice)
 

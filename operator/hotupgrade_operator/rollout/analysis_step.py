@@ -31,10 +31,7 @@ MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable o
 
 
 def record(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> HotUpgradeStatus:
     """The analysis starts when the first pod serves the new revision, or with a gate."""
     if wanted.refusal is not None or status.going_back or not _has_begun(status, wanted):
@@ -78,11 +75,7 @@ def result(status: HotUpgradeStatus, wanted: Wanted) -> metric_status.Result:
 
 
 def due(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    target: Target,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
 ) -> tuple[MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
     analysis = wanted.spec.analysis
@@ -108,8 +101,7 @@ def measured(
         if standing in (Standing.WAITING, Standing.RUNNING) or 0 < weight < 100:
             old.append(WebhookPod(name=pod.name, ip=pod.ip, weight=100 - weight))
     return Upgrade(
-        seen.namespace,
-        seen.name,
+        *seen.key,
         seen.uid,
         WebhookVersion(revision=target.revision, version=target.version, pods=new),
         WebhookVersion(revision=status.stable_revision, version=status.stable_version, pods=old),

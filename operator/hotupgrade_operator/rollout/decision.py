@@ -20,7 +20,7 @@ class Goal(Enum):
 
     REFUSE = "refuse"  # the spec is refused: every pod keeps its revision
     UPGRADE = "upgrade"  # every pod to the wanted revision
-    ROLL_BACK = "roll back"  # every pod to the stable revision: the desired one was rejected
+    ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted one was rejected
     WAIT = "wait"  # the upgrade is paused, or a rollout of another image comes first
 
 
@@ -33,10 +33,7 @@ class Decision:
 
 
 def decide(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> Decision:
     """standings: of the pods on their way to the wanted revision."""
     rejection = None

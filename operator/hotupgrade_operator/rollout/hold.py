@@ -63,7 +63,7 @@ def _event(
             if process_change(wanted.image_facts, wanted.followed_image, wanted.image):
                 return HoldEvent.MUST_ROLL
             return HoldEvent.NO_CHANGE if _old_pod_starts(wanted, now) else HoldEvent.DELIVERED
-    overdue = is_overdue(wanted, state.status, wanted.seen.generation, state.standings, now)
+    overdue = is_overdue(wanted, state.status, state.standings, now)
     is_stuck = wanted.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
     return HoldEvent.STUCK if is_stuck else HoldEvent.PROGRESS
 

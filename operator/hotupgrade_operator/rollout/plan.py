@@ -99,7 +99,7 @@ def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: da
     if state.is_rolling_update and fallback and fallback.token != status.rolled_token:
         return False
     rollback = decision.goal is Goal.ROLL_BACK
-    return is_overdue(wanted, status, wanted.generation, state.standings, now, rollback)
+    return is_overdue(wanted, status, state.standings, now, rollback)
 
 
 def _due_queries(

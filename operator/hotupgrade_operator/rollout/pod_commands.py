@@ -28,11 +28,7 @@ STARTED = (Standing.RUNNING, Standing.HELD, Standing.BOOTED, Standing.DONE)
 
 
 def upgrade(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    target: Target,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit."""

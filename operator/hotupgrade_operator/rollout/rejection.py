@@ -33,10 +33,7 @@ class Rejection:
 
 
 def find_rejection(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
 ) -> Rejection | None:
     """The first failed pod, then the analysis, then the deadline."""
     revision = wanted.target.revision
@@ -64,7 +61,7 @@ def find_rejection(
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
     stuck = _ends_at_deadline(wanted, status, standings)
-    if stuck and is_overdue(wanted, status, wanted.generation, standings, now):
+    if stuck and is_overdue(wanted, status, standings, now):
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
@@ -73,15 +70,13 @@ def find_rejection(
 def is_overdue(
     wanted: Wanted,
     status: HotUpgradeStatus,
-    generation: int,
     standings: Standings,
     now: datetime,
     rollback: bool = False,
 ) -> bool:
-    """generation: of the spec in force. A pause, an analysis, the rollback window and a probation
-    take their time, but not during a rollback."""
+    """A pause, an analysis, the window and a probation take their time, but not in a rollback."""
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
-    if updated(standings) != status.updated_pods or generation != status.accepted_generation:
+    if updated(standings) != status.updated_pods or wanted.generation != status.accepted_generation:
         return False
     index, steps = status.current_step_index, wanted.spec.strategy.steps
     waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)

@@ -65,11 +65,7 @@ def begin(
 
 
 def advance(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    target: Target,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
 ) -> HotUpgradeStatus:
     """Goes past every step that is done. After the last one the rollback window starts."""
     steps = wanted.spec.strategy.steps
@@ -150,11 +146,7 @@ def _is_reached(
 
 
 def _with_window(
-    wanted: Wanted,
-    status: HotUpgradeStatus,
-    stage: Stage,
-    standings: Standings,
-    now: datetime,
+    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings, now: datetime
 ) -> HotUpgradeStatus:
     """The window starts when every pod serves the revision, and again if no pod serves it."""
     serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)

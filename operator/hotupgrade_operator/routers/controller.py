@@ -46,7 +46,7 @@ class RouteController:
 
     async def observe(self, seen: Observation) -> TrafficView:
         routing = seen.spec.traffic_routing
-        key, now = (seen.namespace, seen.name), asyncio.get_running_loop().time()
+        key, now = seen.key, asyncio.get_running_loop().time()
         if routing is None and key in self._without_routes:
             return NO_TRAFFIC
         self._without_routes.discard(key)

@@ -22,12 +22,7 @@ from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.completion import is_scaled_to_zero, stall
-from hotupgrade_operator.status.pod_problems import (
-    first_of,
-    other_image,
-    problem_of,
-    with_standing,
-)
+from hotupgrade_operator.status.pod_problems import first_of, other_image, problem_of, with_standing
 from hotupgrade_operator.status.preflight import most_serious
 from hotupgrade_operator.status.ready import (
     progress_text,
