@@ -64,7 +64,10 @@ def objects(*values: str, release: str = "hotupgrade") -> list[Object]:
 
 @cache
 def _objects(values: tuple[str, ...], release: str) -> list[Object]:
-    rendered = render(*values, release=release)
+    return parsed(render(*values, release=release))
+
+
+def parsed(rendered: str) -> list[Object]:
     return [found for found in yaml.load_all(rendered, yaml.CSafeLoader) if found]
 
 

@@ -4,12 +4,11 @@ import subprocess
 from pathlib import Path
 
 import pytest
-import yaml
 
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_operator.settings import MOST_CA_BYTES, PREFIX, Settings, SettingsError
 from tests.contract.rendered_chart import environment
-from tools.chart import render
+from tools.chart import parsed, render
 
 pytestmark = pytest.mark.needs("Helm")
 KEY, _BEGIN, _REST = make_pem("one").decode().partition("-----BEGIN CERTIFICATE")
@@ -43,7 +42,7 @@ def from_chart(name: str, value: str, folder: Path) -> dict[str, str]:
     text = render(
         "crds.enabled=false", options=[f"--set-file=agent.artifacts.{name}={folder / name}"]
     )
-    found = environment([each for each in yaml.safe_load_all(text) if each])
+    found = environment(parsed(text))
     return {PREFIX + key: each for key, each in found.items() if each is not None}
 
 

@@ -11,7 +11,7 @@ import yaml
 
 from hotupgrade_operator.limits.agent_resources import DEFAULT
 from tools import chart_defaults
-from tools.chart import CHART, render
+from tools.chart import CHART, parsed, render
 
 pytestmark = pytest.mark.needs("Helm")
 SCHEMA = json.loads((CHART / "values.schema.json").read_text())
@@ -129,7 +129,7 @@ def test_invalid_value_is_refused_with_a_valid_one(values: str, right: str) -> N
     ],
 )
 def test_unusual_valid_values_are_accepted(values: str) -> None:
-    assert list(yaml.safe_load_all(render(values)))
+    assert parsed(render(values))
 
 
 def test_a_registry_must_be_named() -> None:

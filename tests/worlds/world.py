@@ -61,8 +61,11 @@ class World(SimulatedAgents, SimulatedWorkload):
 
     def settle(self) -> None:
         for _ in range(50):
-            self.reconcile()
+            before = self.seen, self.now
+            made = self.reconcile()
             self.finish()
+            if not made.actions and (self.seen, self.now) == before:
+                break
         self.reconcile()
 
     def write(self, after: HotUpgradeStatus) -> None:

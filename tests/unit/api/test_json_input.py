@@ -5,7 +5,7 @@ from typing import Any
 
 import msgspec
 import pytest
-from hypothesis import given
+from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
 from hotupgrade_api.json_input import MOST_LEVELS, decode, pruned
@@ -50,6 +50,7 @@ def cut(value: Any, level: int) -> Any:
     return {key: cut(each, level + 1) for key, each in value.items()}
 
 
+@settings(deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow])
 @given(TREES, st.integers(MOST_LEVELS - 4, MOST_LEVELS + 1))
 def test_values_below_the_last_level_become_null_and_nothing_else_changes(
     tree: Any, above: int

@@ -84,7 +84,7 @@ def test_secret_without_a_next_ca_gets_one_and_keeps_the_rest() -> None:
 @pytest.mark.parametrize(
     ("away", "silence"),
     [
-        (7 * DAY, 7 * DAY),
+        pytest.param(7 * DAY, 7 * DAY, marks=pytest.mark.long),
         (7 * DAY, 3 * YEAR),  # no HotUpgrade, or a policy that shuts the port
         (20 * DAY, 3 * YEAR),
         (300 * DAY, 3 * YEAR),

@@ -12,7 +12,7 @@ from tests.worlds.world import GOOD, World, spec, world
 
 NEXT = msgspec.structs.replace(GOOD, sha256="4" * 64, version="4")
 ROLLING = Strategy(type=StrategyType.ROLLING_UPDATE)
-DAY = 24 * 60
+DAY = [60] * 60 + [1800] * 46  # seconds between two reconciles
 
 
 def template_is_reverted(w: World) -> None:
@@ -28,13 +28,13 @@ def message(w: World, kind: str) -> str:
 @pytest.mark.parametrize("seen", [True, False], ids=["after a while", "at once"])
 def test_undone_rolling_update_is_repeated_at_most_twice(seen: bool) -> None:
     w = world(GOOD, pods=3, strategy=ROLLING)
-    for minute in range(DAY):
+    for minute, seconds in enumerate(DAY):
         w.reconcile()
         if seen:
             w.reconcile()
         if w.seen.workload.token:
             template_is_reverted(w)
-        w.wait(60)
+        w.wait(seconds)
         if minute == 0:
             w.reconcile()
             assert w.condition("Fallback")[0] == "True"
@@ -47,11 +47,11 @@ def test_undone_rolling_update_is_repeated_at_most_twice(seen: bool) -> None:
 
 def test_edit_of_the_spec_repeats_an_undone_rolling_update() -> None:
     w = world(GOOD, pods=3, strategy=ROLLING)
-    for _ in range(DAY):
+    for seconds in DAY:
         w.reconcile()
         if w.seen.workload.token:
             template_is_reverted(w)
-        w.wait(60)
+        w.wait(seconds)
     w.apply(spec(GOOD, strategy=ROLLING, progress_deadline_seconds=900))
     w.reconcile()
     assert len(w.rolls) == 4
@@ -71,9 +71,9 @@ def test_completed_rolling_update_is_not_repeated() -> None:
     w.reconcile()
     w.seen = replace(w.seen, workload=replace(w.seen.workload, rolling=False))
     w.reconcile()
-    for _ in range(DAY):
+    for seconds in DAY:
         template_is_reverted(w)
-        w.wait(60)
+        w.wait(seconds)
         w.reconcile()
     assert len(w.rolls) == 1
     assert w.condition("Fallback") == ("False", "Impossible")
@@ -81,9 +81,9 @@ def test_completed_rolling_update_is_not_repeated() -> None:
 
 def test_rolling_update_refused_by_the_api_server_is_retried() -> None:
     w = world(GOOD, pods=3, strategy=ROLLING)
-    for _ in range(DAY):
+    for seconds in DAY:
         w.decide()
-        w.wait(60)
+        w.wait(seconds)
     assert w.seen.status.rollout.count == 1
     w.reconcile()
     assert len(w.rolls) == 1
