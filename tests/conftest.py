@@ -4,6 +4,7 @@ import gc
 import os
 import signal
 from collections.abc import Generator
+from fnmatch import fnmatchcase
 
 import pytest
 
@@ -41,6 +42,12 @@ def pytest_collection() -> Generator[None, object, object]:
     finally:
         gc.freeze()
         gc.enable()
+
+
+def pytest_itemcollected(item: pytest.Function) -> None:
+    for marker in item.iter_markers("long_cases"):
+        if any(fnmatchcase(item.callspec.id, pattern) for pattern in marker.args):
+            item.add_marker("long")
 
 
 def pytest_sessionfinish(session: pytest.Session) -> None:

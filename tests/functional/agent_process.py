@@ -46,6 +46,8 @@ class Pod:
     launcher_options: tuple[str, ...] = ()
     launcher_env: dict[str, str] = field(default_factory=dict)
     processes: list[subprocess.Popen[bytes]] = field(default_factory=list)
+    # By the operator's certificate. Tests poll, and to make one for each request is slow.
+    _openers: dict[bytes, urllib.request.OpenerDirector] = field(default_factory=dict, init=False)
 
     def __enter__(self) -> Self:
         self.store = self.directory / "store"
@@ -127,8 +129,11 @@ class Pod:
         data = None if body is None else json.dumps(body).encode()
         url = f"https://127.0.0.1:{self.port}{path}"
         request = urllib.request.Request(url, data=data, method=method)
+        if (pem := self.operator_pem.read_bytes()) not in self._openers:
+            https = urllib.request.HTTPSHandler(context=self.as_operator())
+            self._openers[pem] = urllib.request.build_opener(https)
         try:
-            with urllib.request.urlopen(request, context=self.as_operator(), timeout=30) as answer:
+            with self._openers[pem].open(request, timeout=30) as answer:
                 return answer.status, json.loads(answer.read() or "null")
         except urllib.error.HTTPError as error:
             text = error.read()

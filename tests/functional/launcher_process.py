@@ -47,7 +47,8 @@ def go_build(
     digest = hashlib.sha256(repr((race, system, sorted(variables.items()))).encode())
     for part in {folder: None, ROOT / (uses or source): None}:
         for file in sorted([*part.rglob("*.go"), *part.rglob("*.s"), *part.glob("go.*")]):
-            digest.update(str(file.relative_to(part)).encode() + b"\0" + file.read_bytes())
+            if not file.name.endswith("_test.go"):
+                digest.update(str(file.relative_to(part)).encode() + b"\0" + file.read_bytes())
     target = CACHE / f"{name}-{digest.hexdigest()[:16]}{'.exe' * (system == 'windows')}"
     if target.exists():
         return target

@@ -92,6 +92,7 @@ def test_demo_that_cannot_go_on_says_why_and_where_its_logs_are(
 
 
 @pytest.mark.parametrize("by", [signal.SIGINT, signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.long_cases("15", "1")
 def test_demo_that_is_interrupted_leaves_nothing(folder: Path, by: signal.Signals) -> None:
     with subprocess.Popen(
         COMMAND, env={**os.environ, "TMPDIR": str(folder)}, stdout=subprocess.PIPE, text=True

@@ -86,6 +86,13 @@ def test_no_request_is_answered_by_two_versions(
 
 @pytest.mark.parametrize("behaviour", ["calls_a_port", "calls_a_path", "calls_its_own_port"])
 @pytest.mark.parametrize("under", [[], UNTRACED, FILTERED])  # the last two as in containers
+@pytest.mark.long_cases(
+    "under1-calls_a_port",
+    "under1-calls_its*",
+    "under2-calls_a_*",
+    "under0-calls_a_path",
+    "under0-calls_its*",
+)
 def test_probe_fails_when_a_server_that_the_new_version_calls_is_broken(
     under: Sequence[str], behaviour: str, behind: Path, tmp_path: Path
 ) -> None:

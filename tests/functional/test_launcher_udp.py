@@ -43,6 +43,7 @@ def sockets(launcher: LauncherProcess) -> list[dict[str, Any]]:
 
 @pytest.mark.parametrize("under", [[], NO_RIGHTS], ids=["flows", "sources"])
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.long_cases("go-sources", "asyncio-flows")
 def test_upgrades_and_rollbacks_lose_no_datagram(
     kind: str, under: list[str], tmp_path: Path
 ) -> None:

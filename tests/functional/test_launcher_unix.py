@@ -62,6 +62,7 @@ def sockets(launcher: LauncherProcess) -> list[dict[str, Any]]:
 
 
 @pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.long_cases("node", "asyncio")
 def test_upgrades_and_rollbacks_refuse_no_unix_connection(kind: str, tmp_path: Path) -> None:
     server, path = KINDS[kind], tmp_path / "app.sock"
     options = ["--rollback-window", "50ms", "--lame-duck", server.lame_duck]

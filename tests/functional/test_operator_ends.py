@@ -84,6 +84,7 @@ def peak_mebibytes(process: asyncio.subprocess.Process) -> int:
 
 
 @pytest.mark.parametrize("said", [b"", b"\x16\x03\x01"], ids=["nothing", "half a greeting"])
+@pytest.mark.long_cases("nothing")
 async def test_strangers_who_open_connections_cost_the_operator_little(
     said: bytes, tmp_path: Path
 ) -> None:

@@ -5,6 +5,8 @@ import json
 import random
 from pathlib import Path
 
+import pytest
+
 from hotupgrade_demo import build
 from hotupgrade_demo.load import request
 from hotupgrade_demo.manifests import hot_upgrade
@@ -12,7 +14,6 @@ from hotupgrade_demo.scenario import Scenario
 from tests.functional.launcher_process import launcher_binary
 from tests.functional.program_behind_url import quiet
 
-KILLS = 10
 SEED = 20260101
 
 
@@ -28,7 +29,8 @@ async def generations(scenario: Scenario) -> list[int]:
     return counts
 
 
-async def test_operator_killed_ten_times_upgrades_every_pod_exactly_once(tmp_path: Path) -> None:
+@pytest.mark.parametrize("kills", [4, pytest.param(10, marks=pytest.mark.long)])
+async def test_killed_operator_upgrades_every_pod_exactly_once(kills: int, tmp_path: Path) -> None:
     chance = random.Random(SEED)
     scenario = Scenario(tmp_path, build.launcher())
     try:
@@ -38,7 +40,7 @@ async def test_operator_killed_ten_times_upgrades_every_pod_exactly_once(tmp_pat
         await scenario.until("the HotUpgrade is ready", lambda: scenario.ready("True"))
         scenario.images.build("web:v2")
         await scenario.set_image("web:v2")
-        for _ in range(KILLS):
+        for _ in range(kills):
             await asyncio.sleep(chance.uniform(0, 2.5))  # any moment of its start and its work
             await scenario.kill_operator()
             await scenario.start_operator()

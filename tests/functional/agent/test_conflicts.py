@@ -49,6 +49,7 @@ def upgraded(tmp_path, old, new, **handoff):
 @pytest.mark.parametrize(
     "code", [FLOCK, SQLITE, f"os.chdir(folder); {WRITES_PID}"], ids=["flock", "SQLite", "pid file"]
 )
+@pytest.mark.long_cases("flock")
 def test_lock_in_a_volume_allows_no_second_process(tmp_path, code):
     progress, processes = upgraded(tmp_path, code, code)
     assert (progress.get("reason"), processes) == ("NotHotCapable", 1)

@@ -46,6 +46,7 @@ def damage(pod: Pod, name: str, how: Callable[[bytes], bytes]) -> None:
 
 
 @pytest.mark.parametrize("how", DAMAGES)
+@pytest.mark.long_cases("empty", "zeros", "no text", "nested")
 def test_journal_that_cannot_be_read_ends_no_agent(how: str, pod: Pod, port: int) -> None:
     """What was under way goes back, and can be brought again."""
     v2 = go_server("v2")
@@ -64,6 +65,7 @@ def test_journal_that_cannot_be_read_ends_no_agent(how: str, pod: Pod, port: int
 
 @pytest.mark.parametrize("name", [TRUST, OWNER])
 @pytest.mark.parametrize("how", ["empty", "no text"])
+@pytest.mark.long_cases("empty-trust.pem", "no text-owner")
 def test_what_injection_said_holds_where_a_later_word_is_lost(
     name: str, how: str, pod: Pod
 ) -> None:
@@ -87,6 +89,7 @@ def test_damaged_record_of_the_committed_revision_is_written_again(pod: Pod, por
 
 
 @pytest.mark.parametrize("name", [CURRENT, BLOBS, REVISIONS])
+@pytest.mark.long_cases("revisions")
 def test_file_in_the_place_of_a_link_or_folder_ends_no_agent(name: str, pod: Pod) -> None:
     v2 = go_server("v2")
     with Artifacts({"v2": v2}) as artifacts:

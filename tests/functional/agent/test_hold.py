@@ -39,6 +39,7 @@ def test_hold_ends_with_promote_or_rollback(pod: AppPod, artifacts: Artifacts) -
 
 
 @pytest.mark.parametrize("weight", [0, 30, 100])
+@pytest.mark.long_cases("0", "100")
 def test_held_upgrade_gets_the_requested_weight(
     weight: int, pod: AppPod, artifacts: Artifacts
 ) -> None:

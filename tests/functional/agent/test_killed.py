@@ -25,6 +25,7 @@ def health(port: int) -> dict[str, object]:
 
 @MOMENTS
 @pytest.mark.parametrize("at", COMMANDS)
+@pytest.mark.long_cases("start-before", "weight-before")
 def test_good_upgrade_is_committed_once(at: str, before: bool, tmp_path: Path) -> None:
     port, proxy = free_port(), AgentKiller(at, before)
     file = go_server("v2")
@@ -44,6 +45,7 @@ def test_good_upgrade_is_committed_once(at: str, before: bool, tmp_path: Path) -
 
 
 @MOMENTS
+@pytest.mark.long_cases("after")
 def test_bad_upgrade_is_taken_back(before: bool, tmp_path: Path) -> None:
     port, proxy = free_port(), AgentKiller("rollback", before)
     file = go_server("v3", "down")

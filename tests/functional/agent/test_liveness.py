@@ -77,6 +77,7 @@ def running(directory: Path, port: int, live_port: int | None = None) -> Iterato
 
 
 @pytest.mark.parametrize("own", [False, True], ids=["", "spec.health"])
+@pytest.mark.long_cases("spec.health")
 def test_version_that_is_ready_and_not_alive_gets_no_user(own: bool, tmp_path: Path) -> None:
     port, file = free_port(), go_server("v3", "dead")
     health = {"httpGet": {"path": "/health", "port": port}} if own else {}

@@ -17,6 +17,7 @@ def script(file: Path, variables: str, port: int) -> Path:
 
 
 @pytest.mark.parametrize("window", [0, 60])
+@pytest.mark.long_cases("60")
 def test_broken_back_end_that_the_dark_probe_cannot_reach_is_rolled_back(
     window: int, tmp_path: Path
 ) -> None:

@@ -13,6 +13,7 @@ from tests.functional.launcher_process import free_port, go_server, listens, unt
 
 
 @pytest.mark.parametrize("hold", [True, False], ids=["held", "watched"])
+@pytest.mark.long_cases("held")
 def test_upgrade_of_an_app_that_drains_does_not_fail(hold: bool, tmp_path: Path) -> None:
     port, file, state = free_port(), go_server("v2"), "holding" if hold else "watching"
     app = [str(go_server("v1")), f"127.0.0.1:{port}"]

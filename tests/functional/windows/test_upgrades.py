@@ -40,6 +40,7 @@ def test_upgrades_under_load_fail_no_request_and_leave_one_version(mode, new_sho
 
 
 @MODES
+@pytest.mark.long_cases("relay")
 def test_versions_that_fail_get_no_user(mode, new_shop):
     shop = new_shop(mode)
     shop.start()
@@ -82,6 +83,7 @@ def test_weights_rollback_and_a_crash_in_the_window(mode, new_shop):
 
 
 @MODES
+@pytest.mark.long_cases("pass")
 def test_running_request_ends_on_the_old_process_with_its_whole_body(mode, new_shop):
     shop, body = new_shop(mode), os.urandom(1 << 20)
     shop.start("--drain", "2m")
