@@ -45,11 +45,14 @@ demo-windows: packages-windows $(VENV)/stamp  ## shows the launcher for Windows,
 lint:  ## runs all three checks below
 	$(MAKE) --jobs 2 --output-sync lint-python lint-go lint-chart
 
+# All checkouts share mypy's cache, one at a time: most of its work is to read the Kubernetes client.
+MYPY_CACHE := $(or $(XDG_CACHE_HOME),$(HOME)/.cache)/hotupgrade/mypy
+MYPY = mkdir -p "$(MYPY_CACHE)" && flock "$(MYPY_CACHE)" $(abspath $(BIN))/mypy --cache-dir "$(MYPY_CACHE)/$(1)"
 lint-python: $(VENV)/stamp  ## checks style, types and imports
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
-	$(BIN)/mypy api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
-	cd examples/chat && $(abspath $(BIN))/mypy --strict --python-version 3.11 *.py
+	$(call MYPY,source) api operator/hotupgrade_operator sidecar/hotupgrade_agent sidecar/hotupgrade_demo cli deploy bench tools
+	cd examples/chat && $(call MYPY,chat) --strict --python-version 3.11 *.py
 	$(BIN)/lint-imports
 
 FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/config ./internal/store hotupgrade.io/handoff/...
