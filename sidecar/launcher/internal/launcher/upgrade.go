@@ -56,6 +56,7 @@ func (u *upgrade) updateProcessStates() {
 	for _, g := range []*process.Generation{u.Old, u.New} {
 		switch {
 		case !g.Alive() || g.Drain.Retired:
+		case g == u.Old && g.State == protocol.ProcessStarting: // it does not listen yet
 		case g.Weight > 0:
 			g.State = protocol.ProcessServing
 		case g == u.New:

@@ -51,12 +51,16 @@ func (g *group) lend(owner *Owner, options Options, at procfs.Descriptor) (*slot
 }
 
 // freeSlots returns the slots that the owner may get. A slot with queued clients comes first for an owner with weight. An
-// owner without weight is not proven yet, and does not get such a slot.
+// owner without weight is not proven yet, and gets neither such a slot, nor the one on which new clients wait.
 func (g *group) freeSlots(owner *Owner) []*slot {
 	var withClients, empty []*slot
+	var waiting *slot
+	if owner.Weight == 0 && len(g.order) > 0 && !g.address.IsUnix() && !g.hasWeight() {
+		waiting = g.order[waitingIndex(g.order)]
+	}
 	for _, s := range g.slots {
 		switch {
-		case s.owner != nil, s.isClosed():
+		case s.owner != nil, s.isClosed(), s == waiting:
 		case !g.hasQueued(s):
 			empty = append(empty, s)
 		case owner.Weight > 0:

@@ -128,11 +128,17 @@ func rulesFor(order []*slot) (shares []steer.Share, probes []steer.Probe) {
 			shares = append(shares, steer.Share{Indexes: t.indexes, Weight: t.owner.Weight})
 		}
 	}
-	if len(shares) == 0 { // the app is being restarted, so clients wait on the slot that it will get first
-		free := slices.IndexFunc(order, func(s *slot) bool { return s.owner == nil || !s.owner.Alive() })
-		shares = []steer.Share{{Indexes: []int{max(0, free)}}}
+	if len(shares) == 0 {
+		shares = []steer.Share{{Indexes: []int{waitingIndex(order)}}}
 	}
 	return shares, probes
+}
+
+// waitingIndex returns the member on which clients wait while the app is restarted: one that it will get, or has bound already.
+func waitingIndex(order []*slot) int {
+	return max(0, slices.IndexFunc(order, func(s *slot) bool {
+		return s.owner == nil || !s.owner.Alive() || s.owner.Weight > 0 && !s.listening
+	}))
 }
 
 // A program may test whether its port is free: it listens, closes the socket, and listens again after its start (Node's

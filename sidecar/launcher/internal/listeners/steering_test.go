@@ -193,6 +193,29 @@ func TestNewMemberWithoutWeightGetsNoConnections(t *testing.T) {
 	}
 }
 
+func TestDarkOwnerDoesNotGetTheSlotOnWhichClientsWait(t *testing.T) {
+	for _, g := range []*group{tcpGroup(t, "127.0.0.1", 100), udpGroup(t, "127.0.0.1", true, 100)} {
+		g.slots[0].free() // its process has crashed
+		if dark := addListener(t, g, &Owner{Number: 2}); dark == g.order[waitingIndex(g.order)] {
+			t.Errorf("%v: clients reach the owner without weight", g.address)
+		}
+	}
+}
+
+func TestClientsWaitForARestartedOwnerBetweenItsBindAndListen(t *testing.T) {
+	g := tcpGroup(t, "127.0.0.1", 0, 100)
+	g.slots[1].free()
+	_, err := g.lend(&Owner{Number: 3, Weight: 100}, nil, procfs.Descriptor{})
+	if err := errors.Join(err, g.steer()); err != nil {
+		t.Fatal(err)
+	}
+	connectFrom(t, ":0", g.address.String())
+	waitFor(t, "the queued client", func() bool { return slices.ContainsFunc(g.slots, g.hasQueued) })
+	if got := acceptAll(g); !slices.Equal(got, []int{0, 1}) {
+		t.Errorf("the slots got %v, want none at the one without weight", got)
+	}
+}
+
 func TestProbeReachesItsOwner(t *testing.T) {
 	for _, ip := range []string{"127.0.0.1", "::1", "::ffff:127.0.0.1", "0.0.0.0", "::"} {
 		g := tcpGroup(t, ip, 100, 0)
