@@ -93,11 +93,12 @@ test-python: $(VENV)/stamp  ## runs the Python part of `make test`
 MODEL := TestEveryInterleaving|TestTheModel
 # `make lint` runs vet. By default, the race detector sleeps for a second at each exit.
 GO_TEST := GORACE=atexit_sleep_ms=0 go test -vet=off -count=1 -timeout 20m -exec $(CURDIR)/tests/own-namespaces
+MODEL_TEST = $(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 GOGC=400 $(GO_TEST) ./internal/launcher
 test-go:  ## runs the Go part of `make test`
 	set -e; $(ANY_CHECKOUT); for module in $(GO_MODULES); do (cd $$module; \
 	  tested=$$(go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./...); \
 	  test -z "$$tested" || $(GO_TEST) -race -skip '$(MODEL)' $$tested); done
-	$(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 $(GO_TEST) -run '$(MODEL)' ./internal/launcher
+	$(MODEL_TEST) -run '$(MODEL)'
 
 cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, and its images
 	$(BIN)/python -m tests.cluster build
@@ -124,7 +125,7 @@ cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with K
 
 ##@ Long tests, which CI does not run
 
-LONG := test-variations e2e-long race soak fuzz test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+LONG := test-variations e2e-long race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
 test-long: FUZZTIME := 20s
 test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
@@ -153,6 +154,9 @@ test-releases: cluster-build  ## upgrades each released commit to this checkout,
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
 	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
+
+test-model:  ## searches more states of the launcher's model than `make test`
+	$(MODEL_TEST) -v -timeout 1h -run TestEveryInterleaving -deep
 
 FUZZTIME := 10m
 fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testdata/fuzz

@@ -196,6 +196,26 @@ def test_taker_gives_up_an_unproven_version_after_the_giver_has_ended(
     assert versions(url(port)) == {"v1"}
 
 
+@pytest.mark.long  # the link's timeout is a minute
+def test_dark_taker_exits_if_the_giver_freezes_in_its_turn(containers: Pod, port: int) -> None:
+    app, twin = containers
+    one, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
+    with one, other:
+        app.say("give", one)
+        twin.say("start", other, upgrade="u1")
+        app.wait_for("the start", lambda s: "listening" in [g["state"] for g in living(s)])
+        app.signal(signal.SIGSTOP)
+        one.send(b'\x01{"Kind": "turn", "Report": {}}')  # as if it had just asked for one
+    assert twin.process
+    assert twin.process.wait(300) == 1
+    assert "is stalled" in twin.log.read_text()
+    assert not twin.socket.exists()
+    assert versions(url(port)) == {"v1"}
+    app.signal(signal.SIGCONT)
+    app.serves()
+    assert versions(url(port)) == {"v1"}
+
+
 def test_commands_are_refused_with_the_reason_and_reexec_keeps_the_part(
     containers: Pod, port: int, folder: Path
 ) -> None:

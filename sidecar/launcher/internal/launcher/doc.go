@@ -42,6 +42,7 @@
 //  10. A process gets no port, option or file through the launcher that the kernel would have refused it.
 //  11. While two launchers are linked, each has a copy of every slot that the other can reach, and only one of them changes
 //     slots at a time. Only the taker attaches steering programs. Neither shuts down a slot on which the other one serves.
+//     The link ends only with the move or with a container, also at its timeout.
 //  12. A launcher signals, restarts and measures only the processes of its own container.
 //  13. A launcher with sockets or a process holds a shared lock on the store. The app's launcher starts the app by itself only
 //     if nobody holds it, and the twin's never. The part idle means that the container may be restarted without harm, except

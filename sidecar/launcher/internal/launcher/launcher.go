@@ -50,7 +50,7 @@ type Launcher struct {
 	sockets     *listeners.Set
 	pair        *pairing.Pair
 	upgrades    upgrades
-	commands    *os.File // the command socket; nil if there is none
+	commands    *os.File // the command socket; nil if there is none; does not change after the setup
 	superseded  string   // why the committed revision does not run
 	restarts    int
 	signalled   bool          // the launcher has got a stop signal

@@ -21,7 +21,7 @@ import (
 
 // check returns an error if the state violates an invariant.
 func (m *model) check() error {
-	return cmp.Or(m.lateTimer, m.checkWeights(), m.checkProgram(), m.checkKernel())
+	return cmp.Or(m.lateTimer, m.checkWeights(), m.checkProgram(), m.checkUnproven(), m.checkKernel())
 }
 
 // serves reports whether a process generation runs, listens, and has weight.
@@ -68,25 +68,40 @@ func (m *model) checkWeights() error {
 	return nil
 }
 
-// checkProgram runs the attached program for all ranges of random numbers. A client must reach a process that serves, or wait
-// on a slot that the next process gets.
+// selected runs the attached program for all ranges of random numbers, and returns the indexes that clients get.
+func (m *model) selected() map[int]bool {
+	packet, selected := remotePacket(m.address), map[int]bool{}
+	for random := range uint32(256) { // the high bits select the process
+		selected[int(interpret(m.program, packet, random<<24))] = true
+	}
+	return selected
+}
+
+// checkProgram checks that a client reaches a process that serves, or waits on a slot that the next process gets.
 func (m *model) checkProgram() error {
 	_, order := m.group()
 	if len(order) == 0 {
 		return nil
 	}
-	packet, served := remotePacket(m.address), m.anyServes()
+	served := m.anyServes()
 	hasFree := slices.ContainsFunc(order, func(s *slot) bool { return s.owner == nil })
-	selected := map[int]bool{}
-	for random := range uint32(256) { // the high bits select the process
-		selected[int(interpret(m.program, packet, random<<24))] = true
-	}
-	for index := range selected {
+	for index := range m.selected() {
 		if index >= len(order) {
 			return fmt.Errorf("the program selects index %d of %d sockets", index, len(order))
 		}
 		if s := order[index]; served && !m.serves(s.owner) || !served && s.owner != nil && s.owner.Stopped && hasFree {
 			return fmt.Errorf("the program selects slot %d, which is not served", s.number)
+		}
+	}
+	return nil
+}
+
+// checkUnproven checks that no client reaches a new process before it had weight, even if no other process runs.
+func (m *model) checkUnproven() error {
+	_, order := m.group()
+	for i, s := range order {
+		if u := m.l.upgrades.to(s.owner); u != nil && !u.Used && m.selected()[i] {
+			return fmt.Errorf("clients reach process %d, which never had weight", u.New.Number)
 		}
 	}
 	return nil

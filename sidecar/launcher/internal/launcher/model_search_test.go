@@ -1,89 +1,97 @@
 package launcher
 
 import (
+	"flag"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
-	"time"
 
 	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/savedstate"
-	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/steer"
 )
 
-// A search visits every state that follows a sequence of events, breadth first.
-type search struct {
-	held   bool
-	broken breakRule
+var deep = flag.Bool("deep", false, "search more states, as `make test-model` does")
 
-	mu         sync.Mutex // guards the fields below
-	seen       map[string]bool
-	todo, next [][]string // paths of one length, and of the next
-	path       []string   // to a state that violates an invariant
-	violation  error
+// A world is one run of a model.
+type world interface {
+	events() map[string]func()
+	do(event string)
+	signature() string
+	check() error // may change the state
+	close()
 }
 
-func runSearch(t *testing.T, after []string, broken breakRule) *search {
-	t.Helper()
-	s := &search{held: after != nil, broken: broken, seen: map[string]bool{}, next: [][]string{after}}
-	for len(s.next) > 0 && s.violation == nil {
-		s.todo, s.next = s.next, nil
-		var all sync.WaitGroup
-		for range runtime.NumCPU() {
-			address := freeAddress(t) // each worker needs its own
-			all.Go(func() {
-				for path, more := s.take(); more; path, more = s.take() {
-					s.visit(address, path)
-				}
-			})
-		}
-		all.Wait()
+// A search visits every state that follows a sequence of events, breadth first. Each run takes the same paths.
+type search struct {
+	begin     func(dry bool) world
+	seen      map[string]bool
+	todo      [][]string
+	path      []string // to a state that violates an invariant
+	violation error
+}
+
+func runSearch(begin func(dry bool) world, after []string) *search {
+	s := &search{begin: begin, seen: map[string]bool{}, todo: [][]string{after}}
+	for ; len(s.todo) > 0 && s.violation == nil; s.todo = s.todo[1:] {
+		s.expand(s.todo[0])
 	}
 	return s
 }
 
-func (s *search) take() (path []string, more bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(s.todo) == 0 || s.violation != nil {
-		return nil, false
-	}
-	path, s.todo = s.todo[0], s.todo[1:]
-	return path, true
-}
-
-func (s *search) visit(a sockaddr.Address, path []string) {
-	m := newModel(a, s.held, s.broken)
-	defer m.close()
+// replay is the only way to copy a state, because the kernel has a part of it. A dry run attaches no steering program,
+// which is the slowest step. It cannot be checked.
+func (s *search) replay(path []string, dry bool) world {
+	w := s.begin(dry)
 	for _, event := range path {
-		m.do(event)
+		w.do(event)
 	}
-	if !s.isNew(m.signature()) {
-		return
-	}
-	violation := m.check()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if violation != nil {
-		s.path, s.violation = path, violation
-		return
-	}
-	for event := range m.events() {
-		s.next = append(s.next, append(slices.Clone(path), event))
+	return w
+}
+
+// expand tries each event that can follow a path.
+func (s *search) expand(path []string) {
+	w := s.replay(path, true)
+	defer func() { w.close() }()
+	before := w.signature()
+	state := before
+	for _, event := range slices.Sorted(maps.Keys(w.events())) {
+		if state != before {
+			w.close()
+			w = s.replay(path, true)
+		}
+		w.do(event)
+		if state = w.signature(); state == before || s.seen[state] {
+			continue
+		}
+		s.seen[state], s.path = true, append(slices.Clone(path), event)
+		w.close()
+		w = s.replay(s.path, false)
+		if s.violation = w.check(); s.violation != nil {
+			return
+		}
+		s.todo = append(s.todo, s.path)
 	}
 }
 
-func (s *search) isNew(state string) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	known := s.seen[state]
-	s.seen[state] = true
-	return !known
+func (s *search) wantNoViolation(t *testing.T) {
+	t.Helper()
+	if s.violation != nil {
+		t.Errorf("%v, after: %s", s.violation, strings.Join(s.path, ", "))
+	}
+	t.Logf("%d states", len(s.seen))
+}
+
+func searchOneLauncher(t *testing.T, after []string, held bool, broken breakRule) *search {
+	t.Helper()
+	address := freeAddress(t)
+	return runSearch(func(dry bool) world {
+		m := newModel(address, held, broken)
+		m.dry = dry
+		return m
+	}, after)
 }
 
 // rewriteGroup changes the launcher's record of the model's address, and steers by the result.
@@ -153,7 +161,7 @@ func TestTheModelFindsABrokenRule(t *testing.T) {
 		}, "a connection reached a slot that is not served"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := runSearch(t, nil, rule.broken)
+			s := searchOneLauncher(t, nil, false, rule.broken)
 			if s.violation == nil || !strings.Contains(s.violation.Error(), rule.want) {
 				t.Errorf("got %v, want %q", s.violation, rule.want)
 			}
@@ -164,19 +172,19 @@ func TestTheModelFindsABrokenRule(t *testing.T) {
 
 func TestEveryInterleavingOfTwoUpgradesAndACrashKeepsTheInvariants(t *testing.T) {
 	discardLog(t)
+	begun := []string{"process 1 binds and listens", "start"}
+	if *deep {
+		begun = nil
+	}
 	for name, after := range map[string][]string{
-		"one after the other": nil,
+		"one after the other": begun,
 		"held beside each other": {
 			"process 1 binds and listens", "start", "start", "process 2 binds and listens", "process 3 binds and listens",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			began := time.Now()
-			s := runSearch(t, after, nil)
-			if s.violation != nil {
-				t.Fatalf("%v, after: %s", s.violation, strings.Join(s.path, ", "))
-			}
-			t.Logf("%d states in %v", len(s.seen), time.Since(began).Round(time.Millisecond))
+			t.Parallel()
+			searchOneLauncher(t, after, strings.HasPrefix(name, "held"), nil).wantNoViolation(t)
 		})
 	}
 }

@@ -33,6 +33,8 @@ const (
 
 // The timers are named after the methods that start them.
 const (
+	closeTimer   = "closeSockets-fm"
+	giveTimer    = "Give"
 	drainTimer   = "DrainLocked"
 	readyTimer   = "setTimerLocked"
 	restartTimer = "RestartLocked"
@@ -44,6 +46,7 @@ type model struct {
 	address   sockaddr.Address
 	timers    map[string]func()
 	program   []unix.SockFilter // the last one that the launcher attached
+	dry       bool              // the kernel does not get the programs
 	starts    int
 	crashes   int
 	held      bool      // upgrades are held, so two may be active
@@ -55,8 +58,23 @@ type model struct {
 type breakRule func(m *model, event string)
 
 func newModel(a sockaddr.Address, held bool, broken breakRule) *model {
-	m := &model{address: a, held: held, timers: map[string]func(){}, breakRule: broken}
-	l := newLauncher(config.Config{Argv: []string{"app"}, Handoff: protocol.DefaultHandoff, OnExit: config.RestartAlways}, m, nil)
+	m := idleModel(a, config.Config{OnExit: config.RestartAlways})
+	m.held, m.breakRule = held, broken
+	must(m.l.StartServing(m.l.container.Own))
+	return m
+}
+
+func must(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+// idleModel returns a model whose launcher has not started the app.
+func idleModel(a sockaddr.Address, c config.Config) *model {
+	m := &model{address: a, timers: map[string]func(){}}
+	c.Argv, c.Handoff = []string{"/bin/true"}, protocol.DefaultHandoff
+	l := newLauncher(c, m, nil)
 	m.l = l
 	l.spawnLocked = func(g *process.Generation) error {
 		g.PID = modelPID + g.Number
@@ -67,16 +85,14 @@ func newModel(a sockaddr.Address, held bool, broken breakRule) *model {
 	l.generations.Accepted.Read = func() (int64, bool) { return 0, false }
 	l.sockets.FindHolders = func([]int) (map[uint64]procfs.Descriptor, bool) { return nil, false }
 	l.sockets.AttachTCP = func(fd int, code []unix.SockFilter) error {
-		m.program = code
+		if m.program = code; m.dry {
+			return nil
+		}
 		return steer.Attach(fd, code)
 	}
 	var err error
-	if l.mode, err = mode.Restore(l.modeEnv(), mode.State{Name: protocol.ModeTransparent}); err == nil {
-		err = l.StartServing(l.container.Own)
-	}
-	if err != nil {
-		panic(err)
-	}
+	l.mode, err = mode.Restore(l.modeEnv(), mode.State{Name: protocol.ModeTransparent})
+	must(err)
 	return m
 }
 
@@ -119,9 +135,7 @@ func (m *model) lastUpgrade() *upgrade {
 // generation returns nil for 0.
 func (m *model) generation(number int) *process.Generation {
 	g, err := m.l.generations.NumberedLocked(number)
-	if err != nil {
-		panic(err)
-	}
+	must(err)
 	return g
 }
 
@@ -130,6 +144,7 @@ type slot struct {
 	number, fd int
 	owner      *process.Generation // nil: free
 	listening  bool
+	inode      uint64
 }
 
 // group returns the slots of the model's address, and those in the kernel's group in the launcher's order.
@@ -139,7 +154,7 @@ func (m *model) group() (slots, order []*slot) {
 			continue
 		}
 		for _, s := range saved.Slots {
-			slots = append(slots, &slot{s.Number, s.FD, m.generation(s.Owner), s.Listening})
+			slots = append(slots, &slot{s.Number, s.FD, m.generation(s.Owner), s.Listening, s.Inode})
 		}
 		for _, number := range saved.Order {
 			order = append(order, slots[slices.IndexFunc(slots, func(s *slot) bool { return s.number == number })])
@@ -171,13 +186,13 @@ func (m *model) events() map[string]func() {
 		events["timer: "+name] = func() { delete(m.timers, name); f() }
 	}
 	for _, g := range m.l.generations.All {
-		if g.Alive() {
+		if g.Alive() && !g.Remote {
 			m.addEventsOf(g, events)
 		}
 	}
 	if m.starts < modelUpgrades {
 		events["start"] = func() {
-			if m.l.start(protocol.Command{Command: "start", Upgrade: fmt.Sprint(m.starts + 1), Hold: m.held}) == nil {
+			if m.l.start(protocol.Command{Command: "start", Upgrade: fmt.Sprint(m.starts + 1), Hold: m.held, IgnoreMemory: true}) == nil {
 				m.starts++
 			}
 		}
@@ -226,9 +241,9 @@ func (m *model) signature() string {
 	for _, u := range m.l.upgrades {
 		fmt.Fprint(&text, u.id, u.State, name(u.Old), name(u.New), ", ")
 	}
-	fmt.Fprint(&text, " serving ", name(serving), m.starts, m.crashes, slices.Sorted(maps.Keys(m.timers)))
+	fmt.Fprint(&text, " serving ", name(serving), m.starts, m.crashes, m.lateTimer, slices.Sorted(maps.Keys(m.timers)))
 	for _, g := range relevant {
-		fmt.Fprint(&text, "; ", g.State, g.Weight, g.Stopped)
+		fmt.Fprint(&text, "; ", g.State, g.Weight, g.Stopped, g.Drain.Retired)
 	}
 	slots, order := m.group()
 	for _, s := range slots {
@@ -250,14 +265,14 @@ func (m *model) do(event string) {
 // when it fires.
 func (m *model) settle() {
 	for _, name := range slices.Sorted(maps.Keys(m.timers)) {
-		f := m.timers[name]
+		f, serving := m.timers[name], m.l.generations.Serving
 		words := append(strings.Fields(name), "", "") // function, "of", upgrade
 		switch u := m.l.upgrades.withID(words[2]); {
-		case words[0] == drainTimer:
+		case words[0] == drainTimer, words[0] == giveTimer, words[0] == closeTimer:
 			delete(m.timers, name)
 			f()
 		case words[0] == readyTimer && u != nil && u.State == protocol.UpgradeStarting:
-		case words[0] == restartTimer && !m.l.generations.Serving.Alive():
+		case words[0] == restartTimer && serving != nil && (!serving.Alive() || serving.Drain.Retired):
 		default:
 			delete(m.timers, name)
 			before := m.signature()

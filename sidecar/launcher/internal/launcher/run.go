@@ -49,10 +49,7 @@ func Main(args []string) int {
 		logging.Flush()
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.container.Paired && l.commands != nil {
-			// The container's next image may have another user, who cannot replace the file: a volume in memory is sticky.
-			_ = os.Remove(c.Socket)
-		}
+		l.removePairedSocket()
 		if g := l.generations.Serving; g != nil && l.manager != nil {
 			l.manager.ExitBySignal(g.Status.Signal())
 		}

@@ -96,7 +96,7 @@ func (l *Launcher) stopOthersLocked() {
 func (l *Launcher) beginShutdownLocked() {
 	l.generations.Stopping = true
 	l.mode.ShutDownLocked()
-	go l.closeSockets()
+	l.clock.After(0, l.closeSockets)
 }
 
 // closeSockets first waits for the trapped calls in progress, because one may be about to put a slot into the app.

@@ -1,6 +1,9 @@
 package launcher
 
 import (
+	"os"
+
+	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/pairing"
 	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -11,7 +14,12 @@ func newPair(l *Launcher) *pairing.Pair {
 	core := pairing.Core{
 		Changed: l.ChangedLocked, RollBack: l.RollBackLocked, Restart: l.RestartLocked, Drain: l.DrainLocked,
 		MoveConnections: l.moveConnectionsLocked, ExitIfDone: l.exitIfDoneLocked,
-		CloseSockets: func() { go l.closeSockets() },
+		CloseSockets: func() { l.clock.After(0, l.closeSockets) },
+		Abort: func() {
+			logging.Flush()
+			l.removePairedSocket()
+			os.Exit(1)
+		},
 		Inspect: func() {
 			l.generations.AwaitMainProcess()
 			l.mode.InspectServing(l.config.Handoff.Ready)
@@ -31,4 +39,12 @@ func newPair(l *Launcher) *pairing.Pair {
 		Restarted: func(old, next *process.Generation) { l.upgrades.replaceOld(old, next) },
 	}
 	return pairing.New(pairing.Env{Config: l.config, Lock: &l.mu, Generations: l.generations, Sockets: l.sockets, Core: core})
+}
+
+// removePairedSocket removes the command socket's file in a pod with a twin. The container's next image may have another user,
+// who cannot replace it: a volume in memory is sticky.
+func (l *Launcher) removePairedSocket() {
+	if l.container.Paired && l.commands != nil {
+		_ = os.Remove(l.config.Socket)
+	}
 }

@@ -106,3 +106,21 @@ func TestServingProcessWithoutWeightIsTheOnlyMemberOnANewPort(t *testing.T) {
 		t.Errorf("got %d members, want only the slot of the serving process", len(order))
 	}
 }
+
+func TestNewProcessGetsNoClientsWhileTheOldOneDoesNotListen(t *testing.T) {
+	discardLog(t)
+	for _, events := range [][]string{
+		{"start", "process 2 binds and listens"},
+		{"start", "process 2 crashes", "start", "process 3 binds and listens"},
+		{"process 1 binds and listens", "start", "process 1 crashes", "process 2 binds and listens"},
+	} {
+		m := newModel(freeAddress(t), false, nil)
+		t.Cleanup(m.close)
+		for _, event := range events {
+			m.do(event)
+		}
+		if err := m.check(); err != nil {
+			t.Errorf("%v, after %q", err, events)
+		}
+	}
+}

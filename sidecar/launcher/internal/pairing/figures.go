@@ -24,7 +24,7 @@ func (p *Pair) MeasureRemote() {
 	}
 	if m.measured == nil {
 		m.measured = make(chan struct{})
-		m.link.send(message{Kind: kindMeasure})
+		m.link.Send(Message{Kind: kindMeasure})
 	}
 	measured := m.measured
 	p.Lock.Unlock()
@@ -35,11 +35,11 @@ func (p *Pair) MeasureRemote() {
 }
 
 // measure returns the figures of this launcher's own process generations. It reads /proc without the lock.
-func (p *Pair) measure() message {
+func (p *Pair) measure() Message {
 	table := p.Generations
 	table.Measure()
 	snapshot := table.RecentSnapshot()
-	out := message{Kind: kindMeasured, Memory: snapshot.Used}
+	out := Message{Kind: kindMeasured, Memory: snapshot.Used}
 	var pids [][]int
 	p.Lock.Lock()
 	for _, g := range table.All {
@@ -55,7 +55,7 @@ func (p *Pair) measure() message {
 	return out
 }
 
-func (p *Pair) recordFiguresLocked(in message) {
+func (p *Pair) recordFiguresLocked(in Message) {
 	m := p.move
 	for _, f := range in.Figures {
 		if g := p.remoteLocked(f.Status.Number, false); g != nil {
@@ -72,7 +72,7 @@ func (p *Pair) recordFiguresLocked(in message) {
 			out := p.measure()
 			p.Lock.Lock()
 			defer p.Lock.Unlock()
-			m.link.send(out)
+			m.link.Send(out)
 		}()
 	case in.Kind == kindMeasured && m.measured != nil:
 		close(m.measured)
@@ -86,7 +86,7 @@ func (p *Pair) reportMemoryLocked() {
 	}
 	if m, used := p.move, cgroup.Own().Used(); max(used-m.sentMemory, m.sentMemory-used) >= memoryStep {
 		m.sentMemory = used
-		m.link.send(message{Kind: kindMemory, Memory: used})
+		m.link.Send(Message{Kind: kindMemory, Memory: used})
 	}
 }
 

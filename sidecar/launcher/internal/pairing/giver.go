@@ -26,18 +26,18 @@ func (p *Pair) Give(c protocol.Command, starting sync.Locker) *protocol.Launcher
 		return refused
 	}
 	if p.offered != nil {
-		p.offered.close()
+		p.offered.Close()
 	}
 	p.offered = k
-	go p.answerTaker(k, starting)
+	p.Generations.Clock.After(0, func() { p.answerTaker(k, starting) })
 	return nil
 }
 
-func (p *Pair) openLink(c protocol.Command) (*link, *protocol.LauncherError) {
+func (p *Pair) openLink(c protocol.Command) (Link, *protocol.LauncherError) {
 	if len(c.Attached) != 1 {
 		return nil, protocol.Refusal(protocol.CodeInvalid, "cannot %s: %d descriptors are attached; one end of the link is right", c.Command, len(c.Attached))
 	}
-	k, err := openLink(c.Attached[0], p.notify)
+	k, err := p.OpenLink(c.Attached[0], LinkEvents{Arrived: p.notify, Stalled: p.handleStall})
 	if err != nil {
 		return nil, protocol.Refusal(protocol.CodeInvalid, "cannot %s: %v", c.Command, err)
 	}
@@ -69,10 +69,10 @@ func (p *Pair) checkGiveLocked() *protocol.LauncherError {
 }
 
 // answerTaker waits for the taker's first message, and begins the move.
-func (p *Pair) answerTaker(k *link, starting sync.Locker) {
-	in, _ := k.next(true)
-	netfd.CloseAll(in.files)
-	var measured message
+func (p *Pair) answerTaker(k Link, starting sync.Locker) {
+	in := k.First(stallTimeout)
+	netfd.CloseAll(in.Files)
+	var measured Message
 	if in.Ask != nil {
 		starting.Lock()
 		defer starting.Unlock()
@@ -85,7 +85,7 @@ func (p *Pair) answerTaker(k *link, starting sync.Locker) {
 		return
 	}
 	if p.offered = nil; in.Ask == nil {
-		k.close()
+		k.Close()
 		return
 	}
 	refused := p.checkGiveLocked()
@@ -93,8 +93,8 @@ func (p *Pair) answerTaker(k *link, starting sync.Locker) {
 		refused = protocol.Refusal(protocol.CodeUnsupported, "cannot give the app away: this launcher speaks version %d on the link, and the other one %d", linkVersion, in.Ask.Version)
 	}
 	if refused != nil {
-		k.send(message{Kind: kindOffer, Offer: &offer{Refused: refused}})
-		k.close()
+		k.Send(Message{Kind: kindOffer, Offer: &offer{Refused: refused}})
+		k.Close()
 		return
 	}
 	g := p.Generations.Serving
@@ -105,7 +105,7 @@ func (p *Pair) answerTaker(k *link, starting sync.Locker) {
 		stored = append(stored, f.FD)
 	}
 	p.beginMoveLocked(&move{link: k, gives: true, handoff: in.Ask.Handoff, old: g, weight: 100, peer: report{Order: order{Weight: 100}}}, o.LastNumber)
-	p.sendLocked(message{Kind: kindOffer, Offer: &o, Figures: measured.Figures, Memory: measured.Memory, files: slices.Concat(stored, p.Sockets.SparesLocked())})
+	p.sendLocked(Message{Kind: kindOffer, Offer: &o, Figures: measured.Figures, Memory: measured.Memory, Files: slices.Concat(stored, p.Sockets.SparesLocked())})
 	p.Core.Changed()
 }
 

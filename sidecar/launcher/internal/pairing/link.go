@@ -8,6 +8,7 @@ import (
 	"os"
 	"sync"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -21,28 +22,59 @@ const (
 	messageBytes = 64 << 20
 )
 
+// A stall is measured in checks, so the time in which this launcher is frozen itself does not count. A throttled launcher
+// answers far sooner, and the agent gives up on a command after half of the timeout.
+const (
+	stallInterval = time.Second
+	stallChecks   = 60
+	stallTimeout  = stallChecks * stallInterval
+)
+
 // The first byte of a packet says whether its message ends with it.
 const (
 	morePackets byte = iota
 	lastPacket
 )
 
-// A link is one end of the socket pair between two launchers. A message is JSON and descriptors, in as many packets as they
-// need. One goroutine reads without the launcher's lock, so that a send never waits for the other launcher's lock.
-//
-// A link has no timeout. If it ended while both launchers run, both would steer.
-type link struct {
+// A Link is one end of the connection between two launchers.
+type Link interface {
+	// Send ends the link if it fails. The descriptors stay the caller's. Only one goroutine may send at a time.
+	Send(m Message)
+	// Next returns the oldest message. With wait, it returns false only at the link's end.
+	Next(wait bool) (m Message, ok bool)
+	// First waits for the first message. At the timeout it ends the link, and returns an empty one.
+	First(timeout time.Duration) Message
+	// IsOver reports whether the link has ended, and Next has returned all messages.
+	IsOver() bool
+	// Close ends the link at both ends, and drops the messages that were not read.
+	Close()
+}
+
+// LinkEvents are called without the launcher's lock.
+type LinkEvents struct {
+	// Arrived follows each message, and the link's end.
+	Arrived func()
+	// Stalled reports that one launcher has waited for the other for stallTimeout. The link stays open: if it ended while
+	// both run, both would steer.
+	Stalled func()
+}
+
+// A socketLink is a Link over a socket pair. A message is JSON and descriptors, in as many packets as they need. One
+// goroutine reads without the launcher's lock, so that a send never waits for the other launcher's lock.
+type socketLink struct {
 	file *os.File
 	raw  syscall.RawConn
 
 	mu      sync.Mutex
 	arrived sync.Cond
-	inbox   []message
+	inbox   []Message
 	ended   bool // no more messages arrive
+	calls   int  // of Send and Next that have not returned
+	stalls  int  // checks that found somebody waiting, since one of these last returned
 }
 
-// openLink uses a copy of the descriptor. It calls wake after each message, and at the link's end.
-func openLink(attached int, wake func()) (*link, error) {
+// openSocketLink uses a copy of the descriptor. The interval is stallInterval, except in tests.
+func openSocketLink(attached int, events LinkEvents, interval time.Duration) (Link, error) {
 	domain, _ := unix.GetsockoptInt(attached, unix.SOL_SOCKET, unix.SO_DOMAIN)
 	if style, _ := unix.GetsockoptInt(attached, unix.SOL_SOCKET, unix.SO_TYPE); domain != unix.AF_UNIX || style != unix.SOCK_SEQPACKET {
 		return nil, errors.New("the attached descriptor is no link; one end of a SOCK_SEQPACKET socket pair is right")
@@ -51,16 +83,50 @@ func openLink(attached int, wake func()) (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &link{}
+	k := &socketLink{}
 	k.arrived.L = &k.mu
 	if k.file, k.raw, err = netfd.Pollable(fd, "link"); err != nil {
 		return nil, err
 	}
-	go k.read(wake)
+	go k.read(events.Arrived)
+	go k.watch(interval, events.Stalled)
 	return k, nil
 }
 
-func (k *link) read(wake func()) {
+// watch reports stalls until the link ends.
+func (k *socketLink) watch(interval time.Duration, report func()) {
+	for stalled, ended := false, false; !ended; stalled, ended = k.check() {
+		if stalled {
+			report()
+		}
+		time.Sleep(interval)
+	}
+}
+
+// check also counts an unread message, because this launcher may be the one that hangs. A silent link is not stalled.
+func (k *socketLink) check() (stalled, ended bool) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.calls > 0 || len(k.inbox) > 0 {
+		k.stalls++
+		stalled = k.stalls%stallChecks == 0
+	}
+	return stalled, k.ended
+}
+
+// beginCall records a call that may wait for the other launcher.
+func (k *socketLink) beginCall() (end func()) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.calls++
+	return func() {
+		k.mu.Lock()
+		defer k.mu.Unlock()
+		k.calls, k.stalls = k.calls-1, 0
+	}
+}
+
+func (k *socketLink) read(wake func()) {
 	packet, control := make([]byte, 1+packetBytes), make([]byte, unix.CmsgSpace(4*packetFiles))
 	for more := true; more; wake() {
 		m, err := k.receive(packet, control)
@@ -68,7 +134,7 @@ func (k *link) read(wake func()) {
 		if more = err == nil && !k.ended; more {
 			k.inbox = append(k.inbox, m)
 		} else {
-			netfd.CloseAll(m.files)
+			netfd.CloseAll(m.Files)
 			k.ended = true
 		}
 		k.arrived.Broadcast()
@@ -80,7 +146,7 @@ func (k *link) read(wake func()) {
 }
 
 // receive returns the descriptors that have arrived also with an error.
-func (k *link) receive(packet, control []byte) (m message, err error) {
+func (k *socketLink) receive(packet, control []byte) (m Message, err error) {
 	for text := []byte(nil); len(text) < messageBytes; {
 		var n, controlBytes, flags int
 		closed := k.raw.Read(func(fd uintptr) bool {
@@ -93,7 +159,7 @@ func (k *link) receive(packet, control []byte) (m message, err error) {
 			return m, err
 		}
 		_, files := netfd.ParseControlMessages(control[:controlBytes])
-		m.files, text = append(m.files, files...), append(text, packet[1:n]...)
+		m.Files, text = append(m.Files, files...), append(text, packet[1:n]...)
 		if flags&(unix.MSG_TRUNC|unix.MSG_CTRUNC) != 0 {
 			return m, errors.New("a packet is too long, or the limit of open files is reached")
 		}
@@ -105,10 +171,10 @@ func (k *link) receive(packet, control []byte) (m message, err error) {
 	return m, fmt.Errorf("a message has more than %d bytes", messageBytes)
 }
 
-// send ends the link if it fails. The descriptors stay the caller's. Only one goroutine may send at a time.
-func (k *link) send(m message) {
+func (k *socketLink) Send(m Message) {
+	defer k.beginCall()()
 	text, err := json.Marshal(m)
-	for files, last := m.files, false; err == nil && !last; {
+	for files, last := m.Files, false; err == nil && !last; {
 		bytes, count := min(len(text), packetBytes), min(len(files), packetFiles)
 		packet, control := append([]byte{morePackets}, text[:bytes]...), []byte(nil)
 		if count > 0 {
@@ -129,8 +195,8 @@ func (k *link) send(m message) {
 	}
 }
 
-// next returns the oldest message. With wait, it returns false only at the link's end.
-func (k *link) next(wait bool) (m message, ok bool) {
+func (k *socketLink) Next(wait bool) (m Message, ok bool) {
+	defer k.beginCall()()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for wait && len(k.inbox) == 0 && !k.ended {
@@ -143,26 +209,34 @@ func (k *link) next(wait bool) (m message, ok bool) {
 	return m, true
 }
 
-// isOver reports whether the link has ended, and next has returned all messages.
-func (k *link) isOver() bool {
+func (k *socketLink) First(timeout time.Duration) Message {
+	timer := time.AfterFunc(timeout, k.shutDown)
+	m, _ := k.Next(true)
+	if !timer.Stop() {
+		netfd.CloseAll(m.Files)
+		return Message{}
+	}
+	return m
+}
+
+func (k *socketLink) IsOver() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return k.ended && len(k.inbox) == 0
 }
 
 // shutDown ends the link at both ends, even if another process has a copy of it.
-func (k *link) shutDown() {
+func (k *socketLink) shutDown() {
 	_ = k.raw.Control(func(fd uintptr) { _ = unix.Shutdown(int(fd), unix.SHUT_RDWR) })
 }
 
-// close also drops the messages that were not read.
-func (k *link) close() {
+func (k *socketLink) Close() {
 	k.shutDown()
 	_ = k.file.Close()
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for _, m := range k.inbox {
-		netfd.CloseAll(m.files)
+		netfd.CloseAll(m.Files)
 	}
 	k.inbox, k.ended = nil, true
 	k.arrived.Broadcast()

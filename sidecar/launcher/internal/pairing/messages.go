@@ -25,8 +25,8 @@ const (
 	kindMemory   kind = "memory"   // the giver's use of memory has changed
 )
 
-// A message has those fields that its kind needs.
-type message struct {
+// A Message has those fields that its kind needs.
+type Message struct {
 	Kind    kind
 	Ask     *ask    `json:",omitempty"`
 	Offer   *offer  `json:",omitempty"`
@@ -35,7 +35,7 @@ type message struct {
 	Figures []figures `json:",omitempty"`
 	Memory  int64     `json:",omitempty"` // bytes in use in the sender's container
 
-	files []int // those of Sockets; in an offer then the stored descriptors and the spares
+	Files []int `json:"-"` // those of Sockets; in an offer then the stored descriptors and the spares
 }
 
 type ask struct {

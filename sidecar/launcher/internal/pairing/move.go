@@ -11,7 +11,7 @@ import (
 
 // A move lasts as long as the link between the two launchers.
 type move struct {
-	link    *link
+	link    Link
 	gives   bool
 	handoff protocol.Handoff // of the upgrade
 	parity  int              // of the numbers of this launcher's process generations
@@ -52,7 +52,8 @@ func (p *Pair) endMoveLocked() {
 		return
 	}
 	p.move = nil
-	m.link.close()
+	p.dispensable.Store(false)
+	m.link.Close()
 	if m.measured != nil {
 		close(m.measured)
 	}
@@ -66,9 +67,10 @@ func (p *Pair) endMoveLocked() {
 
 // sendLocked adds this launcher's report to a message, and its changes of the sockets unless it is the giver without a turn.
 // It drops an update that says nothing new.
-func (p *Pair) sendLocked(out message) {
+func (p *Pair) sendLocked(out Message) {
 	m := p.move
 	p.skipPeersNumberLocked()
+	p.dispensable.Store(p.isDispensableLocked())
 	now := p.reportLocked()
 	if !m.gives || out.Kind == kindOffer || out.Kind == kindDone {
 		out.Sockets = p.Sockets.ChangesLocked()
@@ -76,23 +78,23 @@ func (p *Pair) sendLocked(out message) {
 	if out.Kind == kindUpdate && len(out.Sockets.Groups) == 0 && reflect.DeepEqual(now, m.sent) {
 		return
 	}
-	m.sent, out.Report, out.files = now, &now, slices.Concat(out.Sockets.Files, out.files)
-	m.link.send(out)
+	m.sent, out.Report, out.Files = now, &now, slices.Concat(out.Sockets.Files, out.Files)
+	m.link.Send(out)
 }
 
 // PublishLocked implements listeners.Peer.
 func (p *Pair) PublishLocked() {
 	if p.move != nil {
-		p.sendLocked(message{Kind: kindUpdate})
+		p.sendLocked(Message{Kind: kindUpdate})
 	}
 }
 
 // TurnLocked implements listeners.Peer. If the link has ended, nobody else changes the sockets.
 func (p *Pair) TurnLocked() (end func()) {
-	p.sendLocked(message{Kind: kindTurn})
+	p.sendLocked(Message{Kind: kindTurn})
 	p.awaitLocked(kindGrant)
 	return func() {
-		p.sendLocked(message{Kind: kindDone})
+		p.sendLocked(Message{Kind: kindDone})
 		p.Core.Changed()
 	}
 }
@@ -101,7 +103,7 @@ func (p *Pair) TurnLocked() (end func()) {
 // deadlock: the taker waits only while the giver has its turn, and the giver does not wait in its turn.
 func (p *Pair) awaitLocked(wanted kind) {
 	for {
-		in, ok := p.move.link.next(true)
+		in, ok := p.move.link.Next(true)
 		if !ok {
 			return
 		}
@@ -113,11 +115,11 @@ func (p *Pair) awaitLocked(wanted kind) {
 
 // recordLocked takes over the content of a message. It may be called in the middle of a trapped call, so it leaves all actions
 // to reactLocked. It reports whether the status may have changed.
-func (p *Pair) recordLocked(in message) (changed bool) {
+func (p *Pair) recordLocked(in Message) (changed bool) {
 	if in.Report != nil {
 		p.recordReportLocked(*in.Report)
 	}
-	in.Sockets.Files = in.files
+	in.Sockets.Files = in.Files
 	p.Sockets.MergeLocked(in.Sockets, p.ownerLocked)
 	p.recordFiguresLocked(in)
 	return in.Report != nil
@@ -129,7 +131,7 @@ func (p *Pair) receiveLocked() {
 	if m == nil {
 		return
 	}
-	for in, ok := m.link.next(false); ok; in, ok = m.link.next(false) {
+	for in, ok := m.link.Next(false); ok; in, ok = m.link.Next(false) {
 		if !p.recordLocked(in) {
 			continue
 		}
@@ -139,14 +141,34 @@ func (p *Pair) receiveLocked() {
 		}
 		if in.Kind == kindTurn {
 			p.Sockets.SteerOrLogLocked() // the giver relies on its report being in force
-			p.sendLocked(message{Kind: kindGrant})
+			p.sendLocked(Message{Kind: kindGrant})
 			p.awaitLocked(kindDone)
 		}
 		p.Sockets.UpdateLocked()
 	}
-	if m.link.isOver() {
+	if m.link.IsOver() {
 		p.goOnAloneLocked()
 	}
+}
+
+// handleStall is the link's timeout. It cannot take the lock, whose holder waits or hangs.
+//
+// Neither launcher may go on alone, because the other one may wake up in the middle of a change. So a taker without
+// weight ends its container, which a giver of any release handles like a kill. Any other launcher keeps waiting, and its
+// processes serve on.
+func (p *Pair) handleStall() {
+	if !p.dispensable.Load() {
+		logging.Event("the link to the other launcher is stalled", "for", stallTimeout, "action", "waits, because clients may need this container")
+		return
+	}
+	logging.Event("the link to the other launcher is stalled", "for", stallTimeout, "action", "exits, because the other container has the app")
+	p.Core.Abort()
+}
+
+// isDispensableLocked is true only for a taker. The giver cannot know whether the taker has just rolled back to it.
+func (p *Pair) isDispensableLocked() bool {
+	old, next := p.Generations.Serving, p.Core.Upgrading()
+	return !p.move.gives && old.Remote && (next == nil || next.Weight == 0)
 }
 
 // goOnAloneLocked handles the end of the link: the other launcher has become idle, or its container has ended.

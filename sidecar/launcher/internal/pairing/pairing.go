@@ -7,7 +7,7 @@
 // giver carries out.
 //
 //	pairing.go   the type Pair: its part, and who starts the app
-//	move.go      the beginning of a move, its messages, and its end
+//	move.go      the beginning of a move, its messages, its timeout, and its end
 //	remote.go    reports, and the remote process generations that they describe
 //	giver.go     the command "give", and the taker's orders
 //	taker.go     the command "start" with a link
@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -45,7 +46,7 @@ const (
 	firstRealTime   = 34 // SIGRTMIN
 )
 
-// Core is what a Pair needs from the launcher's state machine. The lock is held in each call, except in Inspect.
+// Core is what a Pair needs from the launcher's state machine. The lock is held in each call, except in Inspect and Abort.
 type Core struct {
 	Changed func()
 	// Inspect checks the serving process, as before any upgrade.
@@ -56,12 +57,14 @@ type Core struct {
 	Upgrading func() *process.Generation
 	// Restarted reports that next takes the place of the remote process generation old.
 	Restarted       func(old, next *process.Generation)
-	RollBack        func(g *process.Generation, reason protocol.RollbackReason, message string)
+	RollBack        func(g *process.Generation, reason protocol.RollbackReason, Message string)
 	Restart         func(g *process.Generation, delay time.Duration)
 	Drain           func(g *process.Generation, h protocol.Handoff) bool
 	MoveConnections func(h protocol.Handoff, generations ...*process.Generation)
 	CloseSockets    func()
 	ExitIfDone      func()
+	// Abort ends the launcher at once, and with it the container.
+	Abort func()
 }
 
 // Env is what a Pair works with.
@@ -78,7 +81,12 @@ type Pair struct {
 	Env
 	// StartApp is called whenever this launcher has to start the app by itself. It must not block.
 	StartApp func()
-	wake     chan struct{}
+	// The model test replaces these two.
+	OpenLink func(attached int, events LinkEvents) (Link, error)
+	Now      func() time.Time
+
+	wake        chan struct{}
+	dispensable atomic.Bool // it is a linked taker, and none of its processes has weight
 
 	// storeLock is the store's folder with a shared flock(2), or netfd.None. A launcher holds it while it has sockets or a
 	// process. The kernel releases it when the container ends.
@@ -86,7 +94,7 @@ type Pair struct {
 	runs      bool // it has the app, or is about to start or take it
 
 	taking  bool          // the command "start" with a link is in progress
-	offered *link         // from "give", until the taker asks
+	offered Link          // from "give", until the taker asks
 	move    *move         // nil while the launchers are not linked
 	side    protocol.Part // in the last move, until nothing of it is left
 	shown   protocol.Part // at the last change
@@ -95,7 +103,12 @@ type Pair struct {
 }
 
 // New returns a Pair that does nothing until Begin is called.
-func New(env Env) *Pair { return &Pair{Env: env, wake: make(chan struct{}, 1), storeLock: netfd.None} }
+func New(env Env) *Pair {
+	open := func(attached int, events LinkEvents) (Link, error) {
+		return openSocketLink(attached, events, stallInterval)
+	}
+	return &Pair{Env: env, OpenLink: open, Now: time.Now, wake: make(chan struct{}, 1), storeLock: netfd.None}
+}
 
 // Begin starts the app if that is up to this launcher.
 func (p *Pair) Begin() {
@@ -135,6 +148,9 @@ func (p *Pair) lockStoreLocked(how int) error {
 	return nil
 }
 
+// StoreLockLocked returns the descriptor that holds the lock on the store, or netfd.None.
+func (p *Pair) StoreLockLocked() int { return p.storeLock }
+
 // becomeIdleLocked gives up the sockets. No process of this launcher may run.
 func (p *Pair) becomeIdleLocked() {
 	p.Sockets.LeaveLocked()
@@ -144,7 +160,7 @@ func (p *Pair) becomeIdleLocked() {
 		_ = unix.Close(p.storeLock)
 	}
 	p.storeLock, p.runs, p.taking = netfd.None, false, false
-	p.side, p.idleAt = cmp.Or(p.side, protocol.PartTaking), time.Now() // forwarded connections get the drain time
+	p.side, p.idleAt = cmp.Or(p.side, protocol.PartTaking), p.Now() // forwarded connections get the drain time
 	logging.Event("leaves the app to the other container")
 	p.Core.Changed()
 }
@@ -159,25 +175,30 @@ func (p *Pair) notify() {
 // run reacts to messages and changes, for as long as the launcher runs.
 func (p *Pair) run() {
 	for {
-		p.Lock.Lock()
-		p.receiveLocked()
-		p.reactLocked()
-		p.startIfNobodyRunsLocked()
-		part := p.partLocked()
-		if part != p.shown {
-			p.shown = part
-			p.Core.Changed()
-		}
 		var poll <-chan time.Time
-		if p.side != "" || part == protocol.PartIdle && p.Config.Role == protocol.RoleApp {
+		if p.Step() {
 			poll = time.After(pollInterval)
 		}
-		p.Lock.Unlock()
 		select {
 		case <-p.wake:
 		case <-poll:
 		}
 	}
+}
+
+// Step handles the messages and changes so far. It reports whether it waits for something that no event reports.
+func (p *Pair) Step() (poll bool) {
+	p.Lock.Lock()
+	defer p.Lock.Unlock()
+	p.receiveLocked()
+	p.reactLocked()
+	p.startIfNobodyRunsLocked()
+	part := p.partLocked()
+	if part != p.shown {
+		p.shown = part
+		p.Core.Changed()
+	}
+	return p.side != "" || part == protocol.PartIdle && p.Config.Role == protocol.RoleApp
 }
 
 func (p *Pair) partLocked() protocol.Part {
@@ -187,7 +208,7 @@ func (p *Pair) partLocked() protocol.Part {
 	case p.runs || serving != nil:
 		p.side = ""
 		return protocol.PartAlone
-	case p.side != "" && (forward.Active() > 0 || moving.Active()) && time.Since(p.idleAt) < p.Config.Handoff.Drain:
+	case p.side != "" && (forward.Active() > 0 || moving.Active()) && p.Now().Sub(p.idleAt) < p.Config.Handoff.Drain:
 		return p.side
 	}
 	p.side = ""

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -65,5 +67,30 @@ func TestMountedFilesLeaveOutFoldersAndWhatEveryContainerHas(t *testing.T) {
 	got := filesAmong(points, func(point string) bool { return point == "/" || point == "/data" })
 	if want := []string{"/devices.json", "/etc/app.conf"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+// A silentLink leads to a launcher that never answers.
+type silentLink struct{ Link }
+
+func (silentLink) Send(Message) {}
+func (silentLink) Close()       {}
+
+func TestMeasureWaitsUntilItsTimeoutOrTheEndOfTheLink(t *testing.T) {
+	for _, linkLasts := range []time.Duration{measureTimeout / 4, time.Hour} {
+		synctest.Test(t, func(t *testing.T) { // with a simulated clock
+			p, _ := pairWith(protocol.RoleTwin, "")
+			p.move = &move{link: silentLink{}}
+			defer time.AfterFunc(linkLasts, func() {
+				p.Lock.Lock()
+				defer p.Lock.Unlock()
+				p.endMoveLocked()
+			}).Stop()
+			began := time.Now()
+			p.MeasureRemote()
+			if got, want := time.Since(began), min(linkLasts, measureTimeout); got != want {
+				t.Errorf("it waited for %v, want %v", got, want)
+			}
+		})
 	}
 }

@@ -26,23 +26,21 @@ func (p *Pair) Take(c protocol.Command) (done func(), refused *protocol.Launcher
 	if k == nil {
 		return func() {}, refused
 	}
-	timer := time.AfterFunc(offerTimeout, k.shutDown)
-	in, _ := k.next(true)
-	inTime := timer.Stop()
+	in := k.First(offerTimeout)
 
 	p.Lock.Lock()
 	defer p.Lock.Unlock()
 	switch o := in.Offer; {
 	case o != nil && o.Refused != nil:
 		refused = o.Refused
-	case !inTime || o == nil || in.Report == nil || o.Spares < 0 || len(o.Stored)+o.Spares > len(in.files) || !in.Report.hasServing():
+	case o == nil || in.Report == nil || o.Spares < 0 || len(o.Stored)+o.Spares > len(in.Files) || !in.Report.hasServing():
 		refused = protocol.Refusal(protocol.CodeBusy, "cannot start %q: the launcher of the other container does not give the app away", c.Upgrade)
 	case p.Generations.Stopping:
 		refused = protocol.Refusal(protocol.CodeConflict, "cannot start %q: the launcher is stopping", c.Upgrade)
 	}
 	if refused != nil {
-		netfd.CloseAll(in.files)
-		k.close()
+		netfd.CloseAll(in.Files)
+		k.Close()
 		p.becomeIdleLocked()
 		return nil, refused
 	}
@@ -63,7 +61,7 @@ func (r report) hasServing() bool {
 }
 
 // askGiver returns no link if the launcher runs the app itself.
-func (p *Pair) askGiver(c protocol.Command) (*link, *protocol.LauncherError) {
+func (p *Pair) askGiver(c protocol.Command) (Link, *protocol.LauncherError) {
 	p.Lock.Lock()
 	defer p.Lock.Unlock()
 	p.startIfNobodyRunsLocked()
@@ -82,22 +80,22 @@ func (p *Pair) askGiver(c protocol.Command) (*link, *protocol.LauncherError) {
 		return nil, refused
 	}
 	if err := p.lockStoreLocked(unix.LOCK_SH | unix.LOCK_NB); err != nil {
-		k.close()
+		k.Close()
 		return nil, protocol.Refusal(protocol.CodeBusy, "cannot start %q: cannot lock the folder of the store: %v", c.Upgrade, err)
 	}
 	p.runs, p.taking, p.side = true, true, protocol.PartTaking
-	k.send(message{Kind: kindAsk, Ask: &ask{Version: linkVersion, LastNumber: p.Generations.LastNumber, User: os.Geteuid(), Handoff: p.Config.Handoff.Over(c.Handoff)}})
+	k.Send(Message{Kind: kindAsk, Ask: &ask{Version: linkVersion, LastNumber: p.Generations.LastNumber, User: os.Geteuid(), Handoff: p.Config.Handoff.Over(c.Handoff)}})
 	return k, nil
 }
 
-func (p *Pair) acceptLocked(m *move, in message) {
+func (p *Pair) acceptLocked(m *move, in Message) {
 	o := in.Offer
-	sockets := len(in.files) - len(o.Stored) - o.Spares
+	sockets := len(in.Files) - len(o.Stored) - o.Spares
 	for i := range o.Stored {
-		o.Stored[i].FD = in.files[sockets+i]
+		o.Stored[i].FD = in.Files[sockets+i]
 	}
-	p.Sockets.AddSparesLocked(in.files[sockets+len(o.Stored):])
-	in.files = in.files[:sockets]
+	p.Sockets.AddSparesLocked(in.Files[sockets+len(o.Stored):])
+	in.Files = in.Files[:sockets]
 	// An earlier move may have left exited process generations with the giver's numbers.
 	p.Generations.All = slices.DeleteFunc(p.Generations.All, func(g *process.Generation) bool {
 		return slices.ContainsFunc(in.Report.Generations, func(other generation) bool { return other.Number == g.Number })
@@ -163,8 +161,8 @@ func (p *Pair) reactAsTakerLocked() {
 	case p.move != nil || next == nil || next.Weight > 0:
 		p.darkAt = time.Time{}
 	case p.darkAt.IsZero():
-		p.darkAt = time.Now()
-	case time.Since(p.darkAt) > p.darkTimeoutFor(next):
+		p.darkAt = p.Now()
+	case p.Now().Sub(p.darkAt) > p.darkTimeoutFor(next):
 		p.Core.RollBack(next, protocol.RollbackResourceShortage, "the container of the old process ended before the new process was proven")
 	}
 }

@@ -31,7 +31,7 @@ var measuring sync.Mutex
 // TakeSnapshot reads /proc without holding the lock. The next status has the same figures.
 func (t *Table) TakeSnapshot() Snapshot {
 	s, container := Snapshot{at: time.Now()}, cgroup.Own()
-	s.Processes, s.Used, s.Limit = procfs.Processes(), container.Used(), container.Limit()
+	s.Processes, s.Used, s.Limit = t.List(), container.Used(), container.Limit()
 	t.Lock.Lock()
 	defer t.Lock.Unlock()
 	t.snapshot = s
@@ -79,8 +79,11 @@ func (t *Table) Measure() {
 	running := slices.DeleteFunc(slices.Clone(t.All), func(g *Generation) bool { return !g.Alive() })
 	servers := make([]connections.Server, len(running))
 	for i, g := range running {
-		if !g.Remote {
-			servers[i] = connections.Server{PIDs: procfs.Family(all, g.PID), Endpoints: t.Sockets.TrackerLocked(&g.Owner).Endpoints}
+		if g.Remote {
+			continue
+		}
+		if pids := procfs.Family(all, g.PID); len(pids) > 0 {
+			servers[i] = connections.Server{PIDs: pids, Endpoints: t.Sockets.TrackerLocked(&g.Owner).Endpoints}
 		}
 	}
 	t.Lock.Unlock()
