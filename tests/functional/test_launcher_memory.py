@@ -57,7 +57,8 @@ def app(cgroup: Path, tmp_path: Path) -> Iterator[LimitedApp]:
 def test_new_version_is_killed_before_the_container_runs_out_of_memory(app: LimitedApp) -> None:
     launcher = app.launcher
     assert launcher.status()["memoryLimitBytes"] == LIMIT
-    launcher.must("upgrade", "--exec", str(go_server("v2", "hog")))
+    # On a busy machine the rollback comes before the flip, and the command fails.
+    launcher.call("upgrade", "--exec", str(go_server("v2", "hog")))
     until("the rollback", lambda: launcher.status()["upgrade"]["state"] == "rolledBack")
     upgrade = launcher.status()["upgrade"]
     assert upgrade["reason"] == "OutOfMemory"

@@ -88,7 +88,8 @@ def test_new_version_is_killed_before_the_kernel_kills_the_container(
 ) -> None:
     with app(pod, tmp_path, limit, isolation, env) as (launcher, url):
         assert 96 * MIB <= launcher.status()["memoryLimitBytes"] <= POD_LIMIT - SIDECAR_USES
-        launcher.must("upgrade", "--exec", str(go_server("v2", "hog")))
+        # On a busy machine the rollback comes before the flip, and the command fails.
+        launcher.call("upgrade", "--exec", str(go_server("v2", "hog")))
         until("the rollback", lambda: launcher.status()["upgrade"]["state"] == "rolledBack")
         assert launcher.status()["upgrade"]["reason"] == "OutOfMemory"
         assert versions(url) == {"v1"}
