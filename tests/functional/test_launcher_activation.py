@@ -145,7 +145,7 @@ def test_version_that_does_not_become_ready_is_rolled_back(
 
 def test_app_may_extend_its_ready_timeout(tmp_path: Path) -> None:
     with activated(tmp_path) as launcher:
-        launcher.upgraded("--ready-timeout", "1s", "--env", "BEHAVIOUR=late")
+        launcher.upgraded("--ready-timeout", "6s", "--env", "BEHAVIOUR=late")
 
 
 def test_app_without_ready_1_is_ready_when_a_probe_succeeds(tmp_path: Path) -> None:

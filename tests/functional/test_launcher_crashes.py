@@ -18,7 +18,7 @@ from tests.functional.launcher_process import (
     until,
     versions,
 )
-from tests.functional.odd import answer_of, ask_slowly, state_of
+from tests.functional.odd import answer_of, state_of
 
 
 def test_new_connections_wait_until_a_killed_app_is_restarted(tmp_path: Path) -> None:
@@ -118,16 +118,18 @@ def test_exit_status_0_ends_the_container_unless_a_new_version_is_held(
 
 def test_launcher_exits_at_the_second_crash_after_the_drain(tmp_path: Path) -> None:
     port = free_port()
-    options = ["--on-exit", "restart-once", "--rollback-window", "0s", "--lame-duck", "20s"]
+    options = ["--on-exit", "restart-once", "--rollback-window", "0s", "--lame-duck", "5m"]
     with LauncherProcess(tmp_path, odd_server("plain", port), options) as launcher:
         until("it listens", lambda: listens("127.0.0.1", port))
-        slow = ask_slowly(port)
+        slow = socket.create_connection(("127.0.0.1", port), timeout=60)  # keeps v1 draining
         until("it is accepted", lambda: launcher.queued() == 0)
         launcher.must("upgrade", "--env", "VERSION=v2")
         until("the drain", lambda: launcher.states() == ["draining", "serving"])
         launcher.kill_descendant(launcher.pids()[1])
-        until("the restart", lambda: launcher.status().get("restarts") == 1)
+        until("the restart", lambda: launcher.states() == ["draining", "exited", "serving"])
         launcher.kill_descendant(launcher.pids()[-1])
+        until("the second crash", lambda: launcher.status().get("restarts") == 2)
+        slow.sendall(b"GET / HTTP/1.0\r\n\r\n")
         assert answer_of(slow) == "v1"
         assert launcher.process.wait(15) == 128 + signal.SIGKILL
 

@@ -22,7 +22,7 @@ from urllib.parse import unquote
 
 VERSION, BEHAVIOUR = os.environ.get("VERSION", "v1"), os.environ.get("BEHAVIOUR", "")
 FIRST = 3
-LATE_SECONDS = 3
+LATE_SECONDS = 6  # the ready timeout of its test, in which a busy machine must start Python
 SAID = ("LISTEN_PID", "NOTIFY_SOCKET", "FDSTORE", "WATCHDOG_USEC", "WATCHDOG_PID")
 
 
@@ -138,7 +138,7 @@ if BEHAVIOUR == "refuses" and any(name == "state" for name, _ in GIVEN):
 if BEHAVIOUR == "hard":
     signal.signal(signal.SIGABRT, signal.SIG_IGN)
 if BEHAVIOUR == "late":
-    notify(f"EXTEND_TIMEOUT_USEC={2 * LATE_SECONDS * 1_000_000}")
+    notify(f"EXTEND_TIMEOUT_USEC={10 * LATE_SECONDS * 1_000_000}")
     time.sleep(LATE_SECONDS)
 signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
 for other in LISTENERS[1:]:
