@@ -82,7 +82,7 @@ def test_a_whole_image_with_another_entrypoint_rolls(namespace, images):
 
 def test_the_operator_may_create_and_delete_no_other_pods(operator):
     around = Surroundings({}, (), "agent", "Never")
-    pod = inspection_pod(world(None).seen, Question("app", "", "app", False), None, around)
+    pod = inspection_pod(world(None).wanted, Question("app", "", "app", False), None, around)
     (container,) = pod["spec"]["containers"]
 
     def refusal(change):
