@@ -146,8 +146,9 @@ def test_bad_version_is_rolled_back_and_no_request_fails(
         load = Load(f"http://127.0.0.1:{port}/")
         probe = f"http://127.0.0.1:{port}/ready"
         bad = str(go_server("v2", behaviour))
+        timeout = "1500ms" if behaviour == "silent" else "6s"  # the others must start in time
         answer = launcher.call(
-            "upgrade", "--exec", bad, "--ready-timeout", "1500ms", "--probe", probe
+            "upgrade", "--exec", bad, "--ready-timeout", timeout, "--probe", probe
         )
         report = load.stop()
         status = launcher.status()
