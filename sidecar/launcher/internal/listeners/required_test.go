@@ -19,6 +19,7 @@ func TestPrivateAndLateAddressesAreNotRequired(t *testing.T) {
 	set.serving.PID, set.serving.StartedAt, set.serving.ReadyTimeout = procfs.Self, time.Now().Add(-time.Hour), time.Minute
 	next := &Owner{Number: 2, State: protocol.ProcessStarting, StartedAt: set.serving.StartedAt.Add(30 * time.Second)}
 	addListener(t, served, next)
+	folder := filepath.Dir(t.TempDir()) // without a number that could be a process ID
 	for name, c := range map[string]struct {
 		path    string
 		opened  time.Duration // after the start
@@ -30,7 +31,7 @@ func TestPrivateAndLateAddressesAreNotRequired(t *testing.T) {
 		"opened long after the start":        {"debug.sock", 30 * time.Minute, false},
 		"opened after the new owner started": {"later.sock", 40 * time.Second, false},
 	} {
-		own := newGroup(sockaddr.Address{Kind: sockaddr.UnixStream, Path: filepath.Join(t.TempDir(), c.path)})
+		own := newGroup(sockaddr.Address{Kind: sockaddr.UnixStream, Path: filepath.Join(folder, c.path)})
 		own.openedAt = set.serving.StartedAt.Add(c.opened)
 		addListener(t, own, set.serving)
 		set.groups[own.address] = own
