@@ -27,11 +27,13 @@ class AutoscalerObserver:
     async def observe(self, seen: Observation) -> AutoscalerView:
         """Makes no request if none is to be held.
         Raises no error of the API server: the upgrade goes on without them."""
+        if not self._autoscalers.enabled:
+            return NO_AUTOSCALERS
         key, now = seen.key, asyncio.get_running_loop().time()
         specs = (seen.spec, accepted_spec(seen.status))  # either may be in force
         must_hold = any(each and each.autoscaling.mode is AutoscalingMode.HOLD for each in specs)
         held = bool(self._autoscalers.held.names_of(*key))
-        if not self._autoscalers.enabled or not (must_hold or held):
+        if not (must_hold or held):
             self._busy_at.pop(key, None)
             return NO_AUTOSCALERS
         if busy := any(map(has_two_processes, seen.pods)):
