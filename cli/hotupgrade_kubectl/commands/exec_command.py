@@ -49,7 +49,7 @@ async def run(cluster: Cluster, arguments: argparse.Namespace) -> None:
 def end_with(words: list[str], platform: str) -> None:
     """Runs the command without a shell, and exits with its status. Raises OSError."""
     if platform != "win32":
-        os.execvp(words[0], words)  # noqa: S606
+        os.execvp(words[0], words)  # noqa: S606  (no shell is wanted)
     # On Windows, exec starts another process and exits with 0 at once.
     signal.signal(signal.SIGINT, lambda *_: None)  # the command gets Ctrl-C too, and decides
     sys.exit(subprocess.call(words))

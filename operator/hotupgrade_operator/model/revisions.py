@@ -112,8 +112,8 @@ def version_name(revision: str, version: str, status: HotUpgradeStatus) -> str:
         version = status.image_version
     # A followed image is the same version whether it came hot or with new pods.
     followed = {entry.revision for entry in status.history if entry.image}
-    alike = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
-    is_shared = any(name == version and program_of(other) not in alike for other, name in known)
+    same = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
+    is_shared = any(name == version and program_of(other) not in same for other, name in known)
     notes = [program] if version and is_shared else []
     if restart:
         notes.append(f"restart of {format_time(datetime.fromtimestamp(restart, UTC))}")

@@ -98,7 +98,7 @@ def _with_timeouts(
     failed = seen.status.failed_pods
     since = {pod.name: pod.since for pod in failed if pod.reason == Standing.UNREACHABLE.value}
     serves = any(pod.ready and not pod.is_ending for pod in pods)
-    # Whoever set another image wants a rollout, and that needs no agent.
+    # A held rollout can replace the pods without their agents.
     rollout_waits = seen.workload.held and not any(pod.responds for pod in pods)
 
     def assessed(pod: AssessedPod) -> AssessedPod:
