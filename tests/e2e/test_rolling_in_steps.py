@@ -18,16 +18,25 @@ pytestmark = pytest.mark.long
 ONE = {"name": "one", "query": "vector(1)"}
 
 
-@pytest.mark.parametrize(("kind", "old"), [("Deployment", 1), ("StatefulSet", 1), ("DaemonSet", 0)])
+@pytest.mark.parametrize(
+    ("kind", "old", "env"),
+    [
+        ("Deployment", 1, []),
+        ("Deployment", 1, [{"name": "MORE", "value": "1"}]),
+        ("StatefulSet", 1, []),
+        ("DaemonSet", 0, []),
+    ],
+)
 def test_failed_analysis_brings_the_old_pods_back_and_a_good_image_arrives(
-    kind: str, old: int, namespace: Namespace, images: Registry, prometheus: Prometheus
+    kind, old, env, namespace: Namespace, images: Registry, prometheus: Prometheus
 ) -> None:
     first, second = images.push("follow-1", "v2"), images.push("follow-2", "v4")
     steps = ({"setPods": 1}, {"pause": {}})
     server, options = replace(GO, image=first), Options(steps=steps, pull_secrets=(PULL_SECRET,))
     workload = manifests.deployment("web", server, options, kind)
     (app,) = workload["spec"]["template"]["spec"]["containers"]
-    app["lifecycle"] = {"postStart": {"sleep": {"seconds": 1}}}  # only a new pod runs it
+    if not env:
+        app["lifecycle"] = {"postStart": {"sleep": {"seconds": 1}}}  # only a new pod runs it
     wanted = manifests.hot_upgrade("web", server, options, FOLLOWS, kind)
     namespace.apply(pull_secret(), wanted, workload)
     namespace.kubectl("rollout", "status", f"{kind}/web", TIMEOUT)
@@ -40,7 +49,8 @@ def test_failed_analysis_brings_the_old_pods_back_and_a_good_image_arrives(
 
         namespace.until(f"the pods run {versions}", have_arrived)
 
-    namespace.kubectl("set", "image", f"{kind}/web", f"web={second}")
+    app |= {"image": second, "env": [*app.get("env", []), *env]}
+    namespace.apply(workload)
     namespace.until_condition("web", "Ready", "Paused")
     until_pods_run(*["v2"] * old, "v4")
 

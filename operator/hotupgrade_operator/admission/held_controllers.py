@@ -9,6 +9,8 @@ from datetime import datetime
 
 from hotupgrade_operator.kube.hold import HoldRecord, HoldState, brought_templates, read_hold
 from hotupgrade_operator.kube.labels import Node, node_name, selects
+from hotupgrade_operator.kube.replica_set_sizes import good_replica_set
+from hotupgrade_operator.kube.replica_set_templates import with_template
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, has_old_pods, held_revision
 from hotupgrade_operator.kube.template_image import image_of
@@ -39,6 +41,9 @@ def replica_set(
     elif is_alone and spec.get("replicas"):
         # After a scale to zero, the controller starts pods in the template's ReplicaSet. With the
         # good image it is an old one, so the rollout is still not complete.
+        good = good_replica_set(deployment, hold, others) if hold.rolls else None
+        if good:
+            return with_template(after, good["spec"]["template"])
         return {**after, "spec": {**spec, "template": hold.good(spec["template"])}}
     elif before and had and _desired(before) != _desired(after):
         return after  # several have pods, because the webhook did not answer, and a user scales

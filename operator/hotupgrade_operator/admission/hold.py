@@ -3,13 +3,16 @@
 A rollout that changes only the app's image, also in init containers, is held: the webhook marks the
 workload, and held_controllers.py keeps its controller from replacing pods. The operator then
 upgrades the pods hot. With spec.restartOn, so is one that changes what kube/template_settings.py
-names. Any other rollout goes on as usual.
+names. If steps or an analysis apply, so is every rollout of a Deployment that has a new image: the
+operator replaces its pods step by step. Any other rollout goes on as usual.
 """
 
 from collections.abc import Collection
+from dataclasses import dataclass
 
 import msgspec
 
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
 from hotupgrade_operator.kube.hold import (
     FREE,
@@ -38,6 +41,17 @@ from hotupgrade_operator.kube.template_image import (
 from hotupgrade_operator.kube.template_settings import TemplateSettings, with_replaced
 
 
+@dataclass(frozen=True)
+class AlsoHeld:
+    """What may change in a held template besides the image."""
+
+    restart_on: Collection[RestartOn] = ()
+    in_steps: bool = False  # anything, together with the image: the release may roll in steps
+
+
+ONLY_IMAGE = AlsoHeld()
+
+
 def hold(
     before: Object,
     after: Object,
@@ -45,7 +59,7 @@ def hold(
     container: str,
     user: str = "",
     *,
-    restart_on: Collection[RestartOn] = (),
+    also: AlsoHeld = ONLY_IMAGE,
 ) -> Object:
     """The workload to store in place of `after`. container: the app's. hot_upgrade: empty if the
     rollout must not be held. user: who changed it."""
@@ -55,14 +69,20 @@ def hold(
     if held.record and has_lost_label(after):
         return after
     old, new = before["spec"]["template"], after["spec"]["template"]
-    record = held.record or _new_record(before, container)
-    if record and OF_TEMPLATE.intersection(restart_on):
-        record = _with_settings(record, old, new, RestartOn.POD_TEMPLATE not in restart_on)
-    if record is None or not hot_upgrade:
+    record = unchanged = held.record or _new_record(before, container)
+    if record and OF_TEMPLATE.intersection(also.restart_on):
+        record = _with_settings(record, old, new, RestartOn.POD_TEMPLATE not in also.restart_on)
+    if record is None or unchanged is None or not hot_upgrade:
         return _marked(after, "", FREE)
     image = image_of(new, container)
     if image != record.image:
         record = _with_init_containers(record, old, new, image)
+        rolls = (
+            also.in_steps and record.is_edited(new) and _can_go_back(unchanged, old, after, image)
+        )
+        record = msgspec.structs.replace(unchanged if rolls else record, rolls=rolls)
+    elif unchanged.rolls:
+        record = unchanged  # no restart brings a part of it
     event = _event(held, record, old, after, image)
     if event is HoldEvent.HOT_CHANGE:
         record = msgspec.structs.replace(record, image=image, user=user)
@@ -79,10 +99,17 @@ def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: st
         # Also after an edit of the template: the operator knows whether the image was rejected.
         is_same = record.new_settings(old) == record.new_settings(new)
         return HoldEvent.NO_CHANGE if is_same else HoldEvent.HOT_CHANGE
-    if record.is_edited(new) or is_stopped_by_user(after):
+    if (record.is_edited(new) and not record.rolls) or is_stopped_by_user(after):
         return HoldEvent.MUST_ROLL
     is_changed = image != record.image or record.good_settings
     return HoldEvent.HOT_CHANGE if is_changed else HoldEvent.NO_CHANGE
+
+
+def _can_go_back(record: HoldRecord, old: Object, after: Object, image: str) -> bool:
+    """Only a Deployment keeps the whole good template, in a ReplicaSet. Old and new pods are told
+    apart by their image."""
+    was_followed = LABEL_NAME in (old["metadata"].get("labels") or {})
+    return after["kind"] == "Deployment" and was_followed and record.good_image not in ("", image)
 
 
 def _with_init_containers(held: HoldRecord, old: Object, new: Object, image: str) -> HoldRecord:

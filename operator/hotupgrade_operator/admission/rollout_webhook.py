@@ -13,10 +13,10 @@ from hotupgrade_operator.admission.admission_review import (
     changes,
     read_request,
 )
-from hotupgrade_operator.admission.hold import hold
+from hotupgrade_operator.admission.hold import AlsoHeld, hold
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.delivery.table import can_roll_in_steps, delivery
+from hotupgrade_operator.delivery.table import can_roll_in_steps, delivery, is_gated
 from hotupgrade_operator.delivery.way import Facts, Way
 from hotupgrade_operator.kube.app_container import app_container
 from hotupgrade_operator.kube.field_names import changed_fields
@@ -83,36 +83,39 @@ class RolloutWebhook:
         spec = resource.read_spec() if resource else None
         if resource is None or spec is None or not _follows(spec, workload):
             return workload
-        if not is_labelled(before) and await self._rolls(request, before, spec, resource):
+        facts = await self._facts(request, before, spec)
+        if facts and not is_labelled(before) and _rolls(facts, resource):
             return hold(before, workload, hot_upgrade="", container="")
         names = [container["name"] for container in template["spec"]["containers"]]
         container = app_container(names, spec.container)
         user = request.user_info.username[:MAX_USER_CHARACTERS]
-        return (
-            hold(before, workload, name, container, user, restart_on=spec.restart_on)
-            if container
-            else workload
-        )
+        if not container:
+            return workload
+        also = AlsoHeld(spec.restart_on, facts is not None and can_roll_in_steps(facts))
+        return hold(before, workload, name, container, user, also=also)
 
-    async def _rolls(
-        self, request: Request, before: Object, spec: HotUpgradeSpec, resource: HotUpgradeObject
-    ) -> bool:
-        """Whether the rollout is left to Kubernetes at once."""
+    async def _facts(self, request: Request, before: Object, spec: HotUpgradeSpec) -> Facts | None:
+        """None if there is no rollout."""
         after = request.object
         if before["spec"]["template"] == after["spec"]["template"]:
-            return False  # there is no rollout
+            return None
         workload = read_workload(msgspec.json.encode(after), after["kind"])
-        workload = await self._cluster.claims.added_to(workload, request.namespace, spec)
+        if not is_labelled(before) or is_gated(spec):  # else nothing depends on its claims
+            workload = await self._cluster.claims.added_to(workload, request.namespace, spec)
         changed, may = changed_fields(before, after), self._can_change_images
-        facts = Facts(spec, workload, changed, can_change_images=may)
-        found = delivery(facts)
-        if not found.may_overlap and _awaits_command(workload, spec, resource):
-            return False  # the old pod serves until a new one can be created at once
-        # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
-        # the operator finds again.
-        has_gates = bool(spec.strategy.steps) or can_roll_in_steps(facts)
-        is_gated = has_gates and all(each.check for each in found.obstacles)
-        return found.way is Way.ROLLING and not is_gated
+        return Facts(spec, workload, changed, can_change_images=may)
+
+
+def _rolls(facts: Facts, resource: HotUpgradeObject) -> bool:
+    """Whether the rollout is left to Kubernetes at once."""
+    found = delivery(facts)
+    if not found.may_overlap and _awaits_command(facts.workload, facts.spec, resource):
+        return False  # the old pod serves until a new one can be created at once
+    # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
+    # the operator finds again.
+    has_gates = bool(facts.spec.strategy.steps) or can_roll_in_steps(facts)
+    is_held = has_gates and all(each.check for each in found.obstacles)
+    return found.way is Way.ROLLING and not is_held
 
 
 def _awaits_command(workload: Workload, spec: HotUpgradeSpec, resource: HotUpgradeObject) -> bool:

@@ -106,6 +106,7 @@ CHECKS = (
         STOPPING,
         has="a step that needs two versions where only one may run",
     ),
+    Check(workload.edited_template, has="another change in its pod template"),
     Check(workload.required_restart, has="an image that [differs too much](#what-goes-hot)"),
     Check(
         workload.unreadable_template,

@@ -32,6 +32,11 @@ def required_restart(facts: Facts) -> Iterator[Finding]:
         yield Finding("", facts.refused_image or "spec.artifact.requires is Restart")
 
 
+def edited_template(facts: Facts) -> Iterator[Finding]:
+    if facts.workload.hold.rolls:
+        yield Finding("spec.template", "has changed in more than the image")
+
+
 def unreadable_template(facts: Facts) -> Iterator[Finding]:
     if facts.workload.fields and facts.workload.template is None:
         yield Finding("spec.template", "has a value of a type that hotupgrade does not know")

@@ -61,7 +61,7 @@ class HoldState(StrEnum):
 
 
 class HoldEvent(Enum):
-    HOT_CHANGE = auto()  # the template gets another image, or settings that a restart brings
+    HOT_CHANGE = auto()  # another image, or settings that a restart brings; see HoldRecord.rolls
     NO_CHANGE = auto()
     PROGRESS = auto()  # also after `retry`
     PAUSE = auto()
@@ -92,7 +92,8 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     """good_image, good_labels: the image and the version labels of the template that the pods had
     when the hold began. rest: the digest of everything else in that template. good_settings: what
     that template had where spec.restartOn has let it change. init_containers: those whose image has
-    changed with the app's."""
+    changed with the app's. rolls: more than that has changed with the image, and the hold is kept
+    for the steps."""
 
     container: str
     image: str  # that is held
@@ -102,6 +103,7 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     user: str = ""  # who set the image
     good_settings: TemplateSettings | None = None
     init_containers: list[str] = []
+    rolls: bool = False
 
     def is_edited(self, template: Object) -> bool:
         """Whether the pods lack more of this template than a hot upgrade brings."""
@@ -139,6 +141,11 @@ class Hold:
     def has_good_image(self) -> bool:
         """After an undo, or if only settings have changed."""
         return self.record is not None and self.record.image == self.record.good_image
+
+    @property
+    def rolls(self) -> bool:
+        """Whether only new pods get the release, because it changes more than the image."""
+        return self.is_edited and self.record is not None and self.record.rolls
 
 
 FREE = Hold()

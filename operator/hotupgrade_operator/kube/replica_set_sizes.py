@@ -17,7 +17,7 @@ def scaled_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> l
     Deployment is never without a ReplicaSet that has pods."""
     spec, hold = deployment["spec"], read_hold(deployment)
     new = next((each for each in replica_sets if has_template(each, spec["template"])), None)
-    good = _good(deployment, hold.record, replica_sets) if hold.record else None
+    good = good_replica_set(deployment, hold.record, replica_sets) if hold.record else None
     if good is None or good is new:
         return []
     total: int = spec.get("replicas", 1)
@@ -45,7 +45,9 @@ def scaled_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> l
     return [{**each, "spec": {**each["spec"], "replicas": size}} for size, each in changed]
 
 
-def _good(deployment: Object, hold: HoldRecord, replica_sets: Sequence[Object]) -> Object | None:
+def good_replica_set(
+    deployment: Object, hold: HoldRecord, replica_sets: Sequence[Object]
+) -> Object | None:
     """The one that had the pods when the hold began."""
     template = hold.good(deployment["spec"]["template"])
     found = (
@@ -53,7 +55,12 @@ def _good(deployment: Object, hold: HoldRecord, replica_sets: Sequence[Object]) 
         for e in replica_sets
         if image_of(e["spec"]["template"], hold.container) == hold.good_image
     )
-    return max(found, key=lambda each: (_size(each), has_template(each, template)), default=None)
+
+    def likeness(each: Object) -> tuple[int, bool, bool]:
+        has_good_rest = not hold.is_edited(each["spec"]["template"])
+        return _size(each), has_template(each, template), has_good_rest
+
+    return max(found, key=likeness, default=None)
 
 
 def _size(replica_set: Object) -> int:

@@ -36,18 +36,18 @@ def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> 
     # come last, because it creates another one whenever none has the template.
     annotations = active["metadata"].get("annotations") or {}
     twins = [
-        _with_annotations(_with_template(e, old), annotations)
+        _with_annotations(with_template(e, old), annotations)
         for e in others
         if has_template(e, template)
     ]
     if has_template(active, template):
         return twins
     if twins or any(has_template(each, old) for each in others):
-        return [_with_template(active, template), *twins]
+        return [with_template(active, template), *twins]
     # `kubectl rollout undo` goes back to the highest revision, which is one of the annotations, and
     # gives the Deployment all others.
     kept = _with_annotations(_empty_replica_set(deployment, active, old), annotations)
-    return [kept, _with_template(active, template)]
+    return [kept, with_template(active, template)]
 
 
 def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
@@ -107,7 +107,7 @@ def _without_hash(template: Object) -> Object:
     return {**template, "metadata": {**metadata, "labels": labels}}
 
 
-def _with_template(replica_set: Object, template: Object) -> Object:
+def with_template(replica_set: Object, template: Object) -> Object:
     spec = replica_set["spec"]
     own = _selected(replica_set).get(TEMPLATE_HASH, "")
     return {**replica_set, "spec": {**spec, "template": _with_hash(template, own)}}
@@ -150,4 +150,4 @@ def _empty_replica_set(deployment: Object, active: Object, template: Object) -> 
         },
         "spec": {"replicas": 0, "selector": selector},
     }
-    return _with_template(empty, template)
+    return with_template(empty, template)

@@ -111,7 +111,7 @@ def _awaits_new_pod(wanted: Wanted, standings: Standings) -> bool:
     if any(standing is not Standing.ABSENT for _, standing in standings) or workload.replicas == 0:
         return False
     has_begun = workload.hold.replaced > 0 or workload.hold.state.goes_on
-    is_followed = bool(wanted.followed_image) and not workload.hold.is_edited
+    is_followed = bool(wanted.followed_image) and not _is_edited_since(workload.hold)
     return has_begun and is_followed and can_roll_in_steps(facts_of(wanted))
 
 
@@ -157,7 +157,12 @@ def _nothing_goes_hot(wanted: Wanted) -> bool:
     """Without a followed image, the HotUpgrade names another artifact, or its spec is refused."""
     hold = wanted.seen.workload.hold
     restarts = wanted.follows_workload and hold.record and hold.record.good_settings
-    return not wanted.pods or not (wanted.followed_image or restarts) or hold.is_edited
+    return not wanted.pods or not (wanted.followed_image or restarts) or _is_edited_since(hold)
+
+
+def _is_edited_since(hold: Hold) -> bool:
+    """Whether the template has a change that neither a hot upgrade nor the steps bring."""
+    return hold.is_edited and not hold.rolls
 
 
 def _awaits_command(wanted: Wanted) -> bool:

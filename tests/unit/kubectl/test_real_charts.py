@@ -15,7 +15,7 @@ from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_kubectl.lint.enabling import new_spec
 from hotupgrade_kubectl.lint.pod_fields import Template
 from hotupgrade_operator.admission.eligibility import NotInjected
-from hotupgrade_operator.admission.hold import hold
+from hotupgrade_operator.admission.hold import AlsoHeld, hold
 from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.admission.record import record_of
 from hotupgrade_operator.delivery.pods import no_init_run, no_restart
@@ -52,7 +52,7 @@ def why_it_rolls(shape, release, whole):
     except NotInjected as error:
         return str(error)
     facts = Facts(spec, read(after), changed_fields(before, after), can_change_images=whole)
-    held = read(hold(before, after, "web", "server", restart_on=spec.restart_on))
+    held = read(hold(before, after, "web", "server", also=AlsoHeld(spec.restart_on)))
     if not held.held:
         return NOT_HELD
     planned = delivery(replace(facts, workload=held))

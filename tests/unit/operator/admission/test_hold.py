@@ -4,9 +4,9 @@ import copy
 
 import pytest
 
-from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.admission.hold import hold
-from hotupgrade_operator.kube.hold import ANNOTATION_STATE, hold_record
+from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
+from hotupgrade_operator.admission.hold import AlsoHeld, hold
+from hotupgrade_operator.kube.hold import ANNOTATION_STATE, hold_record, read_hold
 from hotupgrade_operator.kube.replica_set_templates import (
     can_keep_pods,
     changed_replica_sets,
@@ -40,6 +40,35 @@ def stored(before, after):
 
 
 EDITED = deployment("web:2", held=True, more=EDIT)
+
+
+def followed(image, kind="Deployment", **more):
+    return {**deployment(image, more={LABEL_NAME: "web", **more}), "kind": kind}
+
+
+@pytest.mark.parametrize(
+    ("releases", "rolls"),
+    [
+        ([followed("web:1"), followed("web:2", **EDIT)], True),
+        ([followed("web:1"), followed("web:2")], False),
+        ([followed("web:1"), followed("web:2"), followed("web:3", **EDIT)], True),
+        ([followed("web:1"), followed("web:2", **EDIT), followed("web:2", tier="y")], True),
+        ([followed("web:1"), followed("web:2", **EDIT), followed("web:3")], False),
+        ([followed("web:1"), followed("web:2", **EDIT), followed("web:1")], False),
+        ([followed("web:1"), followed("web:2", **EDIT), followed("web:1", **EDIT)], None),
+        ([followed("web:1"), followed("web:1", **EDIT)], None),
+        ([deployment("web:1"), followed("web:2")], None),
+        ([followed("web:1", "StatefulSet"), followed("web:2", "StatefulSet", **EDIT)], None),
+    ],
+)
+def test_deployment_with_a_new_image_and_another_change_is_held_for_its_steps(releases, rolls):
+    held = releases[0]
+    for each in releases[1:]:
+        held = hold(
+            held, {**each, "metadata": held["metadata"]}, "web", "web", also=AlsoHeld(in_steps=True)
+        )
+    found = read_hold(held)
+    assert (found.rolls if found.record else None) is rolls
 
 
 @pytest.mark.parametrize(

@@ -6,7 +6,7 @@ import pytest
 
 from hotupgrade_api.restart import Restart, RestartOn
 from hotupgrade_operator.admission import held_controllers
-from hotupgrade_operator.admission.hold import hold
+from hotupgrade_operator.admission.hold import AlsoHeld, hold
 from hotupgrade_operator.admission.inject import inject, without_injection
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.record import record_of
@@ -92,7 +92,7 @@ def release(image="web:1", annotations=None, args=(), **env):
 
 
 def stored(before, after):
-    return hold(before, after, "web", "web", restart_on=[RestartOn.POD_TEMPLATE])
+    return hold(before, after, "web", "web", also=AlsoHeld([RestartOn.POD_TEMPLATE]))
 
 
 HELD = {
@@ -158,7 +158,7 @@ def test_a_hold_keeps_the_first_values_through_further_changes_and_an_undo():
 @pytest.mark.parametrize("what_", [*HELD, "a checksum"])
 def test_checksum_holds_only_its_annotations(what_):
     after = HELD.get(what_) or release("web:2", {"checksum/config": "1"})
-    held = hold(release(), after, "web", "web", restart_on=[RestartOn.CHECKSUM])
+    held = hold(release(), after, "web", "web", also=AlsoHeld([RestartOn.CHECKSUM]))
     assert (hold_record(held) is None) == (what_ in HELD)
 
 

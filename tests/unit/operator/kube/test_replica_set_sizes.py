@@ -1,10 +1,13 @@
 """The operator scales the ReplicaSets of a held Deployment within its limits."""
 
+import msgspec
 import pytest
 
-from hotupgrade_operator.kube.hold import ANNOTATION_REPLACED
+from hotupgrade_operator.admission import held_controllers
+from hotupgrade_operator.kube.hold import ANNOTATION_REPLACED, hold_record
 from hotupgrade_operator.kube.replica_set_sizes import scaled_replica_sets
-from tests.worlds.held_workloads import HELD, changed, replica_set
+from hotupgrade_operator.kube.replica_set_templates import has_template
+from tests.worlds.held_workloads import EDIT, HELD, changed, deployment, replica_set
 
 NO_SURGE = {"strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}}
 
@@ -24,10 +27,25 @@ NO_SURGE = {"strategy": {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}}
 )
 def test_next_sizes_from_replicas_and_available_pods(replaced, spec, good, new, written):
     annotations = {**HELD["metadata"]["annotations"], ANNOTATION_REPLACED: str(replaced)}
-    deployment = changed(changed(HELD, annotations=annotations), "spec", **spec)
+    held = changed(changed(HELD, annotations=annotations), "spec", **spec)
     sets = [
         changed(replica_set(name, image, size), "status", availableReplicas=available)
         for name, image, (size, available) in (("good", "web:1", good), ("new", "web:2", new))
     ]
-    after = scaled_replica_sets(deployment, sets)
+    after = scaled_replica_sets(held, sets)
     assert [(e["metadata"]["name"][4:], e["spec"]["replicas"]) for e in after] == written
+
+
+def test_way_back_leads_to_the_good_template_and_not_to_an_older_one_with_its_image():
+    held = deployment("web:2", held=True, more=EDIT)
+    older, good, new = (
+        replica_set(*e) for e in (("a", "web:1", 0), ("b", "web:1", 0), ("c", "web:2", 3))
+    )
+    older["spec"]["template"]["spec"]["hostname"] = "older"
+    new["spec"]["template"]["metadata"]["labels"] |= EDIT
+    after = scaled_replica_sets(held, [older, good, changed(new, "status", availableReplicas=3)])
+    assert [(e["metadata"]["name"], e["spec"]["replicas"]) for e in after] == [("web-b", 1)]
+
+    record = msgspec.structs.replace(hold_record(held), rolls=True)
+    from_zero = held_controllers.replica_set(None, new, held, record, [older, good])
+    assert has_template(from_zero, good["spec"]["template"])

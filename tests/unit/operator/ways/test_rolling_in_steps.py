@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.resource import Pause, Step, Strategy
@@ -75,6 +76,22 @@ def test_next_image_takes_the_place_of_a_paused_one(kind):
         w.settle(rounds=1)
         assert images(w).count(1) >= 3
     assert images(w) == [1, 1, 1, 3]
+
+
+@pytest.mark.parametrize(("verbs", "end"), [(["promote"] * 2, [2] * 4), (["abort"], [1] * 4)])
+def test_image_that_could_go_hot_rolls_in_steps_if_the_template_changes_with_it(verbs, end):
+    w = must_roll("Deployment")
+    w.differences = {}
+    w.settle()
+    w.set_image("app:2")
+    w.change_hold(is_edited=True, record=structs.replace(w.seen.workload.hold.record, rolls=True))
+    w.settle()
+    assert (images(w), w.releases) == ([1, 1, 1, 2], [])
+    assert "spec.template has changed in more than the image" in w.message("Fallback")
+    for number, verb in enumerate(verbs):
+        w.request(f"{verb}/{number}")
+        w.settle()
+    assert (images(w), w.started, w.releases) == (end, [], [False] * (end[0] - 1))
 
 
 def test_hold_lasts_while_no_pod_exists():
