@@ -142,11 +142,16 @@ class PermitRequest(TargetedCommand, frozen=True, kw_only=True):
     seen: int | None = None  # as in WeightRequest
 
 
+MOST_PROVEN_PORTS = 64
+ProvenPorts = Annotated[list[int], msgspec.Meta(max_length=MOST_PROVEN_PORTS)]
+
+
 class PromoteRequest(TargetedCommand, frozen=True, kw_only=True):
     """Ends the hold, or the rollback window, now."""
 
     seen: int | None = None  # as in WeightRequest
     prove: bool = False  # the window ran out: a probation follows if the version had no users
+    proven_ports: ProvenPorts = []  # those of all pods; they need no probation
 
 
 class RollbackRequest(TargetedCommand, frozen=True, kw_only=True):
@@ -203,6 +208,7 @@ class Progress(Wire, frozen=True, kw_only=True):
     listen_ms: float = 0.0
     old_in_use: bool = False  # while it holds: clients use kept connections to the old process
     unproven: bool = False  # the same, on a port where the new process has no kept connection
+    proven_ports: ProvenPorts = []  # the held new process has kept connections there
     # While it holds: whether users have reached the new process. None: none was seen on either.
     reached: bool | None = None
     retired: bool = False  # while it holds: the old process is drained on request

@@ -160,7 +160,10 @@ class UpgradeStatus(Wire, frozen=True, kw_only=True):
     # Kept connections at the last `measure`; always 0 in mode Signal.
     staying: int = 0  # in use on the old process
     unproven: int = 0  # those of them on ports where the new process has none
+    streams: int = 0  # those of them that only send
     arrived: int = 0  # on the new process
+    unproven_ports: list[int] = []  # of those connections; 0 stands for all Unix sockets
+    arrived_ports: list[int] = []
     stop_first: bool = False
     stopped_old: bool = False  # the old process was told to stop, or is gone: it serves no more
     gap_ms: float = 0.0  # from parking until the release, or until now; includes failed tries

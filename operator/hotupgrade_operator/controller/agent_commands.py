@@ -80,7 +80,12 @@ def permit_request(action: SetPermit, seen: Observation) -> PermitRequest:
 
 
 def promote_request(action: Promote, seen: Observation) -> PromoteRequest:
-    return PromoteRequest(**_attempt(action, seen), seen=_command_count(action), prove=action.prove)
+    return PromoteRequest(
+        **_attempt(action, seen),
+        seen=_command_count(action),
+        prove=action.prove,
+        proven_ports=list(action.proven_ports),
+    )
 
 
 def owner_update(action: Adopt, seen: Observation) -> OwnerUpdate:

@@ -68,6 +68,7 @@ class Promote:
     id: str
     revision: str
     prove: bool = False  # a probation may come first
+    proven_ports: tuple[int, ...] = ()  # they need none
 
 
 @dataclass(frozen=True)

@@ -43,11 +43,12 @@ def upgrade(
     wave = dark if promotes else waves.next_flips(wanted, status, standings, dark, now)
     flips = {pod.name for pod in wave}
     may_overlap = delivery(facts_of(wanted)).may_overlap
+    proven = users.proven_ports(target, standings) if promotes else ()
     actions: list[PodAction] = []
     for pod, standing in stop_first.in_order(wanted, standings):
         if standing is Standing.HELD or pod.name in flips:
             actions += (
-                _promote(pod, target, status)
+                _promote(pod, target, status, proven)
                 if promotes
                 else _set_weight(wanted, status, pod, target, stage)
             )
@@ -109,11 +110,13 @@ def _free_places(status: HotUpgradeStatus, stage: Stage, standings: Standings, m
     return min(most - busy, stage.pods - started)
 
 
-def _promote(pod: AssessedPod, target: Target, status: HotUpgradeStatus) -> list[PodAction]:
+def _promote(
+    pod: AssessedPod, target: Target, status: HotUpgradeStatus, proven: tuple[int, ...]
+) -> list[PodAction]:
     """A probation may follow a window that ran out, but not one that a person ended."""
     progress = pod.progress
     prove = status.window_started_at not in ("", EPOCH)
-    return [Promote(pod, progress.id, target.revision, prove)] if progress else []
+    return [Promote(pod, progress.id, target.revision, prove, proven)] if progress else []
 
 
 def _set_weight(

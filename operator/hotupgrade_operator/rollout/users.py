@@ -1,13 +1,16 @@
 """Whether users reach the new version in the held pods. Kept connections may prevent that."""
 
+from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
 from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.metric_kinds import scraped
+from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.stage import Stage
 
 FOLLOW_SECONDS = 10.0  # for clients to follow a weight
+HEALTHY = (Standing.HELD, Standing.RUNNING, Standing.DONE)
 
 
 def is_unreached(standings: Standings) -> bool:
@@ -15,6 +18,18 @@ def is_unreached(standings: Standings) -> bool:
     held = (pod.progress for pod, standing in standings if standing is Standing.HELD)
     reports = {progress.reached for progress in held if progress and progress.weight}
     return False in reports and True not in reports
+
+
+def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
+    """Where the revision has had users with kept connections, in a pod that is still healthy."""
+    ports = {
+        port
+        for pod, standing in standings
+        if (progress := pod.progress) and progress.proven_ports and pod.ready
+        if progress.revision == target.revision and standing in HEALTHY
+        for port in progress.proven_ports
+    }
+    return tuple(sorted(ports)[:MOST_PROVEN_PORTS])
 
 
 def is_trial(wanted: Wanted, status: HotUpgradeStatus) -> bool:

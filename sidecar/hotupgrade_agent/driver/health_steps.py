@@ -2,6 +2,7 @@
 
 import asyncio
 import time
+from collections import deque
 from collections.abc import Awaitable, Callable
 
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
@@ -16,6 +17,8 @@ from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus
 
 COUNT_SECONDS = 1.0  # between two counts of the connections
+# A port stays proven for so many counts, so that few slow requests do not cause a report each.
+PROVEN_COUNTS = 10
 
 
 class HealthSteps:
@@ -27,6 +30,7 @@ class HealthSteps:
         self._launcher = launcher
         self._health = health
         self._flip = ("", 0.0)  # the upgrade's ID, and when it was flipped, in monotonic seconds
+        self._arrivals: deque[tuple[str, list[int]]] = deque(maxlen=PROVEN_COUNTS)  # ID and ports
 
     async def dark_probe(self, journal: Journal, status: LauncherStatus) -> Journal:
         """Passes after `successThreshold` successful probes in a row, within the ready timeout
@@ -86,11 +90,17 @@ class HealthSteps:
             while after == journal:
                 await asyncio.sleep(COUNT_SECONDS)
                 launcher = await self._launcher.measure()
-                after = probation.counted(journal, launcher, self._upgrade.clock())
+                proven = self._proven_ports(journal, launcher)
+                after = probation.counted(journal, launcher, self._upgrade.clock(), proven)
 
         if await self._watch_until(until_users_move, journal):
             return self._upgrade.journal or journal
         return after
+
+    def _proven_ports(self, journal: Journal, launcher: LauncherStatus) -> set[int]:
+        own = journal.command.id
+        self._arrivals.append((own, launcher.upgrade.arrived_ports if launcher.upgrade else []))
+        return {port for upgrade, ports in self._arrivals if upgrade == own for port in ports}
 
     def start_rollback_window(self, journal: Journal) -> None:
         self._flip = (journal.command.id, time.monotonic())

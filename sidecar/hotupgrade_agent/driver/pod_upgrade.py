@@ -2,7 +2,7 @@
 
 import asyncio
 import logging
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Coroutine, Iterable
 from contextlib import suppress
 from typing import Any, TypeVar
 
@@ -51,9 +51,10 @@ class PodUpgrade:
         if self.journal:
             await self.save(events.command_taken(stop_first.permitted(self.journal, permit)))
 
-    async def promote(self, prove: bool = False) -> None:
+    async def promote(self, prove: bool = False, proven: Iterable[int] = ()) -> None:
         if self.journal:
-            await self.save(events.command_taken(events.promote_requested(self.journal, prove)))
+            requested = events.promote_requested(self.journal, prove, proven)
+            await self.save(events.command_taken(requested))
 
     async def roll_back(self, message: str) -> None:
         if self.journal:

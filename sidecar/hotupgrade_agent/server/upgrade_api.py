@@ -117,7 +117,7 @@ class UpgradeApi:
             return await self.status.answer(request)
         _check_newest(command.seen, journal, "promote")
         log.info("audit: promote %s", command.id)
-        await self.upgrade.promote(command.prove)
+        await self.upgrade.promote(command.prove, command.proven_ports)
         return await self.status.answer(request)
 
     async def roll_back(self, request: web.Request) -> web.Response:

@@ -1,5 +1,7 @@
 """Pure: the journal after each event of an upgrade."""
 
+from collections.abc import Iterable
+
 import msgspec
 
 from hotupgrade_agent.upgrade import stop_first
@@ -49,9 +51,9 @@ def retired(journal: Journal) -> Journal:
     return with_progress(journal, retired=True)
 
 
-def promote_requested(journal: Journal, prove: bool = False) -> Journal:
+def promote_requested(journal: Journal, prove: bool = False, proven: Iterable[int] = ()) -> Journal:
     """Ends the hold, and the rollback window."""
-    after = msgspec.structs.replace(journal, promote=True, prove=prove)
+    after = msgspec.structs.replace(journal, promote=True, prove=prove, proven_ports=tuple(proven))
     if after.progress.state is PodState.HOLDING:
         return with_progress(after, state=PodState.FLIPPING)
     return after
@@ -123,4 +125,8 @@ def merged(done: Journal, requested: Journal) -> Journal:
     after = with_progress(after, commands=requested.progress.commands)
     if (stop := requested.progress.stop_first) is not None:
         after = stop_first.changed(after, permit=stop.permit, withdrawn=stop.withdrawn)
-    return promote_requested(after, requested.prove) if requested.promote else after
+    return (
+        promote_requested(after, requested.prove, requested.proven_ports)
+        if requested.promote
+        else after
+    )

@@ -40,6 +40,7 @@ class Journal(Wire, frozen=True, kw_only=True):
     weight: int = 0  # the requested one; progress.weight is the one that was set
     promote: bool = False  # requested: ends the hold and the rollback window
     prove: bool = False  # requested with promote: a probation may still follow
+    proven_ports: tuple[int, ...] = ()  # requested with promote: they need none
     retire: bool = False  # requested; progress.retired says that it was done
     past: tuple[str, ...] = ()  # IDs of earlier upgrades, the newest last
     launcher: Role | None = None  # the one that has the upgrade; None: no container restarts

@@ -3,8 +3,10 @@
 An older launcher counts nothing, so it never gets the command `retire`.
 """
 
+from collections.abc import Set
+
 from hotupgrade_agent.upgrade.journal import Journal, with_progress
-from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus
 
 # The count of accepted connections includes probes, and requests to the agent.
@@ -23,12 +25,34 @@ def is_unproven(launcher: LauncherStatus) -> bool:
     return launcher.upgrade is not None and launcher.upgrade.unproven > 0
 
 
-def counted(journal: Journal, launcher: LauncherStatus, now: float) -> Journal:
-    """Reports where the users of a held upgrade are. The operator's analysis depends on that."""
+def _is_proven_elsewhere(journal: Journal, launcher: LauncherStatus) -> bool:
+    """Whether other pods have had such users on those ports. An older launcher names none."""
+    ports = launcher.upgrade.unproven_ports if launcher.upgrade else []
+    return bool(ports) and set(ports) <= set(journal.proven_ports)
+
+
+def _has_all_requests(journal: Journal, launcher: LauncherStatus, now: float) -> bool:
+    """Whether the old process only continues its streams, and the new one has users. They are
+    counted for the whole pod, so that says nothing if it has several ports."""
+    upgrade = launcher.upgrade
+    if upgrade is None or upgrade.streams < upgrade.unproven:
+        return False
+    new = (each for each in launcher.generations if each.number == upgrade.generation)
+    ports = {s.address.rpartition(":")[2] for each in new for s in each.sockets if s.is_tcp}
+    return len(ports) == 1 and _accepted_users(journal, launcher, now) is True
+
+
+def counted(
+    journal: Journal, launcher: LauncherStatus, now: float, proven: Set[int] = frozenset()
+) -> Journal:
+    """Reports where the users of a held upgrade are. The operator's analysis depends on that.
+    proven: the ports on which the new process had kept connections in the last counts."""
     has_weight = journal.progress.weight > 0
     upgrade = launcher.upgrade
     if upgrade is None or not has_weight:
-        return with_progress(journal, old_in_use=False, unproven=False, reached=None)
+        return with_progress(
+            journal, old_in_use=False, unproven=False, reached=None, proven_ports=[]
+        )
     # A connection is moved after a request. At a split weight, each stays only for a moment.
     moved = {each.number for each in launcher.generations if each.moved}
     unproven = is_unproven(launcher) and upgrade.generation not in moved
@@ -38,13 +62,18 @@ def counted(journal: Journal, launcher: LauncherStatus, now: float) -> Journal:
     if journal.progress.reached or has_kept or _accepted_users(journal, launcher, now):
         reached = True
     return with_progress(
-        journal, old_in_use=upgrade.staying > 0, unproven=unproven, reached=reached
+        journal,
+        old_in_use=upgrade.staying > 0,
+        unproven=unproven,
+        reached=reached,
+        proven_ports=sorted(proven)[:MOST_PROVEN_PORTS],
     )
 
 
 def window_ended(journal: Journal, launcher: LauncherStatus, now: float) -> Journal:
     """The probation begins, or the commit."""
-    if is_unproven(launcher) and not journal.progress.probation:
+    has_proof = _is_proven_elsewhere(journal, launcher) or _has_all_requests(journal, launcher, now)
+    if is_unproven(launcher) and not (has_proof or journal.progress.probation):
         return with_progress(journal, probation=True)
     no_users = not journal.progress.probation and _has_no_users(journal, launcher, now)
     return with_progress(journal, state=PodState.COMMITTING, no_users=no_users)

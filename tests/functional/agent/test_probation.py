@@ -98,3 +98,36 @@ def test_held_pod_reports_its_old_process_in_use_until_that_is_retired(pod, arti
     assert pod.request("PUT", "/v1/weight", {**body, "retire": True})[0] == 200
     until("its end", lambda: not progress(pod).get("oldInUse"))
     assert (progress(pod)["state"], progress(pod)["retired"]) == ("holding", True)
+
+
+def test_held_pod_reports_its_proof_and_takes_that_of_others(pod, artifacts, kept):
+    pod.upgrade("r2", f"{artifacts.url}/v2", go_server("v2"), handoff=PATIENT, hold=True)
+    until("hold", pod.is_holding)
+    target = pod.target("r2", "u-r2")
+    assert pod.request("PUT", "/v1/weight", {**target, "weight": 100})[0] == 200
+    until("the report", lambda: progress(pod).get("unproven"))
+    assert "provenPorts" not in progress(pod)
+    with closing(HTTPConnection("127.0.0.1", pod.app_port, timeout=20)) as other:
+        assert ask(other) == "v2"
+        until("the proof", lambda: progress(pod).get("provenPorts") == [pod.app_port])
+    until("no user is left", lambda: progress(pod).get("unproven"))
+    body = {**target, "prove": True, "provenPorts": [pod.app_port]}
+    assert pod.request("POST", "/v1/promote", body)[0] == 200
+    done = pod.finished("u-r2")
+    assert (done["state"], done.get("probation")) == ("committed", None)
+
+
+def test_launcher_tells_a_stream_from_a_pool(pod, artifacts, kept):
+    def counts():
+        assert ask(kept) == "v1"
+        upgrade = pod.status()["launcher"]["upgrade"]
+        return upgrade.get("unproven"), upgrade.get("streams")
+
+    with closing(HTTPConnection("127.0.0.1", pod.app_port, timeout=20)) as stream:
+        stream.request("GET", "/stream")
+        assert stream.getresponse().status == 200
+        pod.upgrade(
+            "r2", f"{artifacts.url}/v2", go_server("v2"), handoff={"rollbackWindowSeconds": 600}
+        )
+        until("the window", lambda: progress(pod)["state"] == "watching")
+        until("the count", lambda: counts() == (2, 1))

@@ -2,6 +2,7 @@
 
 import pytest
 
+from hotupgrade_agent.upgrade.events import promote_requested
 from hotupgrade_agent.upgrade.journal import begun, with_progress
 from hotupgrade_agent.upgrade.probation import counted, window_ended
 from hotupgrade_api import launcher_messages as m
@@ -58,3 +59,44 @@ def test_held_upgrade_reports_whether_users_have_reached_it(counts, old, new, re
         sequence=1, mode=m.Mode.TRANSPARENT, generations=processes, upgrade=upgrade
     )
     assert counted(journal, launcher, 60.0).progress.reached is reached
+
+
+@pytest.mark.parametrize(
+    ("unproven", "elsewhere", "probation"),
+    [([80], (80, 443), False), ([80, 443], (80,), True), ([80], (), True), ([], (80,), True)],
+)
+def test_proof_in_another_pod_counts_for_the_same_port(unproven, elsewhere, probation):
+    journal = promote_requested(begun(COMMAND, "image", "image", 0.0), True, elsewhere)
+    upgrade = m.UpgradeStatus(
+        id="u", state=m.UpgradeState.FLIPPED, staying=2, unproven=2, unproven_ports=unproven
+    )
+    launcher = m.LauncherStatus(
+        sequence=1, mode=m.Mode.TRANSPARENT, generations=[], upgrade=upgrade
+    )
+    assert window_ended(journal, launcher, 60.0).progress.probation is probation
+
+
+@pytest.mark.parametrize(
+    ("streams", "accepted", "addresses", "probation"),
+    [
+        (2, 400, ["0.0.0.0:80", "[::]:80"], False),
+        (1, 400, ["0.0.0.0:80"], True),
+        (2, 150, ["0.0.0.0:80"], True),  # only probes
+        (2, 400, ["0.0.0.0:80", "0.0.0.0:9090"], True),
+    ],
+)
+def test_streams_need_no_probation_if_the_new_process_has_the_requests(
+    streams, accepted, addresses, probation
+):
+    sockets = [m.SocketStatus(address=each) for each in addresses]
+    new = m.ProcessGeneration(
+        number=2, state=m.ProcessState.SERVING, accepted=accepted, sockets=sockets
+    )
+    upgrade = m.UpgradeStatus(
+        id="u", state=m.UpgradeState.FLIPPED, generation=2, unproven=2, streams=streams
+    )
+    launcher = m.LauncherStatus(
+        sequence=1, mode=m.Mode.TRANSPARENT, generations=[new], upgrade=upgrade
+    )
+    journal = begun(COMMAND, "image", "image", 0.0)
+    assert window_ended(journal, launcher, 60.0).progress.probation is probation

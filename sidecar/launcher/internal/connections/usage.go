@@ -1,6 +1,7 @@
 package connections
 
 import (
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -15,7 +16,10 @@ const minAge = 500 * time.Millisecond
 type Usage struct {
 	Staying  int // connections in use on the old process
 	Unproven int // those of them on endpoints where the new process has no kept connection
+	Streams  int // those of them that have sent data, and received none, since they were first seen
 	Arrived  int // kept connections on the new process
+
+	UnprovenPorts, ArrivedPorts []uint16 // of those connections, sorted; 0 stands for all Unix sockets
 }
 
 // A Comparison is one look at the two servers of an upgrade.
@@ -34,7 +38,7 @@ type UsageMeter struct {
 // Measure counts the connections. If the kernel refuses, it counts none.
 func (m *UsageMeter) Measure(c Comparison, now time.Time) (u Usage) {
 	ofOld, ofNew := c.Old.held(), c.New.held()
-	seen, staying, arrived := map[uint64]time.Time{}, map[Endpoint]int{}, map[Endpoint]bool{}
+	seen, staying, streams := map[uint64]time.Time{}, map[Endpoint]int{}, map[Endpoint]int{}
 	isKept := func(inode uint64) bool {
 		first, known := m.firstSeen[inode]
 		if !known {
@@ -43,41 +47,53 @@ func (m *UsageMeter) Measure(c Comparison, now time.Time) (u Usage) {
 		seen[inode] = first
 		return now.Sub(first) >= minAge
 	}
-	c.Old.Endpoints.eachWithIdleTime(func(inode uint64, at Endpoint, idle time.Duration) {
-		if c.Old.Endpoints[at] && ofOld[inode] && (isKept(inode) || c.Flipped) && idle <= c.MaxIdle {
+	c.Old.Endpoints.eachWithSilence(func(inode uint64, at Endpoint, s sockdiag.Silence) {
+		if c.Old.Endpoints[at] && ofOld[inode] && (isKept(inode) || c.Flipped) && s.Idle() <= c.MaxIdle {
 			staying[at]++
+			if since := now.Sub(seen[inode]) - minAge; s.Sent < since && s.Received > since {
+				streams[at]++
+			}
 		}
 	})
 	_ = c.New.Endpoints.each(func(inode uint64, at Endpoint) {
 		if c.New.Endpoints[at] && ofNew[inode] && isKept(inode) {
-			arrived[at.shared()] = true
+			u.ArrivedPorts = withPort(u.ArrivedPorts, at)
 			u.Arrived++
 		}
 	})
 	for at, n := range staying {
 		u.Staying += n
-		if !arrived[at.shared()] {
+		if !slices.Contains(u.ArrivedPorts, at.Port) {
 			u.Unproven += n
+			u.Streams += streams[at]
+			u.UnprovenPorts = withPort(u.UnprovenPorts, at)
 		}
 	}
 	m.firstSeen = seen
 	return u
 }
 
-// shared returns what two processes have in common on one address: the port. Each binds its own name for a Unix path, so all
+// withPort adds what two processes have in common on one address: the port. Each binds its own name for a Unix path, so all
 // Unix sockets count as one endpoint.
-func (e Endpoint) shared() Endpoint { return Endpoint{Port: e.Port} }
+func withPort(sorted []uint16, at Endpoint) []uint16 {
+	if index, found := slices.BinarySearch(sorted, at.Port); !found {
+		return slices.Insert(sorted, index, at.Port)
+	}
+	return sorted
+}
 
-// eachWithIdleTime is like each. The kernel has no idle time for a Unix socket, so that is 0.
-func (e Endpoints) eachWithIdleTime(f func(inode uint64, at Endpoint, idle time.Duration)) {
+// eachWithSilence is like each. The kernel has no such times for a Unix socket, so they are 0.
+func (e Endpoints) eachWithSilence(f func(inode uint64, at Endpoint, s sockdiag.Silence)) {
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
 		if e.hasFamily(family) {
-			_ = sockdiag.EachWithIdleTime(family, func(inode uint64, port uint16, idle time.Duration) {
-				f(inode, Endpoint{Family: family, Port: port}, idle)
+			_ = sockdiag.EachWithSilence(family, func(inode uint64, port uint16, s sockdiag.Silence) {
+				f(inode, Endpoint{Family: family, Port: port}, s)
 			})
 		}
 	}
 	if e.hasFamily(unix.AF_UNIX) {
-		_ = sockdiag.EachUnix(func(inode uint64, name string) { f(inode, Endpoint{Family: unix.AF_UNIX, Name: name}, 0) })
+		_ = sockdiag.EachUnix(func(inode uint64, name string) {
+			f(inode, Endpoint{Family: unix.AF_UNIX, Name: name}, sockdiag.Silence{})
+		})
 	}
 }

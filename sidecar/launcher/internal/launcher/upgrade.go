@@ -74,6 +74,7 @@ func (u *upgrade) status() *protocol.UpgradeStatus {
 		ID: u.id, State: u.State, Revision: u.spec.Revision, Generation: numberOf(u.New), Reason: u.reason, Message: u.message, Conflict: u.conflict,
 		ListenMS: u.listenMS, FlipMS: u.flipMS, RollbackMS: u.rollbackMS, ReadyTimeoutSeconds: u.spec.Handoff.Ready.Seconds(),
 		Replaces: numberOf(u.Old), Staying: u.usage.Staying, Unproven: u.usage.Unproven, Arrived: u.usage.Arrived,
+		Streams: u.usage.Streams, UnprovenPorts: u.usage.UnprovenPorts, ArrivedPorts: u.usage.ArrivedPorts,
 	}
 	if u.first != nil {
 		u.first.describe(s)

@@ -256,7 +256,11 @@ type UpgradeStatus struct {
 	// As of the last measurement; see connections.Usage.
 	Staying  int `json:"staying,omitempty"`
 	Unproven int `json:"unproven,omitempty"`
+	Streams  int `json:"streams,omitempty"`
 	Arrived  int `json:"arrived,omitempty"`
+
+	UnprovenPorts []uint16 `json:"unprovenPorts,omitempty"`
+	ArrivedPorts  []uint16 `json:"arrivedPorts,omitempty"`
 
 	StopFirst  bool    `json:"stopFirst,omitempty"`
 	StoppedOld bool    `json:"stoppedOld,omitempty"` // the old process does not serve again after a rollback

@@ -48,7 +48,18 @@ func EachEstablished(family int, fn func(inode uint64, port uint16)) error {
 
 // EachWithIdleTime is like EachEstablished, and adds the time since the connection last carried data in either direction.
 func EachWithIdleTime(family int, fn func(inode uint64, port uint16, idle time.Duration)) error {
-	return eachWithAttributes(family, func(inode uint64, port uint16, attributes []byte) { fn(inode, port, idleTimeIn(attributes)) })
+	return EachWithSilence(family, func(inode uint64, port uint16, s Silence) { fn(inode, port, s.Idle()) })
+}
+
+// Silence is the time since a connection last sent data, and since it last received some.
+type Silence struct{ Sent, Received time.Duration }
+
+// Idle returns the shorter one.
+func (s Silence) Idle() time.Duration { return min(s.Sent, s.Received) }
+
+// EachWithSilence is like EachWithIdleTime, for each direction.
+func EachWithSilence(family int, fn func(inode uint64, port uint16, s Silence)) error {
+	return eachWithAttributes(family, func(inode uint64, port uint16, attributes []byte) { fn(inode, port, silenceIn(attributes)) })
 }
 
 // EachWithSegments is like EachEstablished, and adds how many segments with data the connection has received.
@@ -70,13 +81,16 @@ func eachWithAttributes(family int, fn func(inode uint64, port uint16, attribute
 	}, request)
 }
 
-// idleTimeIn returns 0 if the attributes have no tcp_info.
-func idleTimeIn(attributes []byte) time.Duration {
+// silenceIn returns zeros if the attributes have no tcp_info.
+func silenceIn(attributes []byte) Silence {
 	info := infoIn(attributes)
 	if len(info) < lastReceivedAt+4 {
-		return 0
+		return Silence{}
 	}
-	return time.Duration(min(binary.NativeEndian.Uint32(info[lastSentAt:]), binary.NativeEndian.Uint32(info[lastReceivedAt:]))) * time.Millisecond
+	at := func(offset int) time.Duration {
+		return time.Duration(binary.NativeEndian.Uint32(info[offset:])) * time.Millisecond
+	}
+	return Silence{Sent: at(lastSentAt), Received: at(lastReceivedAt)}
 }
 
 // infoIn returns the struct tcp_info, or nil.

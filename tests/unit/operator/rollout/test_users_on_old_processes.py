@@ -4,6 +4,7 @@ from datetime import timedelta
 
 import msgspec
 import pytest
+from msgspec.structs import astuple, replace
 
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import (
@@ -19,6 +20,10 @@ from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import MetricPhase
 from hotupgrade_operator.analysis.evaluation import Outcome
 from hotupgrade_operator.model.actions import Promote, SetWeight
+from hotupgrade_operator.model.revisions import Target
+from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.wanted import AssessedPod
+from hotupgrade_operator.rollout.users import proven_ports
 from hotupgrade_operator.status.connections import cut_message
 from tests.worlds.analysed_upgrade import ERRORS, FOREVER, INTERVAL, MEASURE, WINDOW, watched
 
@@ -118,3 +123,15 @@ def test_status_has_the_connections_of_each_pod_and_the_first_cut_has_an_event()
     assert after.connections[0] == PodConnections(pod=first, old=3, new=5, cut=2)
     assert "lameDuckSeconds" in cut_message(before, after)
     assert cut_message(after, after) == ""
+
+
+@pytest.mark.parametrize(("ready", "ports"), [(True, (80,)), (False, ())])
+def test_proof_in_one_healthy_pod_is_sent_to_all(ready, ports):
+    w = watched()
+    w.run(3 * INTERVAL)
+    report(w, proven_ports=[80])
+    pods = w.world.seen.pods
+    assessed = [(replace(AssessedPod(*astuple(p)), ready=ready), Standing.HELD) for p in pods]
+    assert proven_ports(Target(pods[0].progress.revision), tuple(assessed)) == ports
+    w.run(2 * WINDOW)
+    assert [a.proven_ports for a in w.actions if isinstance(a, Promote)] == [(80,)] * 4
