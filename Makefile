@@ -217,9 +217,9 @@ bench-analysis: $(VENV)/stamp  ## counts found regressions and false alarms of a
 bench-fleet: cluster-build .fleet/stamp  ## measures the operator with up to 10,000 simulated pods; needs root
 	$(BIN)/python -m bench.fleet
 
-bench-images: $(VENV)/stamp  ## compares `kubectl set image` with and without hotupgrade; needs root
+bench-images: $(VENV)/stamp  ## compares `kubectl set image` with and without hotupgrade; needs root. ARGS=--pipeline
 	$(BIN)/python -m tests.cluster build
-	$(IN_CLUSTER) -m bench.followed_image
+	$(IN_CLUSTER) -m bench.followed_image $(ARGS)
 
 bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with and without hotupgrade; needs root
 	$(BIN)/python -m bench.stop_first

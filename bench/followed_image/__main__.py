@@ -1,9 +1,11 @@
 """Runs in the tests' cluster. Measures each way in turn, and writes the page."""
 
+import argparse
 import os
 import tempfile
 import time
 from collections.abc import Iterator
+from contextlib import nullcontext
 from datetime import UTC, datetime
 from pathlib import Path
 
@@ -19,7 +21,8 @@ from tests.e2e.release import install
 from tests.functional.launcher_process import go_build
 from tests.reports import write_report
 
-START_SECONDS = (0, 0, 0, 10)  # of the app in each run; short runs vary more
+RUNS = 3
+START_SECONDS = (0, 10)  # of the app
 REST_SECONDS = 2.0  # of requests before and after a change
 
 
@@ -28,22 +31,27 @@ def push(images: Registry, version: str, start_seconds: int) -> str:
     return images.push_server(version, server)
 
 
-def measure(namespace: Namespace, way: Way, image: str, start_seconds: int) -> Run:
+def measure(namespace: Namespace, way: Way, image: str, start_seconds: int, pipeline: bool) -> Run:
+    """pipeline: the time ends with `kubectl rollout status`, and clients keep streams open."""
     address, version = namespace.service_address("web"), image.rpartition(":")[2]
     namespace.until("the Service answers", lambda: clients.ask(address))
     before = {pod.uid: pod.restarts for pod in namespace.pods("web")}
-    with clients.requests(address) as answers:
+    streams = clients.streams(address) if pipeline else nullcontext()
+    with streams, clients.requests(address) as answers:
         time.sleep(REST_SECONDS)
         began = time.monotonic()
-        way.change(namespace, image)
+        (ways.deploy if pipeline else way.change)(namespace, image)
+        ended = time.monotonic()
         time.sleep(REST_SECONDS)
     if answers[-1][1] != version:
         raise SystemExit(f"{way.name}: the last answer is {answers[-1][1]!r}, not {version}")
     after = namespace.pods("web")
+    if not pipeline:
+        ended = max(at for at, answer in answers if answer not in ("", version))
     return Run(
         way=way.name,
         start_seconds=start_seconds,
-        seconds=max(at for at, answer in answers if answer not in ("", version)) - began,
+        seconds=ended - began,
         replaced=sum(pod.uid not in before for pod in after),
         restarts=sum(pod.restarts - before.get(pod.uid, 0) for pod in after),
         failed=sum(not answer for _, answer in answers),
@@ -52,29 +60,48 @@ def measure(namespace: Namespace, way: Way, image: str, start_seconds: int) -> R
     )
 
 
-def runs_of(way: Way, namespace: Namespace, images: Registry) -> Iterator[Run]:
+def runs_of(
+    way: Way, namespace: Namespace, images: Registry, options: argparse.Namespace
+) -> Iterator[Run]:
     """Each run gets an image of its own, so that the node has to pull it."""
-    planned = [(push(images, f"{namespace.name}-{n}", s), s) for n, s in enumerate(START_SECONDS)]
+    starts = [each for each in options.start for _ in range(RUNS)]
+    planned = [(push(images, f"{namespace.name}-{n}", s), s) for n, s in enumerate(starts)]
     namespace.cluster.create_namespace(namespace.name, {})
     way.prepare(namespace, ways.deployment(push(images, "first", 0)))
     for image, start_seconds in planned:
-        run = measure(namespace, way, image, start_seconds)
+        run = measure(namespace, way, image, start_seconds, options.pipeline)
         print(run, flush=True)
         yield run
     namespace.cluster.kubectl("delete", "namespace", namespace.name, "--wait=true")
 
 
+def parse() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument(
+        "--ways", nargs="+", choices=ways.WAYS, help="to compare with a rolling update"
+    )
+    parser.add_argument("--start", nargs="+", type=int, help="seconds that the app needs to start")
+    parser.add_argument(
+        "--pipeline", action="store_true", help="time `kubectl rollout status`, with open streams"
+    )
+    options = parser.parse_args()
+    options.ways = options.ways or (["path"] if options.pipeline else ways.WAYS)
+    options.start = options.start or ([0] if options.pipeline else START_SECONDS)
+    return options
+
+
 def main() -> None:
+    options = parse()
     cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
     cluster.create_namespace(OPERATOR_NAMESPACE, {})
     install(cluster)
     runs: list[Run] = []
     log = cluster.layout.logs / "registry.log"
     with tempfile.TemporaryDirectory() as folder, registry(Path(folder), log) as images:
-        for number, way in enumerate(ways.WAYS):
-            runs += runs_of(way, Namespace(cluster, f"way{number}"), images)
-    text = page.render(runs, datetime.now(UTC).strftime("%Y-%m-%d"), machine())
-    print(f"{text}\nwritten to {write_report('images', text)}")
+        for name in dict.fromkeys(["rolling", *options.ways]):
+            runs += runs_of(ways.WAYS[name], Namespace(cluster, name), images, options)
+    text = page.render(runs, options.pipeline, datetime.now(UTC).strftime("%Y-%m-%d"), machine())
+    print(f"{text}\nwritten to {write_report('pipeline' if options.pipeline else 'images', text)}")
 
 
 if __name__ == "__main__":

@@ -56,6 +56,12 @@ def _set_image(namespace: Namespace, image: str) -> None:
     namespace.cluster.patch("deployment", namespace.name, "web", {"spec": {"template": template}})
 
 
+def deploy(namespace: Namespace, image: str) -> None:
+    """As a pipeline does."""
+    _set_image(namespace, image)
+    _until_rolled_out(namespace)
+
+
 def _prepare_rolling(namespace: Namespace, workload: Object) -> None:
     workload["spec"]["strategy"] = {"rollingUpdate": {"maxSurge": "25%", "maxUnavailable": 0}}
     (app,) = workload["spec"]["template"]["spec"]["containers"]
@@ -136,10 +142,10 @@ def _set_gate(namespace: Namespace, pod: Pod, status: str) -> None:
     namespace.cluster.patch("pod", namespace.name, f"{pod.name}/status", change)
 
 
-ROLLING = Way("rolling update", _prepare_rolling, _roll)
-WAYS = (
-    ROLLING,
-    Way("image changed in place", _prepare_in_place, _change_in_place),
-    Way("HotUpgrade", partial(_prepare_hot, OciScope.PATH), _upgrade_hot),
-    Way("HotUpgrade, scope Image", partial(_prepare_hot, OciScope.IMAGE), _upgrade_hot),
-)
+WAYS = {
+    "rolling": Way("rolling update", _prepare_rolling, _roll),
+    "in-place": Way("image changed in place", _prepare_in_place, _change_in_place),
+    "path": Way("HotUpgrade", partial(_prepare_hot, OciScope.PATH), _upgrade_hot),
+    "image": Way("HotUpgrade, scope Image", partial(_prepare_hot, OciScope.IMAGE), _upgrade_hot),
+}
+ROLLING = WAYS["rolling"]
