@@ -7,6 +7,7 @@ import pytest
 
 from tests.e2e import manifests
 from tests.e2e.cluster import TIMEOUT, Object
+from tests.e2e.commands import plugin
 from tests.e2e.followed_image import (
     FOLLOWS,
     app,
@@ -131,3 +132,18 @@ def test_a_held_rollout_goes_on_when_its_hot_upgrade_is_deleted(
     namespace.kubectl("set", "image", "deployment/web", f"web={second}")
     rolled_out(namespace)
     assert {response(pod) for pod in workload.pods()} == {"v4"}
+
+
+@pytest.mark.long
+def test_pipeline_fails_for_a_mistyped_tag_and_undo_goes_back(namespace, images):
+    first = images.push("follow-1", "v2")
+    workload = followed(namespace, first)
+    typo = first.replace("follow-1", "typo")
+    namespace.kubectl("set", "image", "deployment/web", f"web={typo}")
+    said = plugin(namespace, "status", "web", "--wait", "--timeout=280", code=1)
+    assert f"cannot pull {typo}" in said.splitlines()[-1]
+    assert "not done within" not in said
+    plugin(namespace, "undo", "web")
+    plugin(namespace, "status", "web", "--wait", "--timeout=120")
+    rolled_out(namespace)
+    assert {response(pod) for pod in workload.pods()} == {"v2"}

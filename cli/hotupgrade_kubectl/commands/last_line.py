@@ -6,6 +6,7 @@ By default the operator may read no logs, so the plugin reads them with the user
 from contextlib import suppress
 from datetime import datetime
 
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_operator.kube.timestamps import format_time
@@ -19,15 +20,22 @@ LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
 async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
     """The message stays as it is if no line can be read."""
     with suppress(CannotReach, NotFound, ValueError):
-        if LAST_LINE not in message and (line := await _read(cluster, name)):
-            return f"{message}; {LAST_LINE}{line}"
+        status = (await cluster.hot_upgrade(name)).status
+        rejected = entry(status, status.rejected_revision)
+        if (
+            rejected
+            and LAST_LINE not in message
+            and (line := await _read(cluster, name, status, rejected))
+        ):
+            start, cause, advice = message.partition(rejected.message)
+            return f"{start}{cause}; {LAST_LINE}{line}{advice}"
     return message
 
 
-async def _read(cluster: Cluster, name: str) -> str:
-    status = (await cluster.hot_upgrade(name)).status
-    rejected = entry(status, status.rejected_revision)
-    if rejected is None or rejected.reason not in NOT_STARTED or not status.upgrades:
+async def _read(
+    cluster: Cluster, name: str, status: HotUpgradeStatus, rejected: HistoryEntry
+) -> str:
+    if rejected.reason not in NOT_STARTED or not status.upgrades:
         return ""
     failed = (p for p in await cluster.pods(name) if rejected.message.startswith(f"{p.name}: "))
     if (pod := next(failed, None)) is None:

@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import AsyncGenerator
 from contextlib import aclosing
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from rich.console import Console
 
@@ -23,6 +23,7 @@ from hotupgrade_operator.validation.workload import APPS
 POLL_SECONDS = 0.5
 NOTICE_SECONDS = 10.0  # for the operator to notice a new image of a followed workload
 REFUSED_SECONDS = 30.0  # an API server that starts refuses requests until it has read the roles
+PULL_SECONDS = 60.0  # a node tries three times meanwhile
 
 
 class NotDone(CommandFailed):
@@ -37,6 +38,7 @@ class _State:
     is_known: bool = False
     done: bool = False
     failed: bool = False
+    cannot_pull: bool = False  # a new pod
 
 
 async def wait(cluster: Cluster, console: Console, name: str, seconds: float) -> None:
@@ -67,7 +69,7 @@ async def _failure(cluster: Cluster, name: str, text: str) -> NotDone:
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
     """One for each poll, without end."""
     clock = asyncio.get_running_loop().time
-    has_answered, noticed, refused_at = False, None, None
+    has_answered, noticed, refused_at, pulled_at = False, None, None, clock()
     while True:
         try:
             found = await cluster.hot_upgrade(name)
@@ -88,7 +90,8 @@ async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
         # Not from the start: an API server that is too busy for us holds up the operator, too.
         if state.is_known and noticed is None:
             noticed = clock() + NOTICE_SECONDS
-        yield state
+        pulled_at = pulled_at if state.cannot_pull else clock()
+        yield replace(state, failed=True) if clock() - pulled_at > PULL_SECONDS else state
         await asyncio.sleep(POLL_SECONDS)
 
 
@@ -110,7 +113,8 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
         starts = found.status.image.refused and found.status.ready_pods < (workload.replicas or 0)
         done = done and not (workload.held or workload.rolling or none_serves or starts)
         failed = failed and _is_final(workload, found, is_early)
-    return _State(progress(found), is_known=True, done=done, failed=failed)
+    cannot_pull = workload is not None and workload.rolling and _is_unavailable(found)
+    return _State(progress(found), is_known=True, done=done, failed=failed, cannot_pull=cannot_pull)
 
 
 async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
@@ -135,8 +139,11 @@ def _is_final(workload: Workload, found: HotUpgrade, is_early: bool) -> bool:
     is_open = hold.record and (hold.state is HoldState.NEW or hold.state.goes_on)
     if (is_early or is_open) and _has_another_image(workload, found):
         return False
-    unavailable = any(each.reason == Reason.IMAGE_UNAVAILABLE for each in found.status.conditions)
-    return not unavailable or found.spec.strategy.type is StrategyType.HOT_ONLY
+    return not _is_unavailable(found) or found.spec.strategy.type is StrategyType.HOT_ONLY
+
+
+def _is_unavailable(found: HotUpgrade) -> bool:
+    return any(each.reason == Reason.IMAGE_UNAVAILABLE for each in found.status.conditions)
 
 
 def _has_another_image(workload: Workload, found: HotUpgrade) -> bool:

@@ -1,9 +1,12 @@
 """Counts pods by their standing."""
 
+from hotupgrade_api.agent_messages import PodState, Progress
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import pod_obstacles
 from hotupgrade_operator.model.standing import IN_FLIGHT, NOT_COUNTED, SERVING, Standing, Standings
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
+
+AFTER_FLIP = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 
 
 def upgradable(wanted: Wanted, standings: Standings) -> int:
@@ -19,6 +22,17 @@ def counted(standings: Standings) -> int:
 def updated(standings: Standings) -> int:
     """How many pods serve the revision."""
     return sum(1 for _, standing in standings if standing in SERVING)
+
+
+def flipped(standings: Standings) -> int:
+    """The same, with the pods that are in a rollback window of their own, or commit."""
+    running = (pod.progress for pod, standing in standings if standing is Standing.RUNNING)
+    return updated(standings) + sum(1 for each in running if each and _has_users(each))
+
+
+def _has_users(progress: Progress) -> bool:
+    is_promoted = progress.state is PodState.FLIPPING and progress.weight > 0
+    return is_promoted or progress.state in AFTER_FLIP
 
 
 def weight_of(pod: AssessedPod) -> int:

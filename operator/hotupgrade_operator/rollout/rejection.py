@@ -18,7 +18,7 @@ from hotupgrade_operator.model.standing import (
 )
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import analysis_step
-from hotupgrade_operator.rollout.pod_counts import updated
+from hotupgrade_operator.rollout.pod_counts import flipped
 from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.ways.hot import HOT_WAYS
 from hotupgrade_operator.ways.rolling import token_of
@@ -76,7 +76,7 @@ def is_overdue(
 ) -> bool:
     """A pause, an analysis, the window and a probation take their time, but not in a rollback."""
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
-    if updated(standings) != status.updated_pods or wanted.generation != status.accepted_generation:
+    if flipped(standings) != status.updated_pods or wanted.generation != status.accepted_generation:
         return False
     index, steps = status.current_step_index, wanted.spec.strategy.steps
     waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)

@@ -63,9 +63,7 @@ def ready_condition(
     if (failed := _creation_failed(wanted.seen, progress)) is not None:
         return failed
     if replaces_pods(wanted):
-        text = "the workload is rolling out its image: its controller replaces the pods"
-        why = _brought(wanted, plan) if wanted.image.refused else ""
-        return false(Reason.WORKLOAD_ROLLING, text + why)
+        return _rolling_out(wanted, plan)
     if plan.waits_for_rollout:
         text = "the workload is rolling out another image; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
@@ -129,6 +127,22 @@ def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
     return false(Reason.RESOLVING_IMAGE, text) if wanted.images.is_busy else None
 
 
+def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
+    """Not Stalled if a pull fails: the node tries again, as it does without hotupgrade."""
+    image = wanted.app.image
+    failing = (
+        p for p in wanted.pods if p.lacks_image and p.first_image == image and not p.is_ending
+    )
+    if pod := next(failing, None):
+        text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
+        return false(
+            Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
+        )
+    text = "the workload is rolling out its image: its controller replaces the pods"
+    why = _brought(wanted, plan) if wanted.image.refused else ""
+    return false(Reason.WORKLOAD_ROLLING, text + why)
+
+
 def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:
     why = seen.workload.creation_failure
     text = f"{progress}; the workload cannot create pods: {why}"
@@ -140,9 +154,10 @@ def _rolled_back(
 ) -> str:
     name = version_name(rejected.revision, rejected.version, after)
     outcome = "has failed" if plan.halts else "was rolled back"
-    text = f"version {name} {outcome}: {rejected.message}; {progress}"
+    text = f"version {name} {outcome}: {rejected.message}"
     if rejected.reason in NOT_STARTED and after.failure_log.lines and plan.rejection is None:
         text += f"; {LAST_LINE}{after.failure_log.lines[-1]}"
+    text += f"; {progress}"
     if plan.halts:
         undo = f"kubectl hotupgrade undo {wanted.seen.name} --namespace {wanted.seen.namespace}"
         text += (

@@ -28,7 +28,7 @@ from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.rollout.pod_counts import pods_in_flight, updated
+from hotupgrade_operator.rollout.pod_counts import flipped, pods_in_flight
 from hotupgrade_operator.rollout.stable_versions import with_stable_image
 from hotupgrade_operator.status.completion import boots_new_revision, is_complete, is_scaled_to_zero
 from hotupgrade_operator.status.conditions import conditions, phase
@@ -52,7 +52,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         plan.status,
         observed_generation=wanted.seen.generation,
         pods=sum(1 for p in wanted.pods if not p.is_ending),
-        updated_pods=updated(plan.standings),
+        updated_pods=flipped(plan.standings),
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
         accepted_generation=wanted.generation,
         accepted_spec=before.accepted_spec if wanted.refusal else encode_spec(wanted.spec),

@@ -72,7 +72,8 @@ class _Change:
         stable = running(records)
         if stable is None or not _is_same(stable, new):
             return self._begin(records, new)
-        if self._is_undo or (is_open and not self._complete):
+        ends_halt = self._wanted.seen.status.started.revision and not self._plan.halts
+        if self._is_undo or ((is_open or ends_halt) and not self._complete):
             return self._begin(records, new)
         # The workload may get another image while the HotUpgrade has no artifact.
         other_image = new.revision == IMAGE_REVISION and not new.image

@@ -134,6 +134,19 @@ def test_image_that_running_pods_cannot_pull_for_a_minute(kind, releases):
     assert w.releases == releases
 
 
+def test_status_names_a_new_pod_that_cannot_pull_the_image_either():
+    w = image_world(FOLLOWS)
+    w.settle()
+    w.set_image("app:typo")
+    w.settle(rounds=40)
+    assert w.condition("Ready") == ("False", "WorkloadRolling")
+    fields = {"first_image": "app:typo", "lacks_image": True, "started": False, "agent": None}
+    w.put(msgspec.structs.replace(w.seen.pods[0], ready=False, **fields))
+    w.reconcile()
+    assert "the node of web-0 cannot pull app:typo" in w.message("Ready")
+    assert (w.condition("Ready")[1], w.condition("Stalled")[0]) == ("ImageUnavailable", "False")
+
+
 @pytest.mark.parametrize("lacks_image", [True, False])
 def test_pod_is_replaced_if_its_first_image_is_gone(lacks_image):
     w = upgraded()

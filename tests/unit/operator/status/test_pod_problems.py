@@ -125,7 +125,7 @@ def test_pod_stopped_by_its_node_does_not_reject_the_version(reason: FailureReas
         acted = w.reconcile().actions
         assert not [a for a in acted if isinstance(a, PodAction) and a.pod.name == "web-0"]
     assert w.seen.status.rejected_revision == ""
-    assert w.seen.status.updated_pods == 0
+    assert w.seen.status.updated_pods == 3  # the others, which are in their window
     w.finish()
     w.settle()
     assert w.condition("Ready") == ("True", "Upgraded")

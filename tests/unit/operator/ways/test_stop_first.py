@@ -150,6 +150,7 @@ def test_failed_version_stays_with_a_lasting_volume(how):
     assert run(w) == 1
     assert set(committed(w)) == {revision_of(GOOD) if how == "fix" else "image"}
     assert (w.seen.status.ready_pods, w.seen.status.started.revision) == (3, "")
+    assert [each.result for each in w.seen.status.upgrades] == ["Stable", "Rejected", "Stable"]
 
 
 @pytest.mark.parametrize("top", [CLAIMS, None])
