@@ -7,6 +7,7 @@ from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.analysis import metric_status
+from hotupgrade_operator.delivery.table import is_gated
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.condition import (
     ConditionContent,
@@ -57,7 +58,9 @@ def ready_condition(
         plan.fallback.impossible or (plan.fallback.in_steps and (is_paused or plan.overdue))
     ):
         text = f"{progress}; a rolling update replaces the pods: {plan.fallback.message}"
-        return false(Reason.ROLLING_OUT, text)
+        return false(
+            Reason.ROLLING_OUT, text + ("" if plan.fallback.in_steps else _ungated(wanted))
+        )
     if (stalled := stall(wanted, plan)) is not None:
         return false(stalled.reason, f"{progress}; {stalled.message}")
     if (failed := _creation_failed(wanted.seen, progress)) is not None:
@@ -140,7 +143,11 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
         )
     text = "the workload is rolling out its image: its controller replaces the pods"
     why = _brought(wanted, plan) if wanted.image.refused else ""
-    return false(Reason.WORKLOAD_ROLLING, text + why)
+    return false(Reason.WORKLOAD_ROLLING, text + why + _ungated(wanted))
+
+
+def _ungated(wanted: Wanted) -> str:
+    return "; no step or analysis stops this rolling update" if is_gated(wanted.spec) else ""
 
 
 def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:

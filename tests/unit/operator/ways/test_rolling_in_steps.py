@@ -94,6 +94,14 @@ def test_image_that_could_go_hot_rolls_in_steps_if_the_template_changes_with_it(
     assert (images(w), w.started, w.releases) == (end, [], [False] * (end[0] - 1))
 
 
+def test_status_says_that_a_rollout_without_a_hold_has_no_gates():
+    w = must_roll("StatefulSet")
+    w.settle()
+    w.roll_out("app:2")
+    w.reconcile()
+    assert w.message("Ready").endswith("; no step or analysis stops this rolling update")
+
+
 def test_hold_lasts_while_no_pod_exists():
     w = paused("DaemonSet")
     w.seen = replace(w.seen, pods=())
