@@ -13,7 +13,7 @@ class _Waiting(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    started_at: str = ""
+    started_at: str | None = None
 
 
 class _Terminated(msgspec.Struct, frozen=True, gc=False):
@@ -35,7 +35,7 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     @property
     def started_at(self) -> str:
         """RFC 3339; empty unless it runs."""
-        return self.state.running.started_at if self.state.running else ""
+        return (self.state.running and self.state.running.started_at) or ""
 
     @property
     def reason(self) -> str:
@@ -49,7 +49,12 @@ class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
     status: str
     reason: str = ""
     message: str = ""
-    last_transition_time: str = ""
+    last_transition_time: str | None = None  # null if the writer of the condition has set none
+
+    @property
+    def since(self) -> str:
+        """RFC 3339; empty if it is not known."""
+        return self.last_transition_time or ""
 
 
 def is_node_lost(conditions: Iterable[PodCondition]) -> bool:
@@ -64,14 +69,14 @@ def unready_since(conditions: Sequence[PodCondition], ignored: set[str]) -> str:
     for each in () if is_node_lost(conditions) else conditions:
         if each.type == "Ready" and each.status == "False":
             named = UNREADY.fullmatch(each.message)
-            return "" if named and set(named[1].split()) <= ignored else each.last_transition_time
+            return "" if named and set(named[1].split()) <= ignored else each.since
     return ""
 
 
 def ready_since(conditions: Iterable[PodCondition]) -> str:
     """RFC 3339; empty if the pod is not ready."""
     ready = (each for each in conditions if (each.type, each.status) == ("Ready", "True"))
-    return next((each.last_transition_time for each in ready), "")
+    return next((each.since for each in ready), "")
 
 
 def resize_problem(conditions: Iterable[PodCondition]) -> str:

@@ -190,7 +190,7 @@ def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
         twin=second,
         changes=_read(notes.image_changes, Changes),
         ready=pod.ready,
-        ready_changed=ready.last_transition_time if ready else "",
+        ready_changed=ready.since if ready else "",
         shares_memory=bool(pod.spec.resources.limits.memory),
     )
 
