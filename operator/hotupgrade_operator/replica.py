@@ -29,7 +29,7 @@ from hotupgrade_operator.concurrency.precedence import Precedence
 from hotupgrade_operator.concurrency.tasks import run_in_loop, run_until_one_ends
 from hotupgrade_operator.controller import queue
 from hotupgrade_operator.leader import Leader
-from hotupgrade_operator.limits import memory
+from hotupgrade_operator.limits import memory, open_files
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.telemetry import metrics, server
 
@@ -80,6 +80,7 @@ class Replica:
             await run_in_loop(loop, partial(self._reconcile, certificates, precedence))
 
         memory.configure()
+        open_files.raise_limit()
         try:
             await asyncio.to_thread(asyncio.run, _serve(self.settings, self._stopped, reconcile))
         except Exception as error:  # noqa: BLE001  (`main` raises it)

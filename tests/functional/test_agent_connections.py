@@ -106,6 +106,34 @@ async def test_request_gets_its_own_answer_after_a_watch_that_it_ended(ended: by
     assert last.startswith(b"\nGET ")
 
 
+async def test_request_that_is_larger_than_the_buffers_of_the_socket_arrives() -> None:
+    body, used = bytes(16 << 20), connections()
+
+    class Reading(Server):
+        async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+            await reader.readuntil(b"\r\n\r\n")
+            writer.write(OK if await reader.readexactly(len(body)) == body else NEWS)
+            writer.close()
+
+    async with listening(Reading()) as address:
+        answer, _ = await used.request("PUT", address, "/v1/upgrade", body)
+        used.close()
+    assert answer.body == b"ok"
+
+
+@pytest.mark.parametrize("sent", [b"", b"HTTP/1.1 400 Bad Request\r\n\r\n"])
+async def test_server_without_tls_is_an_error(sent: bytes) -> None:
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(1 << 16)
+        writer.write(sent)
+        writer.close()
+
+    async with await asyncio.start_server(serve, "127.0.0.1", 0) as listener:
+        address = f"127.0.0.1:{listener.sockets[0].getsockname()[1]}"
+        with pytest.raises(ssl.SSLError if sent else ConnectionError):
+            await connections().request("GET", address, "/v1/status", None)
+
+
 async def test_watch_opens_no_connection() -> None:
     server = Server()
     async with listening(server) as address:

@@ -1,7 +1,7 @@
 """The connections to agents. Some stay open for the next request.
 
-A handshake takes as much CPU time as several requests, so an upgrade starts sooner if there are
-connections to all its pods. But each takes some 60 kB. In a larger fleet, only the connections that
+A handshake takes as much CPU time as ten requests, so an upgrade starts sooner if there are
+connections to all its pods. But each takes some 25 kB. In a large fleet, only the connections that
 an upgrade uses stay open.
 """
 
@@ -19,8 +19,10 @@ from hotupgrade_operator.clients.agent_connection import (
     LargeAnswers,
     connect,
 )
+from hotupgrade_operator.limits import open_files
 
-MAX_KEPT = 3000
+MAX_KEPT = 10_000
+SMALL_FLEET = 3000  # agents
 KEPT_SECONDS = 900.0  # an idle agent is called every 375 s if there are 3000
 BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
 
@@ -28,9 +30,10 @@ BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
 class KeptConnections:
     """Decides which connections stay open after an answer."""
 
-    def __init__(self, fleet_size: Callable[[], int]) -> None:
+    def __init__(self, fleet_size: Callable[[], int], most: int) -> None:
         """fleet_size: how many agents there are."""
         self._fleet_size = fleet_size
+        self._most = most
         # When, by the address; the earliest first. A dict would search for the first one.
         self._called: OrderedDict[str, float] = OrderedDict()
 
@@ -41,7 +44,7 @@ class KeptConnections:
 
     @property
     def _is_small(self) -> bool:
-        return self._fleet_size() <= MAX_KEPT
+        return self._fleet_size() <= min(SMALL_FLEET, self._most)
 
     def keep(self, address: str, now: float, *, command: bool) -> bool:
         """Call it for each request. now: of the monotonic clock."""
@@ -49,7 +52,7 @@ class KeptConnections:
             del self._called[next(iter(self._called))]
         last = self._called.pop(address, None)
         wanted = self._is_small or command or last is not None
-        if wanted and len(self._called) < MAX_KEPT:
+        if wanted and len(self._called) < self._most:
             self._called[address] = now
             return True
         return False
@@ -64,7 +67,7 @@ class _Idle:
 class AgentConnections:
     def __init__(self, fleet_size: Callable[[], int]) -> None:
         """fleet_size: how many agents there are."""
-        self._kept = KeptConnections(fleet_size)
+        self._kept = KeptConnections(fleet_size, min(MAX_KEPT, open_files.spare()))
         self._large = LargeAnswers()
         self._context: ssl.SSLContext | None = None
         self._idle: OrderedDict[str, _Idle] = OrderedDict()  # by the address; the oldest first

@@ -1,1 +1,1 @@
-"""Limits memory and CPU: of the operator's process, its HTTP ports, and the agent's containers."""
+"""Limits of resources: of the operator's process, its HTTP ports, and the agent's containers."""
