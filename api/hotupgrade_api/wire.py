@@ -1,8 +1,11 @@
 """The base of every type that crosses a process boundary."""
 
+from functools import cache
 from typing import Any
 
 import msgspec
+
+_fields = cache(msgspec.structs.fields)  # it evaluates the annotations at each call
 
 
 class Wire(msgspec.Struct, frozen=True, kw_only=True, rename="camel", omit_defaults=True, gc=False):
@@ -18,6 +21,6 @@ def whole(value: Wire) -> dict[str, Any]:
     field would keep its old value."""
     return {
         field.encode_name: whole(held) if isinstance(held, Wire) else msgspec.to_builtins(held)
-        for field in msgspec.structs.fields(value)
+        for field in _fields(type(value))
         for held in (getattr(value, field.name),)
     }

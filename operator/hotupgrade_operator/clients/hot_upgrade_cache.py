@@ -24,9 +24,10 @@ class HotUpgradeCache:
         self._answers = WatchedAnswers[HotUpgradeObject | None](lambda: watching(HOT_UPGRADES))
         # Then by UID: kopf may report the end of one after the next one with its name.
         self._versions: dict[ObjectKey, dict[str, int]] = {}
+        self._writing: set[ObjectKey] = set()
 
     def changed(self, key: ObjectKey, uid: str, version: int | None) -> bool:
-        """version: None if it was deleted. Returns whether the change is the status that
+        """version: None if it was deleted. Returns whether the change may be the status that
         `write_status` has written."""
         if version is not None:
             self._versions.setdefault(key, {})[uid] = version
@@ -34,6 +35,8 @@ class HotUpgradeCache:
             del self._versions[key]
         known = self._answers.find(key)
         own = known is not None and known.metadata.resource_version == str(version)
+        if known is not None and known.metadata.uid == uid and version is not None:
+            own = own or key in self._writing  # before its answer; `write_status` compares them
         if not own:
             self._answers.forget(key)
         return own
@@ -56,15 +59,19 @@ class HotUpgradeCache:
     async def write_status(self, key: ObjectKey, version: str, status: HotUpgradeStatus) -> None:
         """Replaces the whole status. Raises ApiError: a conflict if the HotUpgrade has another
         version."""
+        self._writing.add(key)
         try:
             written = await self._patch_status(key, version, status)
-        except ApiError:
+        except BaseException:
             self._answers.forget(key)  # the watch may be behind
             raise
-        if max(self._versions.get(key, {}).values(), default=0) <= int(
-            written.metadata.resource_version
-        ):
+        finally:
+            self._writing.discard(key)
+        reported = max(self._versions.get(key, {}).values(), default=0)
+        if reported <= int(written.metadata.resource_version):
             self._answers.replace(key, _answer(written))
+        else:
+            self._answers.forget(key)
 
     async def _request(self, key: ObjectKey) -> Answer[HotUpgradeObject | None]:
         raw = await self._objects.get(*key)

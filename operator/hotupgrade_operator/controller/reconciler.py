@@ -14,6 +14,7 @@ from hotupgrade_operator.controller.idle import (
 )
 from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.measuring.runner import QueryRunner
 from hotupgrade_operator.model.actions import AgentCommand, PublishRevision
 from hotupgrade_operator.model.agent_activity import acts_on_fetches
@@ -32,8 +33,9 @@ from hotupgrade_operator.wanted.find import find_wanted
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
 LABELS_SECONDS = 2.0  # the same while only labels are written; the last one may have failed
-# While all agents report their changes, a large HotUpgrade waits longer: so long for each pod.
-POD_SECONDS, MAX_WATCHED_SECONDS = 0.001, 3.0
+# While all agents report their changes, a HotUpgrade waits longer: so long for each of its pods,
+# and for each other HotUpgrade that is changing.
+POD_SECONDS, OTHER_SECONDS, MAX_WATCHED_SECONDS = 0.001, 0.01, 3.0
 
 
 class Reconciler:
@@ -53,11 +55,13 @@ class Reconciler:
         self._executor = executor
         self._queries = queries
         self._idle = IdleTracker(observer)
+        self._changing: set[ObjectKey] = set()
 
     async def reconcile(self, namespace: str, name: str, *, changed: bool) -> float | None:
         """Returns the seconds until the next reconcile; None if the HotUpgrade was deleted and
         nothing is left to do. Raises ApiError."""
         key = (namespace, name)
+        self._changing.discard(key)
         if changed:
             self._idle.reset(key)
         with metrics.RECONCILE_SECONDS.time(), log_fields(namespace=namespace, hotUpgrade=name):
@@ -108,8 +112,10 @@ class Reconciler:
             return self._idle.next_seconds(resource.key)
         changing = any(not isinstance(action, PublishRevision) for action in plan.actions)
         reported = watched and plan.route is None  # nothing reports that proxies know a change
-        least = min(len(wanted.pods) * POD_SECONDS, MAX_WATCHED_SECONDS) if reported else 0.0
+        work = len(wanted.pods) * POD_SECONDS + len(self._changing) * OTHER_SECONDS
+        least = min(work, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
+            self._changing.add(resource.key)
             # The first wave may be as short as this pause, so the next one does not wait for both.
             wave = first_wave_left(wanted, status, datetime.now(UTC)) or CHANGING_SECONDS
             return max(min(CHANGING_SECONDS, wave), least)

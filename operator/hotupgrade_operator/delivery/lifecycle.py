@@ -68,7 +68,7 @@ def unhonoured_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
     if field := _unknown_to_agent(spec, pod, notes):
         return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
-    if spec.health.stands_in or not notes:
+    if not notes or spec.health.stands_in:
         return ""
     name, note = next(iter(notes.items()))
     return f"{pod.name}: {name} {CANNOT_ASK}: {note}; {SET_HEALTH}"

@@ -5,8 +5,7 @@ both together reach KILL_PERCENT of the limit. With `resources: Resize`, the con
 until there is room.
 """
 
-from dataclasses import dataclass
-from functools import cached_property
+import msgspec
 
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 from hotupgrade_operator.kube.enlargement import MEBIBYTE
@@ -14,9 +13,9 @@ from hotupgrade_operator.kube.enlargement import MEBIBYTE
 KILL_PERCENT = 95  # the launcher uses the same value
 
 
-@dataclass(frozen=True)
-class Headroom:
-    """In bytes. used: by the whole container; process: by the one that serves."""
+class Headroom(msgspec.Struct, frozen=True, gc=False):
+    """In bytes. used: by the whole container; process: by the one that serves. A struct, because a
+    plan makes one for each pod."""
 
     limit: int
     used: int
@@ -26,7 +25,7 @@ class Headroom:
     def room(self) -> int:
         return max(0, self.limit * KILL_PERCENT // 100 - self.used)
 
-    @cached_property  # a plan needs it several times
+    @property
     def lacks(self) -> bool:
         return self.room < self.process
 

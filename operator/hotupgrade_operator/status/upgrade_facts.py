@@ -27,7 +27,8 @@ def image_version(wanted: Wanted) -> str:
     """The name of the revision `image`. Empty if the image has no tag, and while pods get another
     image."""
     template = tag_of(wanted.app.image)
-    tags = {tag_of(pod.first_image) for pod in wanted.pods if pod.first_image and not pod.is_ending}
+    images = {pod.first_image for pod in wanted.pods if pod.first_image and not pod.is_ending}
+    tags = set(map(tag_of, images))
     if wanted.seen.workload.held or not wanted.app.image:
         return tags.pop() if len(tags) == 1 else ""
     return template if tags <= {template} else ""
