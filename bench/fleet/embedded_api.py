@@ -37,14 +37,18 @@ class EmbeddedApi:
     async def list(self, plural: str) -> list[Object]:
         return self.server.all(plural, NAMESPACE)
 
+    async def get(self, plural: str, name: str) -> Object:
+        found = self.server.get(plural, NAMESPACE, name)
+        assert found is not None, "the benchmark deletes nothing"
+        return found
+
     async def create(self, plural: str, manifest: Object) -> Object:
         created = await self.server.put(kind_of(plural), NAMESPACE, manifest)
         await asyncio.sleep(0)  # the store keeps few changes: the watches have to send them
         return created
 
     async def patch(self, plural: str, name: str, patch: Object) -> None:
-        found = self.server.get(plural, NAMESPACE, name)
-        await self.create(plural, merge(found, patch))
+        await self.create(plural, merge(await self.get(plural, name), patch))
 
     async def agent_token(self, pod: Object) -> str:
         uid = str(pod["metadata"]["uid"])

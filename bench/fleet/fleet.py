@@ -40,6 +40,11 @@ class Size:
     def all_pods(self) -> int:
         return self.hot_upgrades * self.pods
 
+    @property
+    def names(self) -> list[str]:
+        """Of the HotUpgrades."""
+        return [f"web-{number:05d}" for number in range(self.hot_upgrades)]
+
 
 @dataclass(frozen=True)
 class Fleet:
@@ -51,12 +56,14 @@ class Fleet:
 
     async def edit(self, spec: Object) -> None:
         """Merges this into the spec of every HotUpgrade."""
-        names = [each["metadata"]["name"] for each in await self.api.list("hotupgrades")]
         patch = {"spec": spec}
-        await concurrently(lambda name: self.api.patch("hotupgrades", name, patch), names)
+        await concurrently(lambda name: self.api.patch("hotupgrades", name, patch), self.size.names)
 
     async def ready(self, revision: str) -> bool:
-        """Whether every HotUpgrade reports that all of its pods run the revision."""
+        """Whether every HotUpgrade reports that all of its pods run the revision. The last one is
+        asked first: repeated lists would take the CPU from the operator."""
+        if not _ready(await self.api.get("hotupgrades", self.size.names[-1]), revision):
+            return False
         return all(_ready(each, revision) for each in await self.api.list("hotupgrades"))
 
 
@@ -72,8 +79,7 @@ async def fleet(size: Size, api: Api, ports: Ports, log: Path) -> AsyncIterator[
     }
     operator, agents = Operator(api.kubeconfig, settings, log), Agents(ports.agent)
     async with AsyncExitStack() as stack:
-        for number in range(size.hot_upgrades):
-            name = f"web-{number:05d}"
+        for name in size.names:
             await api.create("hotupgrades", workloads.hot_upgrade(name))
             await api.create("deployments", workloads.deployment(name, size.pods))
         await operator.start()
@@ -138,6 +144,9 @@ async def _start_pods(fleet: Fleet) -> None:
 
 async def _seen(fleet: Fleet, pods: int) -> bool:
     """Whether the HotUpgrades report so many pods."""
+    last = await fleet.api.get("hotupgrades", fleet.size.names[(pods - 1) // fleet.size.pods])
+    if not last.get("status", {}).get("pods"):
+        return False  # see Fleet.ready
     resources = await fleet.api.list("hotupgrades")
     found: int = sum(each.get("status", {}).get("pods", 0) for each in resources)
     return found >= pods

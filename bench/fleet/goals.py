@@ -72,6 +72,18 @@ GOALS = (
         lambda measured: (measured.rollback.seconds,),
     ),
     Goal(
+        f"10,000 pods, whose agents need {AGENT_SECONDS:g} s: seconds to Ready / to all back",
+        Size(1, 10_000),
+        (20, 5),
+        lambda measured: (measured.upgrade.ready, measured.rollback.seconds),
+    ),
+    Goal(
+        "1,000 HotUpgrades with one pod each, all at once: seconds to Ready",
+        Size(1_000, 1),
+        (25,),
+        lambda measured: (measured.upgrade.ready,),
+    ),
+    Goal(
         f"CPU for the upgrade of a pod, of 3,000: ms, the median of {CPU_UPGRADES} upgrades",
         CPU_SIZE,
         (3.5,),

@@ -39,6 +39,10 @@ class KubernetesApi:
         found: list[Object] = (await self._call("GET", _path(plural)))["items"]
         return found
 
+    async def get(self, plural: str, name: str) -> Object:
+        found: Object = await self._call("GET", f"{_path(plural)}/{name}")
+        return found
+
     async def create(self, plural: str, manifest: Object) -> Object:
         created: Object = await self._call("POST", _path(plural), manifest)
         return created
