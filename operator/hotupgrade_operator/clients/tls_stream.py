@@ -9,7 +9,7 @@ import asyncio
 import socket
 import ssl
 from contextlib import suppress
-from typing import Protocol
+from typing import Protocol, cast
 
 CONNECT_SECONDS = 2.0
 READ_BYTES = 4 << 10  # of one read; the connection keeps as much memory as its largest one took
@@ -107,7 +107,7 @@ class TlsStream:
             size = self._socket.recv_into(_buffer, READ_BYTES)
             self._incoming.write(_buffer[:size])
             while size and self._incoming.pending and self._reader is not None:
-                if size := self._tls.read(len(_buffer), _buffer):  # type: ignore[arg-type,assignment]  # with a buffer, it returns the size
+                if size := cast(int, self._tls.read(len(_buffer), _buffer)):
                     self._reader.received(_buffer[:size])
             if not size:
                 self._end("")
