@@ -30,6 +30,7 @@ from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.status.render import render
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.ways.side_by_side import inspection_waits
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
 LABELS_SECONDS = 2.0  # the same while only labels are written; the last one may have failed
@@ -101,9 +102,10 @@ class Reconciler:
             self._queries.start(resource.key, query, now)
         watched = await self._act(wanted, plan, addresses)
         if wanted.images.is_busy and self._observer.inspector is not None:
-            await self._observer.inspector.act(wanted)
+            if not inspection_waits(wanted, plan.actions):
+                await self._observer.inspector.act(wanted)
             self._idle.reset(resource.key)
-            return CHANGING_SECONDS  # no watch reports those pods
+            return _changing_seconds(wanted, status)  # no watch reports those pods
         if nothing_to_do(wanted.seen, plan, status):
             self._idle.record(wanted, plan)
             return self._idle.next_seconds(resource.key)
@@ -116,9 +118,7 @@ class Reconciler:
         least = min(work, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
             self._changing.add(resource.key)
-            # The first wave may be as short as this pause, so the next one does not wait for both.
-            wave = first_wave_left(wanted, status, datetime.now(UTC)) or CHANGING_SECONDS
-            return max(min(CHANGING_SECONDS, wave), least)
+            return max(_changing_seconds(wanted, status), least)
         return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
 
     async def _act(self, wanted: Wanted, plan: Plan, addresses: dict[str, str]) -> bool:
@@ -144,6 +144,12 @@ class Reconciler:
         await self._reporter.record_events(seen, plan, status, now)
         key = seen.key
         await self._cluster.hot_upgrades.write_status(key, version, status)
+
+
+def _changing_seconds(wanted: Wanted, status: HotUpgradeStatus) -> float:
+    """The first wave may be as short as this pause, so the next one does not wait for both."""
+    wave = first_wave_left(wanted, status, datetime.now(UTC))
+    return min(CHANGING_SECONDS, wave or CHANGING_SECONDS)
 
 
 def _update_metrics(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> None:

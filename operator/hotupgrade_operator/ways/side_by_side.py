@@ -4,6 +4,7 @@ The agent fetches its files. Those of a container image are copied by an ephemer
 that image, and the agent waits for the copy.
 """
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from functools import cached_property
@@ -74,6 +75,15 @@ def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureRea
     rolls_instead = wanted.followed_image and may_roll(wanted.spec)  # a new pod needs no copy
     why = "" if rolls_instead else _copy_problem(pod, now)
     return (FailureReason.FETCH_FAILED, why) if why else None
+
+
+def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
+    """Whether a pod that reports only a stop signal starts after the copies. It would delay them on
+    its node, and its result is needed later."""
+    if not wanted.images.open or any(each.of_command for each in wanted.images.open):
+        return False
+    starts = any(isinstance(each, StartUpgrade) for each in planned)
+    return starts or any(_fetching(pod) and pod.responds for pod in wanted.pods)
 
 
 def _check_image(wanted: Wanted) -> list[AddImageContainer]:

@@ -25,6 +25,7 @@ from hotupgrade_operator.model.actions import StartUpgrade
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.wanted.find import find_wanted
 from hotupgrade_operator.wanted.inspections import MOST_UNUSED
+from hotupgrade_operator.ways.side_by_side import inspection_waits
 from tests.worlds.image_world import ImageWorld, digest, image_world
 from tests.worlds.world import GOOD, NOW, spec
 
@@ -123,6 +124,19 @@ def test_only_the_end_of_the_hold_waits_for_the_new_signal(signal, keeps_pods):
     w.reports.append(changed(SECOND, stop_signal=signal))
     w.settle(2)
     assert w.releases == [keeps_pods]
+
+
+@pytest.mark.parametrize(
+    ("container", "waits"), [({"command": COMMAND}, {False, True}), ({}, {False})]
+)
+def test_inspection_of_only_the_signal_waits_while_pods_copy_the_image(container, waits):
+    w = running(FIRST, container=container)
+    w.set_image("app:2")
+    seen = []
+    for _ in range(15):
+        seen.append(inspection_waits(w.wanted, w.decide().actions))
+        w.settle(1)
+    assert (set(seen), seen[-1]) == (waits, False)
 
 
 def test_a_named_version_waits_for_the_signal_and_rolls_without_it():
