@@ -21,7 +21,7 @@ from hotupgrade_operator.clients.agent_connection import (
 )
 from hotupgrade_operator.limits import open_files
 
-MAX_KEPT = 10_000
+MAX_KEPT = 4000
 SMALL_FLEET = 3000  # agents
 KEPT_SECONDS = 900.0  # an idle agent is called every 375 s if there are 3000
 BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
