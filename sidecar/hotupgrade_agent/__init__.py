@@ -3,7 +3,7 @@
 The modules and packages. Each may import only those listed before it (`make lint` checks that):
 
     upgrade      decides what happens next in an upgrade; no IO
-    http         HTTP/1 requests and responses
+    http         HTTP/1 as a client and as a server
     certificate  the agent's own key and certificate
     settings     the environment, parsed once
     watched_objects  whether the app's ConfigMaps and Secrets have changed

@@ -15,6 +15,7 @@ from hotupgrade_agent.boot import (
     lost_revision,
     stage_revision,
 )
+from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.settings import Settings, SettingsError, start_logging
 from hotupgrade_agent.store import Store
@@ -27,13 +28,22 @@ from hotupgrade_api.plain_text import plain
 log = logging.getLogger("hotupgrade.agent")
 
 
+def _note_watched_objects(store: Store, settings: Settings) -> None:
+    """As the app gets them at the pod's start."""
+    if settings.watched and store.settings.versions() is None:
+        store.settings.write_versions(versions_now(settings.watched))
+    # After an upgrade, a missing file was damaged. Then every object counts as changed.
+    if settings.watched_of_others and not (store.journal() or store.settings.versions(OF_OTHERS)):
+        store.settings.write_versions(versions_now(settings.watched_of_others), OF_OTHERS)
+
+
 async def serve(settings: Settings) -> None:
     """Until SIGTERM or SIGINT."""
-    # Imported here: the start of every new pod waits for boot, which does not need them.
-    from hotupgrade_agent.server.aiohttp_import import import_aiohttp  # noqa: PLC0415
-
-    import_aiohttp()
-    from hotupgrade_agent.certificate import pem_from_child  # noqa: PLC0415
+    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
+    await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
+    _note_watched_objects(store, settings)
+    pem = pem_from_child(settings.pod_name[:64])
+    # Imported here: boot does not need them, and that child's memory does not come on top of them.
     from hotupgrade_agent.driver.driver import Driver  # noqa: PLC0415
     from hotupgrade_agent.driver.pod_upgrade import PodUpgrade  # noqa: PLC0415
     from hotupgrade_agent.fetch.outbound import Outbound  # noqa: PLC0415
@@ -42,8 +52,6 @@ async def serve(settings: Settings) -> None:
     from hotupgrade_agent.probe.health_checker import HealthChecker  # noqa: PLC0415
     from hotupgrade_agent.server.server import Server  # noqa: PLC0415
 
-    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
-    await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
     upgrade = PodUpgrade(store, time.time)
     clients = [LauncherClient(path) for path in (settings.socket, settings.twin_socket) if path]
     launcher: Launcher = clients[0]
@@ -60,12 +68,6 @@ async def serve(settings: Settings) -> None:
     driver = Driver(upgrade, launcher, store, health, outbound, watched)
     if both:
         driver.use_twin(both)
-    if settings.watched and store.settings.versions() is None:
-        store.settings.write_versions(versions_now(settings.watched))
-    # After an upgrade, a missing file was damaged. Then every object counts as changed.
-    if settings.watched_of_others and not (upgrade.journal or store.settings.versions(OF_OTHERS)):
-        store.settings.write_versions(versions_now(settings.watched_of_others), OF_OTHERS)
-    pem = await asyncio.to_thread(pem_from_child, settings.pod_name[:64])
     await Server(settings, store, reported, upgrade, pem).start()
 
     async def restore() -> None:

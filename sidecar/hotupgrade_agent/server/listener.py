@@ -1,8 +1,7 @@
 """The HTTPS port for the operator, with the CA bundle that is in force."""
 
 import asyncio
-
-from aiohttp import web
+from collections.abc import Callable
 
 from hotupgrade_agent.certificate import server_context
 from hotupgrade_api.bounded_server import BoundedServer
@@ -11,12 +10,14 @@ MOST_UNVERIFIED = 16  # each costs 300 kB, and the agent has 80 MB for everythin
 
 
 class Listener:
-    def __init__(self, runner: web.AppRunner, host: str | None, port: int, pem: bytes) -> None:
-        """runner: set up before `trust` is called. host None: every address. pem: the agent's key
+    def __init__(
+        self, connection: Callable[[], asyncio.Protocol], host: str | None, port: int, pem: bytes
+    ) -> None:
+        """connection: serves a new one. host None: every address. pem: the agent's key
         and certificate."""
         self.pem = pem
         self.ca_bundle = ""
-        self._runner = runner
+        self._connection = connection
         self._address = (host, port)
         self._server: BoundedServer | None = None
         self._lock = asyncio.Lock()  # only one server can have the port
@@ -28,7 +29,6 @@ class Listener:
         async with self._lock:
             if self._server is not None:
                 self._server.close()
-            assert self._runner.server is not None, "it is set up"
-            self._server = BoundedServer(self._runner.server, context, MOST_UNVERIFIED)
+            self._server = BoundedServer(self._connection, context, MOST_UNVERIFIED)
             await self._server.start(*self._address)
             self.ca_bundle = ca_bundle

@@ -7,10 +7,9 @@ from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
 
-from aiohttp import web
-
 from hotupgrade_agent import watched_objects
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
+from hotupgrade_agent.http.serve import Answer, Request
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
 from hotupgrade_agent.server import messages
 from hotupgrade_agent.server.listener import Listener
@@ -36,17 +35,17 @@ class StatusApi:
     target: Target
     listener: Listener
 
-    async def get(self, request: web.Request) -> web.Response:
+    async def get(self, request: Request) -> Answer:
         """With `wait`: once the sequence is greater than `after`, or after so many seconds."""
         after, seconds = _wait_query(request)
         if seconds > 0:
             await self._wait(lambda: self.upgrade.sequence > after, seconds)
         return await self.answer(request)
 
-    async def watch(self, request: web.Request) -> web.Response:
+    async def watch(self, request: Request) -> Answer:
         """Waits like `get`, but only until the request's body has arrived."""
         after, seconds = _wait_query(request)
-        skipped = request.query.get("skip", "").split(",")
+        skipped = request.head.query.get("skip", "").split(",")
 
         def has_news() -> bool:
             journal = self.upgrade.journal
@@ -54,17 +53,12 @@ class StatusApi:
             return self.upgrade.sequence > after and not skips
 
         waiting = asyncio.create_task(self._wait(has_news, seconds))
-
-        def stop_waiting() -> None:
-            waiting.cancel()
-
-        request.content.on_eof(stop_waiting)
         try:
-            await asyncio.wait([waiting])
+            await asyncio.wait([waiting, request.body], return_when=asyncio.FIRST_COMPLETED)
         finally:
-            stop_waiting()
-        if waiting.cancelled():
-            return web.Response(status=HTTPStatus.NO_CONTENT)
+            waiting.cancel()
+        if request.body.done():
+            return Answer(HTTPStatus.NO_CONTENT)
         return await self.answer(request)
 
     async def _wait(self, condition: Callable[[], bool], seconds: float) -> None:
@@ -72,11 +66,9 @@ class StatusApi:
             async with asyncio.timeout(seconds), self.upgrade.changed:
                 await self.upgrade.changed.wait_for(condition)
 
-    async def answer(
-        self, request: web.Request, status: HTTPStatus = HTTPStatus.OK
-    ) -> web.Response:
+    async def answer(self, request: Request, status: HTTPStatus = HTTPStatus.OK) -> Answer:
         """The answer to every command for the upgrade, too."""
-        known = request.query.get(later_reasons.PARAMETER, "").split(",")
+        known = request.head.query.get(later_reasons.PARAMETER, "").split(",")
         return messages.answer(later_reasons.readable(await self._read(), known), status)
 
     async def _read(self) -> AgentStatus:
@@ -127,11 +119,11 @@ class StatusApi:
         return watched_objects.changes(self.settings.watched, known) if known else None
 
 
-def _wait_query(request: web.Request) -> tuple[int, float]:
+def _wait_query(request: Request) -> tuple[int, float]:
     """The sequence that the operator knows, and how many seconds to wait. Raises Refused."""
     try:
-        after = int(request.query.get("after", "-1"))
-        seconds = float(request.query.get("wait", "0"))
+        after = int(request.head.query.get("after", "-1"))
+        seconds = float(request.head.query.get("wait", "0"))
     except ValueError as error:
         raise Refused(AgentErrorCode.INVALID, f"cannot read the query: {error}") from error
     return after, min(seconds, MAX_WAIT_SECONDS) if seconds > 0 else 0.0

@@ -52,7 +52,9 @@ def operator(reference: str, root: Path = ROOT) -> Image:
 
 
 def agent(reference: str, launcher: Path, root: Path = ROOT) -> Image:
-    layers = (*_python_base("agent"), python.project("agent", launcher, root))
+    # The agents of earlier releases need aiohttp, which only the operator has today.
+    base = _python_base("agent" if root == ROOT else "operator")
+    layers = (*base, python.project("agent", launcher, root))
     return Image(reference, layers, ("/usr/local/bin/hotupgrade-agent",))
 
 

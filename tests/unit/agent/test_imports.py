@@ -4,17 +4,13 @@ import subprocess
 import sys
 
 SERVES = """
-import os, sys
-before = dict(os.environ)
-from hotupgrade_agent.server.aiohttp_import import import_aiohttp
-import_aiohttp()
+import sys
 import hotupgrade_agent.driver.driver, hotupgrade_agent.main, hotupgrade_agent.server.server
-assert os.environ == before, "the environment has changed"
 print(*sys.modules)
 """
 NEEDLESS = {
+    "aiohttp",
     "cryptography",
-    "frozenlist._frozenlist",
     "hotupgrade_agent.driver.twin_steps",
     "hotupgrade_agent.fetch.staging",
     "hotupgrade_agent.upgrade.pair",
