@@ -2893,7 +2893,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_SECRETS
           value: ""
         - name: HOTUPGRADE_OPERATOR_AGENT_RESOURCES
-          value: "{\"limits\":{\"cpu\":\"200m\",\"memory\":\"96Mi\"},\"requests\":{\"cpu\":\"20m\",\"memory\":\"96Mi\"}}"
+          value: "{\"limits\":{\"cpu\":\"200m\",\"memory\":\"96Mi\"},\"requests\":{\"cpu\":\"20m\",\"memory\":\"40Mi\"}}"
         - name: HOTUPGRADE_OPERATOR_AGENT_NO_PROXY
           value: ".svc,.cluster.local"
         - name: HOTUPGRADE_OPERATOR_AGENT_PORT

@@ -17,10 +17,11 @@ import msgspec
 
 from hotupgrade_api.artifact import OciSource
 from hotupgrade_api.launcher_commands import PodSettings
+from hotupgrade_api.pod_layout import IMAGES_LIMIT_FILE
 from hotupgrade_api.wire import Wire
 
-IMAGES = "images"  # in the store
-LIMIT = f"{IMAGES}/limit"
+LIMIT = IMAGES_LIMIT_FILE
+IMAGES = LIMIT.partition("/")[0]  # in the store
 LISTING = ".list"
 # Begins a variable of that container: the rest is the name of one that the pod sets for the app.
 SET_BY_POD = "HOTUPGRADE_POD_SETS_"

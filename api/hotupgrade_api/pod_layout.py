@@ -18,7 +18,7 @@
   stages the launcher, and the second one has that image
 - init container BOOT_CONTAINER, `hotupgrade-agent boot`: stages the launcher and what a new pod
   runs; then the native sidecar AGENT_CONTAINER, `hotupgrade-launcher supervise -- hotupgrade-agent
-  serve`
+  serve`. With a followed image, boot is the postStart hook of that sidecar instead
 - the app's command, prefixed with `STORE_PATH/bin/hotupgrade-launcher run --`; its args stay
 - with scope Image, the twin (twin.py) as the last container. It has TWIN_SOCKET_VOLUME at
   SOCKET_DIR, and the agent has that at TWIN_SOCKET_DIR. So neither app reaches the other launcher
@@ -42,6 +42,9 @@ STABLE_SECRET_VOLUME = "hotupgrade-stable-secret"  # noqa: S105  (a volume's nam
 WATCHED_VOLUME = "hotupgrade-watched"
 
 STORE_PATH = "/hotupgrade/store"
+LAUNCHER_FILE = "bin/hotupgrade-launcher"  # in the store, like the next two; store_records.py
+PROBE_FILE = "bin/hotupgrade-probe"
+IMAGES_LIMIT_FILE = "images/limit"
 SOCKET_DIR = "/hotupgrade/run"
 SOCKET_PATH = SOCKET_DIR + "/launcher.sock"
 TWIN_SOCKET_DIR = "/hotupgrade/twin"
@@ -93,6 +96,7 @@ ENV_TOKEN_FILE = "HOTUPGRADE_TOKEN_FILE"  # noqa: S105  (a variable's name)
 ENV_SECRET_DIR = "HOTUPGRADE_SECRET_DIR"  # noqa: S105  (a variable's name); default: SECRET_DIR
 ENV_TERMINATION_LOG = "HOTUPGRADE_TERMINATION_LOG"  # boot's; default: TERMINATION_LOG
 ENV_INSTALL_PROBE = "HOTUPGRADE_INSTALL_PROBE"  # boot's; set if the gate sends network probes
+ENV_BOOT_IS_HOOK = "HOTUPGRADE_BOOT_IS_HOOK"  # set if the pod has no BOOT_CONTAINER
 ENV_LATE_PROXY = "HOTUPGRADE_LATE_PROXY"  # boot's; set if a mesh's proxy starts with the app
 ENV_LOG_FORMAT = "HOTUPGRADE_LOG_FORMAT"  # text or json
 ENV_WATCHED = "HOTUPGRADE_WATCHED"  # the agent's; JSON: a list of WatchedObject

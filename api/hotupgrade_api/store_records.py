@@ -21,6 +21,7 @@ images/                                 copies out of container images: image_co
 
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.launcher_messages import Base, Program
+from hotupgrade_api.pod_layout import LAUNCHER_FILE, PROBE_FILE
 from hotupgrade_api.wire import Wire
 
 CURRENT = "current"
@@ -28,8 +29,8 @@ BOOT_PENDING = "boot.pending"
 BLOBS = "blobs"
 FOLDERS = "folders"
 REVISIONS = "revisions"
-LAUNCHER = "bin/hotupgrade-launcher"
-PROBE = "bin/hotupgrade-probe"
+LAUNCHER = LAUNCHER_FILE
+PROBE = PROBE_FILE
 
 
 class RevisionRecord(Wire, frozen=True, kw_only=True):

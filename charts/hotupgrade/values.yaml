@@ -40,7 +40,7 @@ agent:
   formerPorts: []  # earlier values of port, on which existing pods still listen
   metricsPort: 9441
   resources:  # of each of the containers boot and agent
-    requests: {cpu: 20m, memory: 96Mi}
+    requests: {cpu: 20m, memory: 40Mi}
     limits: {cpu: 200m, memory: 96Mi}  # only if the pod's own containers have a limit for the same resource
   imagePullSecrets: []  # names of Secrets in the namespaces of the injected pods
   artifacts:  # how pods reach artifact servers; docs/artifacts.md

@@ -4,6 +4,7 @@ The modules and packages. Each may import only those listed before it (`make lin
 
     upgrade      decides what happens next in an upgrade; no IO
     http         HTTP/1 as a client and as a server
+    install      puts the launcher into the store; boot as a hook
     certificate  the agent's own key and certificate
     settings     the environment, parsed once
     watched_objects  whether the app's ConfigMaps and Secrets have changed
@@ -17,7 +18,8 @@ The modules and packages. Each may import only those listed before it (`make lin
     driver       carries out what `upgrade` decides
     server       the HTTPS API for the operator; /healthz and /metrics
     boot         the init container: stages the launcher and what a new pod runs
-    main         the console script: `boot` and `serve`
+    verbs        `boot` and `serve`
+    main         the console script
 
 One hot upgrade:
 

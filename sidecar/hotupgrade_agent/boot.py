@@ -2,12 +2,9 @@
 
 import asyncio
 import logging
-import os
-import shutil
-from contextlib import suppress
-from pathlib import Path
 
 from hotupgrade_agent.fetch.retry import BOOT_RETRIES, RetryPolicy
+from hotupgrade_agent.install import install, programs, report
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
@@ -15,11 +12,10 @@ from hotupgrade_api.agent_messages import BootConfig, FailureReason
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.revision import program_of
-from hotupgrade_api.store_records import PROBE, RevisionRecord
+from hotupgrade_api.store_records import RevisionRecord
 
 log = logging.getLogger("hotupgrade.boot")
 
-MOST_MESSAGE_BYTES = 4096  # a kubelet reads no more
 PENDING_PAUSE_SECONDS = 5.0  # between two rounds of BOOT_RETRIES; the app waits meanwhile
 
 
@@ -27,25 +23,16 @@ class BootFailed(Exception):
     """The pod cannot start yet. The kubelet restarts the container, with back-off."""
 
 
-def launcher_binary() -> Path | None:
-    """The launcher in this image."""
-    found = shutil.which("hotupgrade-launcher")
-    return Path(found) if found else None
-
-
 async def boot(settings: Settings) -> None:
     """Runs again when the kubelet recreates the pod's sandbox, such as after a restart of the node:
     then it keeps the committed revision. Raises BootFailed if the artifact cannot be fetched,
     unless onFetchFailure is BootImage, or the agent may still reach it through a mesh's proxy."""
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
-    binary = launcher_binary()
-    if binary is None:
-        raise BootFailed("cannot boot: hotupgrade-launcher is not in PATH")
-    store.install_launcher(binary)
-    if settings.install_probe:
-        if not (probe := shutil.which("hotupgrade-probe")):
-            raise BootFailed("cannot boot: hotupgrade-probe is not in PATH")
-        store.install(Path(probe), PROBE)
+    try:
+        for name in programs(settings.install_probe):
+            install(store.root, name)
+    except OSError as unwritten:
+        raise BootFailed(f"cannot boot: {unwritten}") from unwritten
     if failure := await _stage_first(store, settings):
         wanted, error = failure
         # Imported here: the agent needs no other part of the spec.
@@ -59,7 +46,7 @@ async def boot(settings: Settings) -> None:
             log.warning("%s; the agent tries again through the mesh's proxy", why)
             return
         else:
-            _report(settings.termination_log, why)
+            report(settings.termination_log, plain(why))
             raise BootFailed(why) from error
     store.set_boot_pending(False)
     log.info("boots revision %s", store.current())
@@ -67,6 +54,10 @@ async def boot(settings: Settings) -> None:
 
 async def finish_boot(store: Store, settings: Settings) -> None:
     """In the agent: returns when the fetch that boot has left to it is done, if there is one."""
+    # A kubelet that ends between the container's start and its hook never runs the hook.
+    for name in programs(settings.install_probe) if settings.boot_is_hook else ():
+        if not (store.root / name).exists():
+            install(store.root, name)
     while store.is_boot_pending():
         if failure := await _stage_first(store, settings):
             log.error("%s", _why(*failure))
@@ -138,11 +129,3 @@ async def stage_revision(
         artifact=artifact,
     )
     store.write_revision(record)
-
-
-def _report(termination_log: Path, why: str) -> None:
-    """The kubelet shows it as the container's message. It has created the file."""
-    with suppress(OSError):
-        fd = os.open(termination_log, os.O_WRONLY | os.O_TRUNC)
-        with os.fdopen(fd, "wb") as file:
-            file.write(plain(why).encode(errors="replace")[:MOST_MESSAGE_BYTES])

@@ -1,105 +1,19 @@
-"""The console script `hotupgrade-agent`: `serve` (the sidecar) and `boot` (the init container)."""
+"""The console script `hotupgrade-agent`: `serve` (the sidecar) and `boot` (before the app)."""
 
-import argparse
-import asyncio
-import logging
-import signal
+import os
 import sys
-import time
 
-from hotupgrade_agent.boot import (
-    BootFailed,
-    boot,
-    finish_boot,
-    launcher_binary,
-    lost_revision,
-    stage_revision,
-)
-from hotupgrade_agent.certificate import pem_from_child
-from hotupgrade_agent.fetch.retry import AGENT_RETRIES
-from hotupgrade_agent.settings import Settings, SettingsError, start_logging
-from hotupgrade_agent.store import Store
-from hotupgrade_agent.stored_settings import OF_OTHERS
-from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_agent.watched_objects import versions_now
-from hotupgrade_api import program_version
-from hotupgrade_api.plain_text import plain
-
-log = logging.getLogger("hotupgrade.agent")
-
-
-def _note_watched_objects(store: Store, settings: Settings) -> None:
-    """As the app gets them at the pod's start."""
-    if settings.watched and store.settings.versions() is None:
-        store.settings.write_versions(versions_now(settings.watched))
-    # After an upgrade, a missing file was damaged. Then every object counts as changed.
-    if settings.watched_of_others and not (store.journal() or store.settings.versions(OF_OTHERS)):
-        store.settings.write_versions(versions_now(settings.watched_of_others), OF_OTHERS)
-
-
-async def serve(settings: Settings) -> None:
-    """Until SIGTERM or SIGINT."""
-    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
-    await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
-    _note_watched_objects(store, settings)
-    pem = pem_from_child(settings.pod_name[:64])
-    # Imported here: boot does not need them, and that child's memory does not come on top of them.
-    from hotupgrade_agent.driver.driver import Driver  # noqa: PLC0415
-    from hotupgrade_agent.driver.pod_upgrade import PodUpgrade  # noqa: PLC0415
-    from hotupgrade_agent.fetch.outbound import Outbound  # noqa: PLC0415
-    from hotupgrade_agent.launcher.client import Launcher, LauncherClient  # noqa: PLC0415
-    from hotupgrade_agent.launcher.update import update  # noqa: PLC0415
-    from hotupgrade_agent.probe.health_checker import HealthChecker  # noqa: PLC0415
-    from hotupgrade_agent.server.server import Server  # noqa: PLC0415
-
-    upgrade = PodUpgrade(store, time.time)
-    clients = [LauncherClient(path) for path in (settings.socket, settings.twin_socket) if path]
-    launcher: Launcher = clients[0]
-    reported, both = launcher, None
-    if settings.twin_socket:
-        from hotupgrade_agent.launcher import pair_client  # noqa: PLC0415
-
-        both = pair_client.BothLaunchers(*clients)
-        launcher = pair_client.UpgradeLauncher(both, lambda: upgrade.journal)
-        reported = pair_client.PodLauncher(both, lambda: upgrade.journal, store.current)
-    health = HealthChecker(launcher, settings.default_health, settings.pod_ip)
-    outbound = Outbound.of(settings)
-    watched = [*settings.watched, *settings.watched_of_others]
-    driver = Driver(upgrade, launcher, store, health, outbound, watched)
-    if both:
-        driver.use_twin(both)
-    await Server(settings, store, reported, upgrade, pem).start()
-
-    async def restore() -> None:
-        """In parallel with the driver: an upgrade or a rollback does not wait for a slow source."""
-        try:
-            if (wanted := lost_revision(store, settings.boot)) and wanted.artifact:
-                await stage_revision(wanted, wanted.artifact, store, settings, AGENT_RETRIES)
-        except (Failed, OSError) as error:
-            log.error("cannot restore revision %s: %s", store.current(), error)
-
-    tasks = [asyncio.create_task(restore()), asyncio.create_task(driver.run())]
-    if binary := launcher_binary():
-        tasks.append(asyncio.create_task(update(clients, store, binary)))
-    stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
-    await stop.wait()
-    for task in tasks:
-        task.cancel()
+from hotupgrade_agent.install import boot_as_hook
+from hotupgrade_api.pod_layout import ENV_BOOT_IS_HOOK
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="hotupgrade-agent", description=__doc__)
-    program_version.add_to(parser)
-    parser.add_argument("verb", choices=["serve", "boot"])
-    verb = parser.parse_args().verb
-    try:
-        start_logging()
-        settings = Settings.from_environment()
-        asyncio.run({"serve": serve, "boot": boot}[verb](settings))
-    except (SettingsError, BootFailed) as error:
-        sys.exit(plain(f"hotupgrade-agent: {error}"))
+    if sys.argv[1:] == ["boot"] and os.environ.get(ENV_BOOT_IS_HOOK):
+        sys.exit(boot_as_hook(os.environ))
+    # Imported here: it takes ten times as long as the hook, for which a new pod waits.
+    from hotupgrade_agent.verbs import run  # noqa: PLC0415
+
+    run()
 
 
 if __name__ == "__main__":

@@ -47,6 +47,7 @@ class Settings:
     token_file: Path
     termination_log: Path
     install_probe: bool
+    boot_is_hook: bool
     late_proxy: bool
     boot: BootConfig
     default_health: HealthDefault
@@ -99,6 +100,7 @@ class Settings:
             token_file=Path(text(layout.ENV_TOKEN_FILE, layout.TOKEN_PATH)),
             termination_log=Path(text(layout.ENV_TERMINATION_LOG, layout.TERMINATION_LOG)),
             install_probe=bool(env.get(layout.ENV_INSTALL_PROBE)),
+            boot_is_hook=bool(env.get(layout.ENV_BOOT_IS_HOOK)),
             late_proxy=bool(env.get(layout.ENV_LATE_PROXY)),
             boot=parsed(layout.ENV_BOOT, BootConfig),
             default_health=_default_health(env.get(layout.ENV_DEFAULT_HEALTH) or "{}"),

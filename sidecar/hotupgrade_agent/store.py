@@ -15,6 +15,7 @@ from typing import TypeVar
 import msgspec
 
 from hotupgrade_agent.folders import PARTIAL, StagedFolders
+from hotupgrade_agent.install import prepare_for_images, usable_bytes
 from hotupgrade_agent.stored_settings import StoredSettings
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api import store_records
@@ -39,14 +40,13 @@ T = TypeVar("T")
 
 class Store:
     def __init__(self, root: Path, limit_bytes: int, volumes: Sequence[str] = ()) -> None:
-        """limit_bytes: the volume's size. At most 80 % are used: a full emptyDir evicts the pod.
-        volumes: where the app's container mounts volumes.
+        """limit_bytes: the volume's size. volumes: where the app's container mounts volumes.
 
         Removes temporary files of a process that was killed. Only one process uses the store,
         except IMAGES, to which other containers write.
         """
         self.root = root
-        self.limit_bytes = limit_bytes * 8 // 10
+        self.limit_bytes = usable_bytes(limit_bytes)
         folders = [root / name for name in (BLOBS, REVISIONS, "bin")]
         for folder in folders:
             if folder.is_file():
@@ -59,12 +59,8 @@ class Store:
                     partial.unlink(missing_ok=True)
         self.folders = StagedFolders(root / FOLDERS, volumes)
         self.settings = StoredSettings(root, self._read, self._write)
-        limit = str(self.limit_bytes).encode()
         try:
-            (root / IMAGES).mkdir(exist_ok=True)
-            (root / IMAGES).chmod(0o777)  # for containers with the app's user; its own cannot write
-            if self._read(LIMIT, bytes) != limit:
-                self._write(LIMIT, limit)
+            prepare_for_images(root, limit_bytes)
         except OSError as error:  # an updated agent may find an older one's store, and a full one
             log.warning("cannot prepare the store for container images: %s", error)
 
@@ -223,17 +219,6 @@ class Store:
 
     def write_owner(self, hot_upgrade_uid: str) -> None:
         self._write(OWNER, hot_upgrade_uid.encode())
-
-    def install_launcher(self, binary: Path) -> Path:
-        """Copies the launcher to where the app's container finds it, and returns the path."""
-        return self.install(binary, store_records.LAUNCHER)
-
-    def install(self, binary: Path, name: str) -> Path:
-        temporary = _partial(self.root / name)
-        temporary.unlink(missing_ok=True)  # a leftover copy is read-only
-        shutil.copyfile(binary, temporary)
-        temporary.chmod(0o555)
-        return temporary.rename(self.root / name)
 
     def set_aside(self, name: str, why: object) -> None:
         """Renames a damaged file, so that the cause can be found. Keeps one for each name."""

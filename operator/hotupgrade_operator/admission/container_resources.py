@@ -5,8 +5,9 @@ They change neither the pod's QoS class nor what the app may use, and fit quotas
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from itertools import pairwise
 
-from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY
 from hotupgrade_operator.kube import limit_range
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.qos import COMPUTE, QosClass, qos_class, resource_names
@@ -16,6 +17,7 @@ from hotupgrade_operator.limits.agent_resources import MIN_MEMORY_BYTES, AgentRe
 
 CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
 MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
+CAP_OPTION = "--memory-limit"  # of `supervise`
 DISK_REQUEST = "16Mi"
 LOG_BYTES = 64 << 20
 MIN_DISK_BYTES = LOG_BYTES + (64 << 20)
@@ -103,10 +105,16 @@ def with_reserved_memory(spec: Object, app: str) -> list[Object]:
 
 
 def reserved_memory(spec: Object, app: str) -> int:
-    """The bytes that the containers beside the app request."""
+    """The bytes that the containers beside the app request, or that the agent may use."""
     sidecars = [c for c in spec["initContainers"] if c.get("restartPolicy") == "Always"]
     others = [c for c in (*spec["containers"], *sidecars) if c["name"] != app]
-    return sum(memory_of(c, "requests") or memory_of(c, "limits") for c in others)
+    return sum(max(memory_of(c, "requests") or memory_of(c, "limits"), _cap(c)) for c in others)
+
+
+def _cap(container: Object) -> int:
+    """Of the agent's supervisor; 0 for other containers."""
+    words = container.get("command") or [] if container["name"] == AGENT_CONTAINER else []
+    return next((int(cap) for option, cap in pairwise(words) if option == CAP_OPTION), 0)
 
 
 def memory_of(owner: Object, kind: str) -> int:

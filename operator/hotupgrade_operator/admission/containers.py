@@ -14,7 +14,7 @@ from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.proxies import HTTP_PROXY, HTTPS_PROXY, NO_PROXY
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.admission import agent_user
-from hotupgrade_operator.admission.container_resources import Allocation
+from hotupgrade_operator.admission.container_resources import CAP_OPTION, Allocation
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.kube import service_mesh
 from hotupgrade_operator.kube.env_expansion import literal
@@ -22,6 +22,7 @@ from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.validation.artifact import is_object_name
 
 TOKEN_SECONDS = 3600
+BOOT = ("hotupgrade-agent", "boot")  # also in the agent's image of every earlier release
 VOLUMES = (
     layout.STORE_VOLUME,
     layout.SOCKET_VOLUME,
@@ -54,8 +55,18 @@ def boot_and_agent(
     """spec: of the pod, without boot and agent. app: its container."""
     common = _common(spec, injection, allocation)
     common["env"] += _volumes_of(app)
-    boot = {**common, "name": layout.BOOT_CONTAINER, "command": ["hotupgrade-agent", "boot"]}
+    boot = {**common, "name": layout.BOOT_CONTAINER, "command": [*BOOT]}
     return [boot, _agent(common, injection, health, allocation)]
+
+
+def with_boot_as_hook(agent: Object) -> Object:
+    """For a pod that fetches nothing. The kubelet starts no other container before the hook has
+    ended, whereas it takes up to a second to notice the end of an init container."""
+    return {
+        **agent,
+        "env": [*agent["env"], {"name": layout.ENV_BOOT_IS_HOOK, "value": "true"}],
+        "lifecycle": {"postStart": {"exec": {"command": [*BOOT]}}},
+    }
 
 
 def with_late_proxy_named(pod: Object) -> Object:
@@ -171,7 +182,7 @@ def _agent(
     common: Object, injection: Injection, health: HealthDefault, allocation: Allocation
 ) -> Object:
     cap = str(allocation.memory_cap_bytes)
-    supervise = ["hotupgrade-launcher", "supervise", "--memory-limit", cap]
+    supervise = ["hotupgrade-launcher", "supervise", CAP_OPTION, cap]
     return {
         **common,
         "name": layout.AGENT_CONTAINER,

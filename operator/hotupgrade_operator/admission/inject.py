@@ -33,6 +33,7 @@ from hotupgrade_operator.admission.containers import (
     boot_and_agent,
     mounted_secrets,
     volumes,
+    with_boot_as_hook,
     with_late_proxy_named,
 )
 from hotupgrade_operator.admission.eligibility import (
@@ -53,6 +54,7 @@ from hotupgrade_operator.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.kube.object_references import watched_kinds
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_settings import restart_digest
+from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.wanted import drift
 
 SPEC_FIELDS = ("containers", "initContainers", "volumes", "imagePullSecrets", "resources")
@@ -126,10 +128,11 @@ def inject(pod: Object, injection: Injection) -> Object:
     watched = watches(app, before, injection.spec.restart_on)
     spec["volumes"] = [*(spec.get("volumes") or []), *own_volumes, *watched.volumes]
     boot, agent = boot_and_agent(before, app, injection, health, allocation)
-    own = [
-        *with_image(pod, boot, injection.boot, app, _runner(app, command)),
-        watched.added_to(agent),
-    ]
+    agent = watched.added_to(agent)
+    if follows_workload(injection.spec.artifact):
+        own = [with_boot_as_hook(agent)]
+    else:
+        own = [*with_image(pod, boot, injection.boot, app, _runner(app, command)), agent]
     others = service_mesh.exclude_ports_of_init(spec.get("initContainers") or [], ports)
     spec["initContainers"] = _placed(others, own)
     if raised := container_resources.pod_resources(

@@ -40,16 +40,17 @@ def keeper_of(app: Object, agent: Object, name: str, resources: Object) -> Objec
     return copy.deepcopy(own | {key: agent[key] for key in OF_AGENT if key in agent})
 
 
-def pull_beforehand(spec: Object, app: Object, agent: Object) -> None:
+def pull_beforehand(spec: Object, app: Object, agent: Object, resources: Object) -> None:
     """With the policy Always, the kubelet would pull while the clients wait. So an init container
-    gets that policy: a new pod still has the tag's newest image, and needs the right to pull it."""
+    gets that policy: a new pod still has the tag's newest image, and needs the right to pull it.
+    resources: the keeper's, so that the pod needs no more for it."""
     if app.get(POLICY) != ALWAYS:
         return
     own: Object = {"name": layout.PULL_CONTAINER, "command": [RUN[0], "version"]}
     own["volumeMounts"] = [*MOUNTS]
     own |= {key: app[key] for key in ("image", POLICY, "securityContext") if key in app}
-    own["resources"] = agent.get("resources") or {}
-    spec["initContainers"].insert(spec["initContainers"].index(agent), copy.deepcopy(own))
+    own["resources"] = resources
+    spec["initContainers"].insert(spec["initContainers"].index(agent) + 1, copy.deepcopy(own))
     app[POLICY] = "IfNotPresent"
 
 

@@ -54,7 +54,7 @@ def with_gate(pod: Object) -> Object:
         probe = container[name]
         if not _command(probe):
             _add(container, POD_IP)
-            _add(named[layout.BOOT_CONTAINER], INSTALL)
+            _add(named.get(layout.BOOT_CONTAINER, agent), INSTALL)
         container[name] = {key: value for key, value in probe.items() if key not in ACTIONS} | {
             "exec": {"command": _words(name, probe, container)},
             "timeoutSeconds": min(_timeout(probe) + EXTRA_SECONDS, MAX_INT32),

@@ -99,7 +99,7 @@ def with_twin(pod: Object, support: TwinSupport, keeps: bool = False) -> Object:
         agent["readinessProbe"] = probe
     if keeps:
         twin = keeper.keeper_of(app, agent, name, resources.of_twin)
-        keeper.pull_beforehand(spec, app, agent)
+        keeper.pull_beforehand(spec, app, agent, resources.of_twin)
         _replace(app, twin_probes.with_parking(app))
     else:
         twin = _twin_of(app, name, resources.of_twin)

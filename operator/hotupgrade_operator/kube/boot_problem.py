@@ -5,10 +5,15 @@ from collections.abc import Iterable
 import msgspec
 
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.pod_layout import BOOT_CONTAINER, IMAGE_CONTAINER, INSTALL_CONTAINER
+from hotupgrade_api.pod_layout import (
+    AGENT_CONTAINER,
+    BOOT_CONTAINER,
+    IMAGE_CONTAINER,
+    INSTALL_CONTAINER,
+)
 from hotupgrade_operator.kube.image_container import STARTING, pull_problem
 
-OURS = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER)
+OURS = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)  # boot may be its hook
 BACK_OFF = "CrashLoopBackOff"  # says no more than that the container has ended
 
 
@@ -31,13 +36,16 @@ class InitStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
     """An entry of status.initContainerStatuses."""
 
     name: str
+    started: bool | None = None
     state: _State = _State()
     last_state: _State = _State()
 
 
 def boot_problem(statuses: Iterable[InitStatus]) -> str:
     """Empty if there is none, as far as known. It stays while the container is tried again."""
-    found = ((each.name, _problem(each)) for each in statuses if each.name in OURS)
+    ours = (each for each in statuses if each.name in OURS)
+    unfinished = (each for each in ours if not (each.name == AGENT_CONTAINER and each.started))
+    found = ((each.name, _problem(each)) for each in unfinished)
     return next((f"{name}: {why}" for name, why in found if why), "")
 
 

@@ -24,7 +24,7 @@ class AgentResources(Wire, frozen=True, kw_only=True, forbid_unknown_fields=True
     ms in each 100 ms, and the start takes 15 s.
     """
 
-    requests: Amounts = Amounts(cpu="20m", memory="96Mi")
+    requests: Amounts = Amounts(cpu="20m", memory="40Mi")
     limits: Amounts = Amounts(cpu="200m", memory="96Mi")
 
     def memory_cap_bytes(self, limit: str | None = None) -> int:

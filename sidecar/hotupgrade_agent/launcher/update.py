@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from enum import Enum
 from pathlib import Path
 
+from hotupgrade_agent.install import install
 from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
@@ -19,6 +20,7 @@ from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     ReexecCommand,
 )
+from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_api.twin import Part
 
 log = logging.getLogger("hotupgrade.agent")
@@ -89,6 +91,6 @@ async def _update(launcher: LauncherClient, store: Store, binary: Path, version:
 
 async def _replace(launcher: LauncherClient, store: Store, binary: Path) -> LauncherStatus:
     """Copies the file to the store, where the app's container finds it, also at its next start."""
-    file = await asyncio.to_thread(store.install_launcher, binary)
+    file = await asyncio.to_thread(install, store.root, LAUNCHER, binary)
     sha256 = hashlib.sha256(file.read_bytes()).hexdigest()
     return await launcher.call(ReexecCommand(file=str(file), sha256=sha256))

@@ -14,7 +14,7 @@ import pytest
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import BootConfig
-from hotupgrade_api.image_copy import IMAGES, copy_name
+from hotupgrade_api.image_copy import IMAGES, LIMIT, copy_name
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.resource import (
     Artifact,
@@ -86,6 +86,56 @@ def config(url: str, file: Path = FILE, **changes: object) -> BootConfig:
 
 def sha256(file: Path) -> str:
     return hashlib.sha256(file.read_bytes()).hexdigest()
+
+
+def as_hook(directory: Path) -> Booting:
+    booting = Booting(directory, BootConfig())
+    booting.store.mkdir()
+    booting.env |= {
+        layout.ENV_BOOT_IS_HOOK: "true",
+        layout.ENV_SOCKET: str(directory / "launcher.sock"),
+        layout.ENV_STORE_LIMIT: "1000",
+    }
+    return booting
+
+
+def test_hook_prepares_the_store_for_other_containers(tmp_path: Path) -> None:
+    booting = as_hook(tmp_path)
+    assert booting.run() == 0
+    assert sha256(booting.store / LAUNCHER) == sha256(launcher_binary())
+    assert os.access(booting.store / LAUNCHER, os.X_OK)
+    assert (booting.store / LIMIT).read_text() == "800"
+
+
+def test_hook_replaces_a_launcher_only_if_none_has_run_since_the_nodes_start(
+    tmp_path: Path,
+) -> None:
+    booting = as_hook(tmp_path)
+    file, socket = booting.store / LAUNCHER, Path(booting.env[layout.ENV_SOCKET])
+    file.parent.mkdir()
+    file.write_bytes(b"another")
+    socket.touch()
+    assert booting.run() == 0
+    assert file.read_bytes() == b"another"
+    socket.unlink()
+    assert booting.run() == 0
+    assert sha256(file) == sha256(launcher_binary())
+
+
+def test_hook_fails_only_if_the_app_could_not_start(tmp_path: Path) -> None:
+    booting = as_hook(tmp_path)
+    (booting.store / f"{LAUNCHER}.new").mkdir(parents=True)  # no copy can be written
+    assert booting.run() == 1
+    assert booting.told.read_text().startswith("cannot boot: ")
+    (booting.store / LAUNCHER).touch()
+    assert booting.run() == 0
+
+
+def test_agent_installs_the_launcher_if_its_hook_never_ran(tmp_path: Path) -> None:
+    booting = as_hook(tmp_path)
+    env = {name: booting.env[name] for name in ("PATH", layout.ENV_BOOT_IS_HOOK)}
+    with Pod(tmp_path, [str(go_server("v1")), f"127.0.0.1:{free_port()}"], env=env):
+        assert sha256(booting.store / LAUNCHER) == sha256(launcher_binary())
 
 
 def test_nothing_to_fetch_boots_the_image(tmp_path: Path) -> None:

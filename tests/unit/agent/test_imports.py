@@ -5,7 +5,7 @@ import sys
 
 SERVES = """
 import sys
-import hotupgrade_agent.driver.driver, hotupgrade_agent.main, hotupgrade_agent.server.server
+import hotupgrade_agent.driver.driver, hotupgrade_agent.verbs, hotupgrade_agent.server.server
 print(*sys.modules)
 """
 NEEDLESS = {
@@ -24,3 +24,9 @@ def test_agent_that_serves_has_not_imported_what_only_others_or_upgrades_need() 
     loaded = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
     assert "hotupgrade_agent.server.server" in loaded
     assert not NEEDLESS & set(loaded)
+
+
+def test_hook_for_which_a_new_pod_waits_imports_no_library() -> None:
+    command = [sys.executable, "-c", "import sys, hotupgrade_agent.main; print(*sys.modules)"]
+    loaded = subprocess.run(command, capture_output=True, text=True, check=True).stdout.split()
+    assert not {"asyncio", "logging", "msgspec"} & set(loaded)

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from hotupgrade_agent.install import install
 from hotupgrade_agent.store import KEPT_REVISIONS, Store
 from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_api.agent_messages import UpgradeCommand
@@ -136,14 +137,14 @@ def test_launcher_is_installed_though_one_before_was_cut_off_before_its_rename()
     """As in a pod, by another user than root, who may write to any file."""
     with tempfile.TemporaryDirectory() as name:  # tmp_path is closed to others
         root = Path(name)
-        store, binary, left = Store(root, 1 << 20), root / "binary", root / f"{LAUNCHER}.partial"
+        store, binary, left = Store(root, 1 << 20), root / "binary", root / f"{LAUNCHER}.new"
         binary.write_bytes(b"launcher")
         left.touch(mode=0o555)
         for path in (root, left.parent, left, binary):
             os.chown(path, NOBODY, NOBODY)
         os.seteuid(NOBODY)
         try:
-            installed = store.install_launcher(binary)
+            installed = install(store.root, LAUNCHER, binary)
         finally:
             os.seteuid(0)
         assert installed.read_bytes() == b"launcher"

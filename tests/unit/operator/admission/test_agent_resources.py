@@ -15,7 +15,7 @@ from hotupgrade_operator.limits.agent_resources import AgentResources
 from tests.worlds.admitted_pods import Pod, pod, what
 
 ONE = {"cpu": "1", "memory": "1Gi"}
-REQUESTS = {"cpu": "20m", "memory": "96Mi"}
+REQUESTS = {"cpu": "20m", "memory": "40Mi"}
 LIMITS = {"cpu": "200m", "memory": "96Mi"}
 STORE = str((2 << 30) + (64 << 20))
 
@@ -106,7 +106,7 @@ def test_pod_that_has_resources_of_its_own_gets_the_agents_on_top() -> None:
     burstable = spec({}, {"limits": {"memory": "1Gi"}, "requests": {"cpu": "1", "memory": "1Gi"}})
     assert injected(burstable)["resources"] == {
         "limits": {"memory": "1174405120"},
-        "requests": {"cpu": "1020m", "memory": "1174405120"},
+        "requests": {"cpu": "1020m", "memory": "1115684864"},
     }
     guaranteed = injected(spec({}, {"limits": ONE, "requests": ONE}))["resources"]
     assert (
@@ -168,9 +168,9 @@ def reserved(after: Pod) -> list[str]:
 @pytest.mark.parametrize(
     ("before", "mebibytes"),
     [
-        (spec({}, POD_LIMIT), [96]),
-        (spec({"requests": {"memory": "300Mi"}}, POD_LIMIT), [96]),
-        (with_others(spec({}, POD_LIMIT)), [96 + 10 + 20]),
+        (spec({}, POD_LIMIT), [80]),
+        (spec({"requests": {"memory": "300Mi"}}, POD_LIMIT), [80]),
+        (with_others(spec({}, POD_LIMIT)), [80 + 10 + 20]),
         (spec({"limits": {"memory": "500Mi"}}, POD_LIMIT), []),
         (spec({}, {"limits": {"cpu": "1"}}), []),
         (with_others(spec({})), []),
@@ -186,4 +186,4 @@ def test_app_that_shares_the_pods_memory_limit_is_told_what_the_others_request(
 def test_memory_is_reserved_for_containers_that_a_later_webhook_adds() -> None:
     first = inject({"spec": spec({}, POD_LIMIT)}, what())
     again = inject_again({**first, "spec": with_others(first["spec"])})
-    assert reserved(again["spec"]) == [str((96 + 10 + 20) << 20)]
+    assert reserved(again["spec"]) == [str((80 + 10 + 20) << 20)]

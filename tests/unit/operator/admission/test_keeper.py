@@ -87,6 +87,12 @@ def test_new_pod_still_pulls_but_a_restart_does_not():
     assert layout.PULL_CONTAINER not in init_names(inject(pod(), KEPT))
 
 
+def test_image_is_pulled_when_the_launcher_is_there_and_with_the_keepers_resources():
+    after = inject(database(), KEPT)
+    assert init_names(after) == [layout.AGENT_CONTAINER, layout.PULL_CONTAINER]
+    assert after["spec"]["initContainers"][1]["resources"] == parts(after)[1]["resources"]
+
+
 def test_policy_that_demands_always_has_the_last_word():
     after = inject(database(), KEPT)
     parts(after)[0]["imagePullPolicy"] = "Always"

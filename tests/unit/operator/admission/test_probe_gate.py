@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.artifact import Artifact, OciSource, Source
 from hotupgrade_operator.admission.inject import inject, inject_again, without_injection
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what, without_empty
 
@@ -44,6 +45,17 @@ def test_network_probe_becomes_a_command_with_the_number_of_its_port():
     assert record(after).stop_first
     assert layout.ENV_POD_IP in variables(after, "web")
     assert layout.ENV_INSTALL_PROBE in variables(after, layout.BOOT_CONTAINER)
+
+
+def test_pod_with_a_followed_image_has_boot_as_the_agents_hook_which_installs_the_probe():
+    followed = replace(what(artifact=Artifact(source=Source(oci=OciSource()))), stop_first=True)
+    after = inject(probed(ACTIONS[0]), followed)
+    (agent,) = after["spec"]["initContainers"]
+    assert agent["lifecycle"] == {"postStart": {"exec": {"command": ["hotupgrade-agent", "boot"]}}}
+    assert {layout.ENV_BOOT_IS_HOOK, layout.ENV_INSTALL_PROBE} <= set(
+        variables(after, agent["name"])
+    )
+    assert inject_again(after) == after
 
 
 @pytest.mark.parametrize("action", ACTIONS)

@@ -214,7 +214,9 @@ def test_pod_that_cannot_have_a_twin_is_injected_without_one(before, change, why
     after = inject(before, injection)
     assert why in record(after).no_twin
     assert record(after).twin == ""
-    plain = what(handoff=injection.spec.handoff).spec
+    plain = what(
+        handoff=injection.spec.handoff, artifact=Artifact(source=Source(oci=OciSource()))
+    ).spec
     assert after["spec"] == inject(before, replace(injection, spec=plain))["spec"]
     assert inject_again(after) == after
 

@@ -116,6 +116,9 @@ NO_IMAGE = {"waiting": {"reason": "ImagePullBackOff", "message": "Back-off: ErrI
         ({"state": {"running": {}}, "lastState": {}}, ""),
         ({"state": {"terminated": {"exitCode": 0}}, "lastState": {"terminated": NOT_FOUND}}, ""),
         ({"state": BACK_OFF, "lastState": {"terminated": NOT_FOUND}, "name": "migrate"}, ""),
+        ({"state": NO_IMAGE, "name": "hotupgrade-agent"}, "the node may not pull the image"),
+        ({"lastState": {"terminated": NOT_FOUND}, "name": "hotupgrade-agent"}, "cannot boot"),
+        ({"lastState": {"terminated": NOT_FOUND}, "name": "hotupgrade-agent", "started": True}, ""),
     ],
 )
 def test_reason_is_read_from_our_init_containers(status: dict[str, Any], problem: str) -> None:
