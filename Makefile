@@ -221,6 +221,9 @@ bench-images: $(VENV)/stamp  ## compares `kubectl set image` with and without ho
 	$(BIN)/python -m tests.cluster build
 	$(IN_CLUSTER) -m bench.followed_image $(ARGS)
 
+bench-pods: cluster-build  ## measures a new pod's start with and without hotupgrade, and its memory; needs root
+	$(IN_CLUSTER) -m bench.pods
+
 bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with and without hotupgrade; needs root
 	$(BIN)/python -m bench.stop_first
 	$(IN_CLUSTER) -m bench.stop_first

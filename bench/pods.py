@@ -1,6 +1,7 @@
-"""Runs in the tests' cluster: how long a new pod takes until it is ready, and what memory it needs."""
+"""Runs in the tests' cluster: the time until a new pod is ready, and the memory that it needs."""
 
 import os
+import re
 import statistics
 import tempfile
 import time
@@ -13,7 +14,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from bench.followed_image import ways
-from bench.processes import resident
+from bench.processes import proportional, resident
 from bench.report import MIB, machine
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_operator.kube.limit_range import sum_of_containers
@@ -31,11 +32,8 @@ STARTS = 9
 UPGRADES = 3
 POLL_SECONDS = 0.02
 REST_SECONDS = 5.0
-# By a word of the command line. The launcher is in the app's container.
-PARTS = {
-    "agent": ("hotupgrade-agent", "hotupgrade_agent"),
-    "comparison and copy": ("compare", "take"),
-}
+# Patterns of the command line. The launcher's memory is that of the app's container.
+PARTS = {"agent": r"hotupgrade[-_]agent", "comparison and copy": r"launcher (compare|take) "}
 
 
 @dataclass(frozen=True)
@@ -46,12 +44,13 @@ class Memory:
     alone: int
 
 
-def memory_of(pod_uid: str, words: tuple[str, ...]) -> Memory:
+def memory_of(pod_uid: str, pattern: str) -> Memory:
     pss, own, files = 0, 0, defaultdict[Path, int](int)
-    for pid in {each.pid for word in words for each in processes_of(pod_uid, word)}:
+    every = processes_of(pod_uid, "")  # each command line ends with an empty word
+    for pid in (each.pid for each in every if re.search(pattern, " ".join(each.command))):
         with suppress(OSError, KeyError):  # it has ended
             found, program = resident(pid), Path(f"/proc/{pid}/exe").readlink()
-            pss, own = pss + found.proportional, own + found.own
+            pss, own = pss + proportional(pid), own + found.own
             files[program] = max(files[program], found.all - found.own)
     return Memory(pss, own + sum(files.values()))
 
@@ -63,7 +62,7 @@ def peaks(namespace: Namespace, action: Callable[[], object]) -> dict[str, int]:
         running = pool.submit(action)
         while not running.done():
             for pod in namespace.pods("web"):
-                now = {part: memory_of(pod.uid, words).alone for part, words in PARTS.items()}
+                now = {part: memory_of(pod.uid, pattern).alone for part, pattern in PARTS.items()}
                 now["together"] = sum(now.values())
                 found = {part: max(found[part], now[part]) for part in found}
             time.sleep(POLL_SECONDS)
@@ -136,7 +135,7 @@ def memory_rows(
     yield "peak at the start: agent", f"{at_start['agent'] / MIB:.1f} MiB"
     yield from rest_rows(enabled, "one pod")
     later = [push(images, f"v{number + 2}") for number in range(UPGRADES)]
-    during = peaks(enabled, lambda: [ways.upgrade_hot(enabled, image) for image in later])
+    during = peaks(enabled, lambda: [ways.WAYS["path"].change(enabled, image) for image in later])
     for part, size in during.items():
         yield f"peak in {UPGRADES} upgrades: {part}", f"{size / MIB:.1f} MiB"
     yield from rest_rows(enabled, "after them")

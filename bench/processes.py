@@ -144,3 +144,9 @@ def resident(pid: int) -> Resident:
         if name in ("VmRSS", "RssAnon", "VmHWM"):
             sizes[name] = int(value.split()[0]) * 1024
     return Resident(sizes["VmRSS"], sizes["RssAnon"], sizes["VmHWM"])
+
+
+def proportional(pid: int) -> int:
+    """The PSS in bytes: a page that processes share is divided among them."""
+    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
+    return sum(int(line.split()[1]) * 1024 for line in lines if line.startswith("Pss:"))
