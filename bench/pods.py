@@ -50,7 +50,8 @@ def memory_of(pod_uid: str, pattern: str) -> Memory:
     for pid in (each.pid for each in every if re.search(pattern, " ".join(each.command))):
         with suppress(OSError, KeyError):  # it has ended
             found, program = resident(pid), Path(f"/proc/{pid}/exe").readlink()
-            pss, own = pss + proportional(pid), own + found.own
+            whole, without_files = proportional(pid)
+            pss, own = pss + whole, own + without_files
             files[program] = max(files[program], found.all - found.own)
     return Memory(pss, own + sum(files.values()))
 

@@ -146,7 +146,9 @@ def resident(pid: int) -> Resident:
     return Resident(sizes["VmRSS"], sizes["RssAnon"], sizes["VmHWM"])
 
 
-def proportional(pid: int) -> int:
-    """The PSS in bytes: a page that processes share is divided among them."""
-    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()
-    return sum(int(line.split()[1]) * 1024 for line in lines if line.startswith("Pss:"))
+def proportional(pid: int) -> tuple[int, int]:
+    """The PSS in bytes, and that without pages of files. It divides a page among the processes that
+    share it."""
+    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()[1:]
+    sizes = {line.split()[0]: int(line.split()[1]) * 1024 for line in lines}
+    return sizes["Pss:"], sizes["Pss_Anon:"]

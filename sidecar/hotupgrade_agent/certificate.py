@@ -1,16 +1,18 @@
 """The agent's own key and certificate: self-signed, never written to a disk.
 
-`python -m hotupgrade_agent.certificate NAME` prints them as PEM. The agent runs it as a child
-process: imported by the agent, the library would keep 10 MB of memory in every pod.
+A child process makes them: imported by the agent, the library would keep 10 MB of memory in every
+pod.
 """
 
 import datetime
+import os
+import signal
 import ssl
-import subprocess
-import sys
+import traceback
 
 from hotupgrade_api import tls
 
+CHILD_SECONDS = 60
 VALID_DAYS = 3650  # the operator checks the token, not this certificate's dates
 
 
@@ -51,9 +53,21 @@ def server_context(pem: bytes, ca_bundle: str) -> ssl.SSLContext:
 
 
 def pem_from_child(name: str) -> bytes:
-    command = [sys.executable, "-m", "hotupgrade_agent.certificate", name]
-    return subprocess.run(command, check=True, capture_output=True, timeout=60).stdout
-
-
-if __name__ == "__main__":
-    sys.stdout.buffer.write(make_pem(sys.argv[1]))
+    """Called while no other thread works. A fork shares the agent's memory, which a new interpreter
+    would need again. Raises OSError."""
+    reading, writing = os.pipe()
+    if (child := os.fork()) == 0:
+        try:
+            signal.alarm(CHILD_SECONDS)
+            os.write(writing, make_pem(name))  # less than PIPE_BUF: all or nothing
+        except Exception:  # noqa: BLE001  (the child must not return)
+            traceback.print_exc()
+        finally:
+            os._exit(0)
+    os.close(writing)
+    with os.fdopen(reading, "rb") as pipe:
+        pem = pipe.read()
+    os.waitpid(child, 0)
+    if not pem:
+        raise ChildProcessError("cannot make the agent's certificate: its process has failed")
+    return pem

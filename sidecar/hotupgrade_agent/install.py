@@ -89,7 +89,7 @@ def _replacing(target: Path, mode: int) -> Iterator[Path]:
     """Yields a temporary name. The hook runs beside the agent, so the two take turns, and the name
     is none of those that a starting agent removes."""
     temporary = target.with_name(f"{target.name}.new")
-    lock = os.open(target.parent.parent, os.O_RDONLY)
+    lock = os.open(target.parent, os.O_RDONLY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX)
         temporary.unlink(missing_ok=True)  # a leftover copy is read-only

@@ -92,5 +92,6 @@ async def _update(launcher: LauncherClient, store: Store, binary: Path, version:
 async def _replace(launcher: LauncherClient, store: Store, binary: Path) -> LauncherStatus:
     """Copies the file to the store, where the app's container finds it, also at its next start."""
     file = await asyncio.to_thread(install, store.root, LAUNCHER, binary)
-    sha256 = hashlib.sha256(file.read_bytes()).hexdigest()
+    with file.open("rb") as opened:
+        sha256 = hashlib.file_digest(opened, "sha256").hexdigest()
     return await launcher.call(ReexecCommand(file=str(file), sha256=sha256))

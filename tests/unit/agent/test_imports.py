@@ -5,6 +5,8 @@ import sys
 
 SERVES = """
 import sys
+from hotupgrade_agent.telemetry.library import import_library
+import_library()
 import hotupgrade_agent.driver.driver, hotupgrade_agent.verbs, hotupgrade_agent.server.server
 print(*sys.modules)
 """
@@ -15,7 +17,9 @@ NEEDLESS = {
     "hotupgrade_agent.fetch.staging",
     "hotupgrade_agent.upgrade.pair",
     "hotupgrade_api.spec",
+    "http.server",
     "importlib.metadata",
+    "urllib.request",
 }
 
 
