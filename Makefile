@@ -222,6 +222,7 @@ bench-images: $(VENV)/stamp  ## compares `kubectl set image` with and without ho
 	$(IN_CLUSTER) -m bench.followed_image $(ARGS)
 
 bench-pods: cluster-build  ## measures a new pod's start with and without hotupgrade, and its memory; needs root
+	$(BIN)/python -m bench.agent_memory
 	$(IN_CLUSTER) -m bench.pods
 
 bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with and without hotupgrade; needs root

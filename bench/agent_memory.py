@@ -1,15 +1,30 @@
-"""The resident memory of an idle agent, as it runs in a pod."""
+"""The memory of an idle agent, and its peak in the most expensive fetch."""
 
+import base64
+import hashlib
 import os
+import shutil
 import subprocess
 import sys
+import tarfile
+import tempfile
 import time
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
-from bench.processes import Resident, resident, wait_until_listening
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+from bench.processes import Memory, Resident, larger, memory, resident, wait_until_listening
+from bench.report import MIB
 from hotupgrade_agent.certificate import make_pem
+from hotupgrade_agent.fetch.archive import ZSTD_WINDOW_LOG, zstd
 from hotupgrade_api import pod_layout
-from tests.functional.launcher_process import free_port
+from tests.functional.agent.mounted_secret import secret
+from tests.functional.agent_process import Pod
+from tests.functional.artifact_server import Artifacts
+from tests.functional.launcher_process import free_port, go_server
 
 SETTLE_SECONDS = 3.0
 
@@ -54,3 +69,56 @@ def _run(directory: Path) -> Resident:
             return resident(process.pid)
         finally:
             process.terminate()
+
+
+def fetch_peak(directory: Path) -> Memory:
+    """Sampled in an upgrade to a signed archive with zstd's largest window."""
+    app, archive, signature = directory / "app", directory / "v2", directory / "v2.sig"
+    app.mkdir()
+    shutil.copy(go_server("v2"), app / "server")
+    (app / "data").write_bytes(os.urandom(64 * MIB))
+    window = {int(zstd.CompressionParameter.window_log): ZSTD_WINDOW_LOG}
+    with (
+        zstd.open(archive, "w", options=window) as file,
+        tarfile.open(fileobj=file, mode="w|") as tar,
+    ):
+        tar.add(app, ".")
+    key, content = ec.generate_private_key(ec.SECP256R1()), archive.read_bytes()
+    signature.write_bytes(base64.b64encode(key.sign(content, ec.ECDSA(hashes.SHA256()))))
+    form = serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
+    secret(directory, cosign_pub=key.public_key().public_bytes(*form))
+    command = [str(app / "server"), f"127.0.0.1:{free_port()}"]
+    with (
+        Artifacts({"v2": archive, "v2.sig": signature}) as files,
+        Pod(directory, command, env={pod_layout.ENV_SECRET_DIR: str(directory / "secrets")}) as pod,
+        ThreadPoolExecutor(1) as pool,
+    ):
+        artifact = {
+            "source": {"http": {"url": f"{files.url}/v2"}},
+            "sha256": hashlib.sha256(content).hexdigest(),
+            "format": "TarZst",
+            "replaces": str(app),
+            "secretRef": {"name": "login"},
+            "signature": {"cosign": {"key": "cosign.pub"}},
+        }
+        pod.upgrade("v2", "", archive, artifact=artifact)
+        peak, ended = Memory(), pool.submit(pod.finished, "u-v2")
+        while not ended.done():
+            peak = larger(peak, memory(_family(pod.processes[-1].pid)))
+            time.sleep(0.01)
+        if ended.result()["state"] != "committed":
+            raise SystemExit(f"the upgrade has failed: {ended.result()}")
+    return peak
+
+
+def _family(pid: int) -> list[int]:
+    found = [pid]
+    with suppress(OSError):  # it has ended
+        for file in Path(f"/proc/{pid}/task").glob("*/children"):
+            found += [each for child in file.read_text().split() for each in _family(int(child))]
+    return found
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as folder:
+        print("peak with a signed zstd archive, MiB (PSS | own | alone):", fetch_peak(Path(folder)))

@@ -5,16 +5,14 @@ import re
 import statistics
 import tempfile
 import time
-from collections import defaultdict
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import suppress
-from dataclasses import dataclass
 from datetime import UTC, datetime
+from functools import reduce
 from pathlib import Path
 
 from bench.followed_image import ways
-from bench.processes import proportional, resident
+from bench.processes import Memory, larger, memory
 from bench.report import MIB, machine
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_operator.kube.limit_range import sum_of_containers
@@ -33,39 +31,26 @@ UPGRADES = 3
 POLL_SECONDS = 0.02
 REST_SECONDS = 5.0
 # Patterns of the command line. The launcher's memory is that of the app's container.
-PARTS = {"agent": r"hotupgrade[-_]agent", "comparison and copy": r"launcher (compare|take) "}
-
-
-@dataclass(frozen=True)
-class Memory:
-    """Bytes of some processes. alone: as if no process of another pod shared their files."""
-
-    pss: int
-    alone: int
+AGENT = "hotupgrade[-_]agent"
+OURS = f"{AGENT}|launcher (compare|take) "
 
 
 def memory_of(pod_uid: str, pattern: str) -> Memory:
-    pss, own, files = 0, 0, defaultdict[Path, int](int)
     every = processes_of(pod_uid, "")  # each command line ends with an empty word
-    for pid in (each.pid for each in every if re.search(pattern, " ".join(each.command))):
-        with suppress(OSError, KeyError):  # it has ended
-            found, program = resident(pid), Path(f"/proc/{pid}/exe").readlink()
-            whole, without_files = proportional(pid)
-            pss, own = pss + whole, own + without_files
-            files[program] = max(files[program], found.all - found.own)
-    return Memory(pss, own + sum(files.values()))
+    return memory([each.pid for each in every if re.search(pattern, " ".join(each.command))])
 
 
-def peaks(namespace: Namespace, action: Callable[[], object]) -> dict[str, int]:
-    """Of Memory.alone in any pod, sampled while the action runs."""
-    found = dict.fromkeys([*PARTS, "together"], 0)
+def largest(namespace: Namespace, pattern: str) -> Memory:
+    return reduce(larger, (memory_of(p.uid, pattern) for p in namespace.pods("web")), Memory())
+
+
+def peak(namespace: Namespace, action: Callable[[], object]) -> Memory:
+    """Sampled while the action runs."""
+    found = Memory()
     with ThreadPoolExecutor(1) as pool:
         running = pool.submit(action)
         while not running.done():
-            for pod in namespace.pods("web"):
-                now = {part: memory_of(pod.uid, pattern).alone for part, pattern in PARTS.items()}
-                now["together"] = sum(now.values())
-                found = {part: max(found[part], now[part]) for part in found}
+            found = larger(found, largest(namespace, OURS))
             time.sleep(POLL_SECONDS)
         running.result()
     return found
@@ -100,48 +85,42 @@ def scale(namespace: Namespace, replicas: int) -> float:
     raise SystemExit(f"{namespace.name} does not have {replicas} ready pods")
 
 
-def start_rows(plain: Namespace, enabled: Namespace) -> Iterator[tuple[str, str]]:
+def start_rows(plain: Namespace, enabled: Namespace) -> Iterator[str]:
     seconds: dict[str, list[float]] = {plain.name: [], enabled.name: []}
+    requests = {}
     for number in range(STARTS + 1):
         for namespace in (plain, enabled):
             # A kubelet looks at its containers once a second. The starts are spread over that.
             time.sleep((number / STARTS - time.monotonic()) % 1)
             seconds[namespace.name].append(scale(namespace, 1))
+            (pod,) = namespace.cluster.list("pod", namespace.name)
+            requests[namespace.name] = sum_of_containers(pod["spec"], "requests", "memory") / MIB
             scale(namespace, 0)
+    yield "| hotupgrade | until ready: median (range) | memory request |\n|---|---|---|"
     for name, (_, *each) in seconds.items():  # the first one pulls the image
-        spread = f"{min(each):.2f} to {max(each):.2f}"
-        yield (
-            f"a new pod until ready, {name} hotupgrade",
-            f"{statistics.median(each):.2f} s ({spread})",
-        )
+        took = f"{statistics.median(each):.2f} s ({min(each):.2f} to {max(each):.2f})"
+        yield f"| {name} | {took} | {requests[name]:.0f} MiB |"
 
 
-def rest_rows(namespace: Namespace, when: str) -> Iterator[tuple[str, str]]:
-    time.sleep(REST_SECONDS)
-    found = [memory_of(pod.uid, PARTS["agent"]) for pod in namespace.pods("web")]
-    pss, alone = max(each.pss for each in found), max(each.alone for each in found)
-    yield f"the agent at rest, {when}: PSS; alone", f"{pss / MIB:.1f} MiB; {alone / MIB:.1f} MiB"
+def memory_rows(namespace: Namespace, images: Registry) -> Iterator[str]:
+    def start() -> None:
+        scale(namespace, 1)
+        time.sleep(REST_SECONDS)
 
+    def upgrade() -> None:
+        for image in later:
+            ways.WAYS["path"].change(namespace, image)
+        time.sleep(REST_SECONDS)
 
-def memory_rows(
-    plain: Namespace, enabled: Namespace, images: Registry
-) -> Iterator[tuple[str, str]]:
-    scale(plain, 1)
-    at_start = peaks(enabled, lambda: (scale(enabled, 1), time.sleep(2)))
-    without, ours = (
-        sum_of_containers(each.cluster.list("pod", each.name)[0]["spec"], "requests", "memory")
-        for each in (plain, enabled)
-    )
-    yield "memory that a pod requests beyond its own", f"{(ours - without) / MIB:.0f} MiB"
-    yield "peak at the start: agent", f"{at_start['agent'] / MIB:.1f} MiB"
-    yield from rest_rows(enabled, "one pod")
     later = [push(images, f"v{number + 2}") for number in range(UPGRADES)]
-    during = peaks(enabled, lambda: [ways.WAYS["path"].change(enabled, image) for image in later])
-    for part, size in during.items():
-        yield f"peak in {UPGRADES} upgrades: {part}", f"{size / MIB:.1f} MiB"
-    yield from rest_rows(enabled, "after them")
-    scale(enabled, ways.PODS)
-    yield from rest_rows(enabled, f"the largest of {ways.PODS} pods")
+    yield "| MiB | PSS | without files | with all files |\n|---|---|---|---|"
+    yield f"| peak at the start | {peak(namespace, start)} |"
+    yield f"| at rest | {largest(namespace, AGENT)} |"
+    yield f"| peak in {UPGRADES} upgrades, with comparison and copy | {peak(namespace, upgrade)} |"
+    yield f"| at rest after them | {largest(namespace, AGENT)} |"
+    scale(namespace, ways.PODS)
+    time.sleep(REST_SECONDS)
+    yield f"| the same beside {ways.PODS - 1} new pods | {largest(namespace, AGENT)} |"
 
 
 def main() -> None:
@@ -154,14 +133,12 @@ def main() -> None:
         first = push(images, "v1")
         for namespace in (plain, enabled):
             prepare(namespace, first, namespace is enabled)
-        rows = [*start_rows(plain, enabled), *memory_rows(plain, enabled, images)]
+        rows = [*start_rows(plain, enabled), "", *memory_rows(enabled, images)]
     text = (
         f"# What a pod pays\n\n{datetime.now(UTC):%Y-%m-%d}, {machine()}, load average "
-        f"{os.getloadavg()[0]:.1f}.\n\nThe times are medians of {STARTS} alternating starts, from "
-        "the scaling of a Deployment. The agent's figures include its supervisor and its children. "
-        "*Alone* counts the pages of files in full, as do the peaks, which are sampled.\n\n"
-        "| what | figure |\n|---|---|\n"
-        + "".join(f"| {what} | {figure} |\n" for what, figure in rows)
+        f"{os.getloadavg()[0]:.1f}.\n\nThe times are of {STARTS} alternating starts, from the "
+        "scaling of a Deployment. The memory is that of the agent with its supervisor and its "
+        "children. Peaks are sampled.\n\n" + "\n".join(rows) + "\n"
     )
     print(f"{text}\nwritten to {write_report('pods', text)}")
 

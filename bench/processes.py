@@ -6,9 +6,9 @@ import signal
 import socket
 import subprocess
 import time
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
+from dataclasses import astuple, dataclass
 from pathlib import Path
 from typing import Any
 
@@ -146,9 +146,30 @@ def resident(pid: int) -> Resident:
     return Resident(sizes["VmRSS"], sizes["RssAnon"], sizes["VmHWM"])
 
 
-def proportional(pid: int) -> tuple[int, int]:
-    """The PSS in bytes, and that without pages of files. It divides a page among the processes that
-    share it."""
-    lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()[1:]
-    sizes = {line.split()[0]: int(line.split()[1]) * 1024 for line in lines}
-    return sizes["Pss:"], sizes["Pss_Anon:"]
+@dataclass(frozen=True)
+class Memory:
+    """Bytes of some processes. own: without pages of files. alone: with all of those, as if no
+    other process shared them."""
+
+    pss: int = 0
+    own: int = 0
+    alone: int = 0
+
+    def __str__(self) -> str:
+        return " | ".join(f"{each / (1 << 20):.1f}" for each in (self.pss, self.own, self.alone))
+
+
+def larger(one: Memory, other: Memory) -> Memory:
+    return Memory(*map(max, astuple(one), astuple(other)))
+
+
+def memory(pids: Iterable[int]) -> Memory:
+    pss, own, files = 0, 0, dict[Path, int]()
+    for pid in pids:
+        with suppress(OSError, KeyError):  # it has ended
+            lines = Path(f"/proc/{pid}/smaps_rollup").read_text().splitlines()[1:]
+            sizes = {line.split()[0]: int(line.split()[1]) * 1024 for line in lines}
+            program = Path(f"/proc/{pid}/exe").readlink()
+            files[program] = max(files.get(program, 0), sizes["Rss:"] - sizes["Anonymous:"])
+            pss, own = pss + sizes["Pss:"], own + sizes["Pss_Anon:"]
+    return Memory(pss, own, own + sum(files.values()))
