@@ -19,12 +19,17 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from bench.processes import Memory, Resident, larger, memory, resident, wait_until_listening
 from bench.report import MIB
 from hotupgrade_agent.certificate import make_pem
-from hotupgrade_agent.fetch.archive import ZSTD_WINDOW_LOG, zstd
+from hotupgrade_agent.fetch.archive import ZSTD_WINDOW_LOG
 from hotupgrade_api import pod_layout
 from tests.functional.agent.mounted_secret import secret
 from tests.functional.agent_process import Pod
 from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server
+
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
 SETTLE_SECONDS = 3.0
 

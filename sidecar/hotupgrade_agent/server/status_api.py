@@ -6,6 +6,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
 from http import HTTPStatus
+from typing import Any
 
 from hotupgrade_agent import watched_objects
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
@@ -53,8 +54,9 @@ class StatusApi:
             return self.upgrade.sequence > after and not skips
 
         waiting = asyncio.create_task(self._wait(has_news, seconds))
+        ends: list[asyncio.Future[Any]] = [waiting, request.body]
         try:
-            await asyncio.wait([waiting, request.body], return_when=asyncio.FIRST_COMPLETED)
+            await asyncio.wait(ends, return_when=asyncio.FIRST_COMPLETED)
         finally:
             waiting.cancel()
         if request.body.done():
