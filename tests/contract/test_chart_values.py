@@ -191,7 +191,9 @@ def test_reused_values_of_a_release_get_the_newer_defaults(released, values, tmp
     """`helm upgrade --reuse-values` puts the old values in place of the chart's."""
     chart = shutil.copytree(CHART, tmp_path / "hotupgrade")
     shutil.copy(released, chart / "values.yaml")
-    assert render(values, chart=chart) == render(values)
+    # This default was lowered. Reused values keep their own.
+    kept = yaml.safe_load(released.read_text())["agent"]["resources"]["requests"]["memory"]
+    assert render(values, chart=chart) == render(f"{values},agent.resources.requests.memory={kept}")
 
 
 def test_null_removes_a_default_that_the_first_release_did_not_have():
