@@ -35,7 +35,7 @@ def full_load(url: str) -> Load:
 def _load(
     url: str, concurrency: int, *more: str, seconds: int = 600, under: Sequence[str] = ()
 ) -> Load:
-    options = ["-light", "-awake", "-concurrency", str(concurrency), "-requests", "9000000", *more]
+    options = ["-light", "-concurrency", str(concurrency), "-requests", "9000000", *more]
     return Load(url, *options, seconds=seconds, under=under)
 
 
