@@ -16,7 +16,8 @@ import pytest
 
 from tests.functional.activated_server import SERVER as ACTIVATED
 from tests.functional.datagrams import Flow, Traffic, asked_once
-from tests.functional.launcher_pair import Container, living, pod, server
+from tests.functional.flow_tables import grown_table
+from tests.functional.launcher_pair import Container, children, living, pod, server
 from tests.functional.launcher_process import (
     Load,
     free_port,
@@ -464,6 +465,25 @@ def test_udp_flow_stays_with_the_old_process_until_its_drain(containers: Pod, fo
         twin.say("promote", upgrade="u1")
         app.becomes("idle")
         assert flow.ask() == "v2"
+
+
+def test_table_of_flows_that_grows_during_a_move_reaches_both_launchers(
+    containers: Pod, folder: Path
+) -> None:
+    app, twin = containers
+    port = server_port()
+    command = odd_server_for_all(folder, "binds_a_port_for_each_query", port)
+    for container, version in ((app, "v1"), (twin, "v2")):
+        container.run(command, version, env={"VERSION": version}, capable=True)
+    app.serves()
+    until("the last address", lambda: asked_once(port, host="127.0.0.4"))
+    twin.take(app, "u1")
+    flows = grown_table(port, "127.0.0.4", *children(app.process.pid))
+    twin.say("weight", upgrade="u1", weight=100)
+    assert asked_once(port, host="127.0.0.4") == "v2"
+    assert {flow.ask() for flow in flows} == {"v1"}
+    for flow in flows:
+        flow.socket.close()
 
 
 def test_launcher_that_may_chown_needs_no_spare_sockets(containers: Pod, folder: Path) -> None:

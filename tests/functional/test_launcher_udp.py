@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.functional.datagrams import LOOPBACK, Flow, Traffic, asked_once
+from tests.functional.flow_tables import FULL_TABLE_BYTES, bpf_bytes, grown_table
 from tests.functional.launcher_process import (
     LauncherProcess,
     bindable,
@@ -89,6 +90,30 @@ def test_udp_flow_stays_with_its_process_until_the_drain_ends(tmp_path: Path) ->
         until("the old process ended", lambda: launcher.states() == ["exited", "serving"])
         with old.socket, new.socket:
             assert old.ask() == new.ask() == "v2"
+
+
+def test_port_for_each_query_takes_little_memory_and_the_servers_flows_stay(tmp_path: Path) -> None:
+    port, done = server_port(), tmp_path / "done"
+    command = odd_server("binds_a_port_for_each_query", port, done)
+    with LauncherProcess(tmp_path, command, env={"QUERIES": "1500"}) as launcher:
+        held = []
+
+        def has_ended() -> bool:
+            held.append(bpf_bytes(launcher.process.pid))
+            return done.exists()
+
+        until("the last query", has_ended)
+        assert FULL_TABLE_BYTES < max(held) < 16 << 20
+        until("only the server's addresses are left", lambda: len(sockets(launcher)) == 4)
+        quiet = Flow(port, host="127.0.0.3")
+        assert quiet.ask() == "v1"
+        many = grown_table(port, "127.0.0.4", launcher.process.pid)
+        launcher.must("upgrade", "--hold", "--env", "VERSION=v2", "--env", "QUERIES=0")
+        launcher.must("weight", "100")
+        assert asked_once(port, host="127.0.0.3") == asked_once(port, host="127.0.0.4") == "v2"
+        assert {flow.ask() for flow in (quiet, *many)} == {"v1"}
+        for flow in (quiet, *many):
+            flow.socket.close()
 
 
 def test_idle_udp_flow_moves_to_the_new_version_and_active_one_delays_the_drain(

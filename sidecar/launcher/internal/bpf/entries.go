@@ -2,7 +2,6 @@ package bpf
 
 import (
 	"errors"
-	"runtime"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -16,7 +15,7 @@ import (
 type element struct {
 	table      uint32
 	_          uint32
-	key, value uint64
+	key, value *byte
 	flags      uint64
 }
 
@@ -34,6 +33,11 @@ func ReadEntry(table int, key, value []byte) error {
 	return onElement(unix.BPF_MAP_LOOKUP_ELEM, table, key, value, 0)
 }
 
+// SetEntry adds an entry, or changes its value.
+func SetEntry(table int, key, value []byte) error {
+	return onElement(unix.BPF_MAP_UPDATE_ELEM, table, key, value, unix.BPF_ANY)
+}
+
 // ReplaceEntry changes the value of an entry. It returns ENOENT if the entry does not exist.
 func ReplaceEntry(table int, key, value []byte) error {
 	return onElement(unix.BPF_MAP_UPDATE_ELEM, table, key, value, unix.BPF_EXIST)
@@ -45,15 +49,7 @@ func DropEntry(table int, key []byte) error {
 }
 
 func onElement(command, table int, key, value []byte, flags uint64) error {
-	e := element{table: uint32(table), flags: flags}
-	if key != nil {
-		e.key = address64(unsafe.Pointer(&key[0]))
-	}
-	if value != nil {
-		e.value = address64(unsafe.Pointer(&value[0]))
-	}
+	e := element{table: uint32(table), key: unsafe.SliceData(key), value: unsafe.SliceData(value), flags: flags}
 	_, err := bpf(command, unsafe.Pointer(&e), unsafe.Sizeof(e))
-	runtime.KeepAlive(key)
-	runtime.KeepAlive(value)
 	return err
 }

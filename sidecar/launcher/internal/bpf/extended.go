@@ -120,15 +120,26 @@ func (e *Extended) Finish() []Instruction {
 	return e.code
 }
 
-// MakeTable creates a hash table that evicts the least recently used entry when it is full.
-func MakeTable(key, value, entries uint32) (int, error) {
-	a := struct{ kind, key, value, entries, flags uint32 }{unix.BPF_MAP_TYPE_LRU_HASH, key, value, entries, 0}
+// MakeTable creates a table of a kind, such as BPF_MAP_TYPE_HASH.
+func MakeTable(kind, key, value, entries uint32) (int, error) {
+	a := struct{ kind, key, value, entries, flags uint32 }{kind, key, value, entries, 0}
 	fd, err := bpf(unix.BPF_MAP_CREATE, unsafe.Pointer(&a), unsafe.Sizeof(a))
 	if err != nil {
 		return -1, fmt.Errorf("cannot make a table in the kernel (CAP_BPF is needed, and a profile that allows bpf): %w", err)
 	}
 	unix.CloseOnExec(fd)
 	return fd, nil
+}
+
+// TableSize returns the number of entries that a table has room for, or 0 after an error.
+func TableSize(table int) uint32 {
+	var info struct{ kind, id, key, value, entries, flags uint32 } // the start of struct bpf_map_info
+	a := struct {
+		table, size uint32
+		info        unsafe.Pointer
+	}{uint32(table), uint32(unsafe.Sizeof(info)), unsafe.Pointer(&info)}
+	_, _ = bpf(unix.BPF_OBJ_GET_INFO_BY_FD, unsafe.Pointer(&a), unsafe.Sizeof(a))
+	return info.entries
 }
 
 const (

@@ -125,7 +125,6 @@ func (l *Launcher) awaitClients(g *process.Generation, timeout, queueTime, respo
 	l.mu.Lock()
 	flows := l.sockets.WatchFlowsLocked(&g.Owner, l.config.FlowIdle)
 	l.mu.Unlock()
-	defer flows.Close()
 	var pids, idle []int // its processes; the same, once they have no clients
 	if l.clock.Poll(g.Gone, connectionInterval, timeout, func() bool {
 		all := procfs.Processes()

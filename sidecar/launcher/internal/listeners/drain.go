@@ -1,6 +1,7 @@
 package listeners
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -44,54 +45,52 @@ func (set *Set) QueuesLocked(owner *Owner) (byWeight, withFlows Queues) {
 // Flows are the UDP flows of a draining owner. A flow that is idle for some time is removed from the table, so its next
 // datagram goes to another owner.
 type Flows struct {
-	sweepers []*steer.Sweeper
-	idle     time.Duration
-	sweptAt  time.Time
-	ended    bool
+	set     *Set
+	owner   *Owner
+	idle    time.Duration
+	sweptAt time.Time
+	ended   bool
 }
 
-// WatchFlowsLocked starts to mark the flows of a draining owner that are in use. The caller must close the result.
+// WatchFlowsLocked starts to mark the flows of a draining owner that are in use.
 func (set *Set) WatchFlowsLocked(owner *Owner, idle time.Duration) *Flows {
-	f := &Flows{idle: idle, sweptAt: time.Now()}
-	set.slotsLocked(owner, func(g *group, s *slot) {
-		u, ok := g.transport.(*udp)
-		if !ok || u.flows == nil {
-			return
-		}
-		if sweeper, err := u.flows.Sweeper(flowID(s)); err != nil {
-			logging.Event("all flows stay for as long as the drain", "error", err.Error())
-		} else {
-			f.sweepers = append(f.sweepers, sweeper)
-		}
-	})
-	if len(f.sweepers) > 0 {
+	if _, withFlows := set.QueuesLocked(owner); len(withFlows) > 0 {
 		set.UpdateLocked() // attaches a program that marks them
 	}
-	return f
+	return &Flows{set: set, owner: owner, idle: idle, sweptAt: time.Now()}
 }
 
-// Ended reports whether all flows have been idle. It removes idle flows at most once in each idle time.
+// Ended reports whether all flows have been idle. It removes idle flows at most once in each idle time. It takes the lock.
 func (f *Flows) Ended() bool {
 	if f.ended || time.Since(f.sweptAt) < f.idle {
 		return f.ended
 	}
 	f.sweptAt = time.Now()
+	sweepers, err := f.sweepers()
 	active := 0
-	for _, sweeper := range f.sweepers {
-		n, err := sweeper.Sweep()
-		if err != nil {
-			logging.Event("all flows stay for as long as the drain", "error", err.Error())
-			return false
-		}
-		active += n
+	for _, sweeper := range sweepers {
+		n, failed := sweeper.Sweep()
+		sweeper.Close()
+		active, err = active+n, cmp.Or(err, failed)
 	}
-	f.ended = active == 0
+	if err != nil {
+		logging.Event("all flows stay for as long as the drain", "error", err.Error())
+	}
+	f.ended = active == 0 && err == nil
 	return f.ended
 }
 
-// Close releases the sweepers.
-func (f *Flows) Close() {
-	for _, sweeper := range f.sweepers {
-		sweeper.Close()
-	}
+// sweepers returns those for one sweep. By the next one, an address may have a larger table.
+func (f *Flows) sweepers() (all []*steer.Sweeper, err error) {
+	f.set.Lock.Lock()
+	defer f.set.Lock.Unlock()
+	f.set.slotsLocked(f.owner, func(g *group, s *slot) {
+		if u, ok := g.transport.(*udp); ok && u.flows != nil {
+			sweeper, failed := u.flows.Sweeper(flowID(s))
+			if err = cmp.Or(err, failed); failed == nil {
+				all = append(all, sweeper)
+			}
+		}
+	})
+	return all, err
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 func TestFlowsStayWithOwnerUntilDrained(t *testing.T) {
@@ -42,7 +43,6 @@ func TestIdleFlowsMoveDuringDrain(t *testing.T) {
 	old.Weight, live.Weight = 0, 100
 	old.State = protocol.ProcessDraining
 	flows := set.WatchFlowsLocked(old, 0)
-	defer flows.Close()
 	if got := sendFromEach(t, g, active); countOf(got, 0) != 30 {
 		t.Errorf("during the drain: old owner kept %d flows, want 30", countOf(got, 0))
 	}
@@ -63,5 +63,30 @@ func TestIdleFlowsMoveDuringDrain(t *testing.T) {
 	}
 	if got := sendFromEach(t, g, active); countOf(got, 1) != 30 {
 		t.Errorf("after the last sweep: new owner got %d flows, want 30", countOf(got, 1))
+	}
+}
+
+func TestFlowsStayWhenTheirTableGrowsDuringDrain(t *testing.T) {
+	g := udpGroup(t, "127.0.0.1", true, 100, 0)
+	table, err := steer.NewFlowTable(steer.SmallTable)
+	if err != nil {
+		t.Fatal(err)
+	}
+	g.transport.(*udp).flows = table
+	set, old := newTestSet(t, g), g.slots[0].owner
+	set.SteerOrLogLocked()
+	begun := udpClients(t, g, 40)
+	sendFromEach(t, g, begun[:4])
+	if set.growFlowTables(); table.Size() != steer.SmallTable {
+		t.Errorf("with 4 flows, the table has room for %d", table.Size())
+	}
+	sendFromEach(t, g, begun)
+	old.Weight, old.State, g.slots[1].owner.Weight = 0, protocol.ProcessDraining, 100
+	flows := set.WatchFlowsLocked(old, 0)
+	if set.growFlowTables(); table.Size() != steer.FullTable {
+		t.Errorf("with 40 flows, the table has room for %d", table.Size())
+	}
+	if got := sendFromEach(t, g, begun); countOf(got, 0) != 40 || flows.Ended() {
+		t.Errorf("old owner kept %d flows, want 40 that have not ended", countOf(got, 0))
 	}
 }

@@ -114,7 +114,7 @@ func udpGroup(t *testing.T, ip string, byHash bool, weights ...int) *group {
 	at := netip.MustParseAddrPort(free.LocalAddr().String())
 	_ = free.Close()
 	a := sockaddr.Address{Kind: sockaddr.UDP, IP: netip.MustParseAddr(ip), Port: at.Port()}
-	g := &group{address: a, transport: &udp{address: a, triedTable: byHash}}
+	g := &group{address: a, transport: &udp{address: a, tables: &flowTables{}, triedTable: byHash}}
 	t.Cleanup(g.dropAll)
 	for i, weight := range weights {
 		addListener(t, g, &Owner{Number: i + 1, State: protocol.ProcessServing, Weight: weight})
@@ -297,7 +297,7 @@ func acceptAll(g *group) []int {
 func forEachUDPSteering(t *testing.T, run func(t *testing.T, byHash bool)) {
 	t.Helper()
 	t.Run("flow table", func(t *testing.T) {
-		table, err := steer.NewFlowTable()
+		table, err := steer.NewFlowTable(steer.SmallTable)
 		if err != nil {
 			t.Fatalf("the tests need root, for bpf(2): %v", err)
 		}

@@ -33,6 +33,7 @@ type Set struct {
 	retry  steerRetry
 	shared sharedState
 	spares spares
+	tables flowTables
 
 	parked    bool      // no owner has weight, and clients wait on the parking slots
 	waitLimit time.Time // until when they may
@@ -149,6 +150,9 @@ func (set *Set) newGroup(a sockaddr.Address) *group {
 	g.spares, g.followed = &set.spares, set.shared.follows && !a.IsPath()
 	if t, ok := g.transport.(*tcp); ok && set.AttachTCP != nil {
 		t.attach = set.AttachTCP
+	}
+	if u, ok := g.transport.(*udp); ok {
+		u.tables = &set.tables
 	}
 	return g
 }

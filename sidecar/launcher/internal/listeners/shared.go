@@ -56,6 +56,7 @@ type groupFacts struct {
 	Folder                         folderID
 	OpenedAt                       int64
 	Current                        uint64
+	TableSize                      steer.TableSize
 	Overflows, PerClient, Unlinked bool
 }
 
@@ -160,7 +161,7 @@ func (set *Set) ChangesLocked() (c Changes) {
 				now.SlotFiles[s.number] = attach(s.fd)
 			}
 		}
-		if u, ok := g.transport.(*udp); ok && u.flows != nil && len(now.SlotFiles) > 0 {
+		if u, ok := g.transport.(*udp); ok && u.flows != nil && (len(now.SlotFiles) > 0 || now.TableSize != before.TableSize) {
 			now.TableFile = attach(u.flows.Descriptor())
 		}
 		known[a], c.Groups = now, append(c.Groups, now)
@@ -172,6 +173,9 @@ func (g *group) share() SharedGroup {
 	shared := SharedGroup{groupFacts: groupFacts{Address: g.address, Overflows: g.overflows, PerClient: g.perClient}, SlotFiles: map[int]int{}}
 	if !g.openedAt.IsZero() {
 		shared.OpenedAt = g.openedAt.UnixNano()
+	}
+	if u, ok := g.transport.(*udp); ok && u.flows != nil {
+		shared.TableSize = u.flows.Size()
 	}
 	p, isPath := g.transport.(*unixPath)
 	if isPath {
@@ -286,9 +290,13 @@ func (set *Set) mergeGroupLocked(g *group, shared SharedGroup, take func(file in
 			t.files[one.Number] = one.File.restore()
 		}
 	case *udp:
-		if t.flows == nil && shared.TableFile != 0 && mayUseFlowTables() {
+		hasGrown := t.flows != nil && g.followed && shared.TableSize > t.flows.Size()
+		if shared.TableFile != 0 && (hasGrown || t.flows == nil && mayUseFlowTables()) {
 			if fd := take(shared.TableFile); fd != netfd.None {
-				t.flows = steer.InheritedFlowTable(fd)
+				if hasGrown {
+					t.flows.Close()
+				}
+				t.flows = t.tables.inherit(fd)
 			}
 		}
 	}
@@ -318,7 +326,7 @@ func (s *slot) merge(one sharedSlot, ownerOf func(int) *Owner) {
 
 // mayUseFlowTables reports whether this launcher may load the programs for a table. The other one may have more rights.
 func mayUseFlowTables() bool {
-	table, err := steer.NewFlowTable()
+	table, err := steer.NewFlowTable(steer.SmallTable)
 	if err == nil {
 		table.Close()
 	}

@@ -12,7 +12,6 @@ import (
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/savedstate"
 	"hotupgrade.io/launcher/internal/sockaddr"
-	"hotupgrade.io/launcher/internal/steer"
 )
 
 // GroupState is the saved form of a group.
@@ -214,7 +213,7 @@ func (saved *transportState) restore(g *group, slots int) {
 	case *udp:
 		t.sockets, t.triedTable = slots, saved.TriedTable
 		if saved.Table >= 0 {
-			t.flows = steer.InheritedFlowTable(saved.Table)
+			t.flows = t.tables.inherit(saved.Table)
 		}
 	}
 }

@@ -27,6 +27,7 @@ import (
 type udp struct {
 	address    sockaddr.Address
 	sockets    int
+	tables     *flowTables
 	triedTable bool
 	flows      *steer.FlowTable   // nil: no table
 	attach     func(fd int) error // attaches the current program again; nil before the first one
@@ -59,7 +60,7 @@ func (u *udp) bind(fd int, options Options) (int, error) {
 	u.sockets++
 	if !u.triedTable {
 		u.triedTable = true
-		if u.flows, err = steer.NewFlowTable(); err != nil {
+		if u.flows, err = steer.NewFlowTable(u.tables.nextSize()); err != nil {
 			logging.Event("no table of flows", "address", u.address.String(), "why", err.Error())
 		}
 	}

@@ -51,6 +51,7 @@ func (w *closedWatcher) run() {
 		case <-timer.C:
 		}
 		now := time.Now()
+		w.set.growFlowTables()
 		pause, slots := w.check(now)
 		if pause < closedInterval || slots != before {
 			changedAt, before = now, slots

@@ -45,7 +45,7 @@ func (s *Sweeper) Close() { _ = unix.Close(s.fd) }
 func (s *Sweeper) Sweep() (active int, err error) {
 	key, next := make([]byte, flowKeyBytes), make([]byte, flowKeyBytes)
 	more, err := bpf.NextKey(s.fd, nil, key)
-	for range 2 * maxFlows { // a deleted key can restart the kernel's iteration
+	for range 2 * FullTable { // a deleted key can restart the kernel's iteration
 		if !more || err != nil {
 			break
 		}

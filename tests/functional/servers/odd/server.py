@@ -11,6 +11,7 @@ import callers  # noqa: F401
 import client_sockets  # noqa: F401
 import descriptors  # noqa: F401
 import exclusive  # noqa: F401
+import forwarder  # noqa: F401
 import listener_options  # noqa: F401
 import listeners  # noqa: F401
 import multicast  # noqa: F401
