@@ -6,7 +6,7 @@ import tempfile
 from datetime import UTC, datetime
 from pathlib import Path
 
-from bench import agent_memory, growth, measure, report
+from bench import agent_memory, growth, measure, proxy, report
 from bench.crashes import CRASHES, crashes
 from bench.deletions import deletions
 from bench.processes import build
@@ -22,6 +22,8 @@ def main() -> int:
         binaries = build(directory)
         print(f"throughput: {measure.SETS * measure.ROUNDS} rounds", flush=True)
         throughput = measure.throughput(binaries, directory)
+        print(f"a proxy: {proxy.SETS * proxy.ROUNDS} rounds", flush=True)
+        proxied = proxy.rates(binaries, directory)
         print(f"upgrades: {measure.UPGRADES} under load", flush=True)
         upgrades = measure.upgrades(binaries, directory)
         print(f"crashes: {CRASHES} under load", flush=True)
@@ -31,9 +33,8 @@ def main() -> int:
         print("large inputs", flush=True)
         large = growth.large_inputs(binaries, directory)
         agent = agent_memory.agent_resident(directory)
-    text = report.render(throughput, upgrades, crashed, deleted, agent, when) + growth.section(
-        large
-    )
+    text = report.render(throughput, upgrades, crashed, deleted, agent, when)
+    text += proxy.section(proxied) + growth.section(large)
     print(text)
     print(f"written to {write_report('performance', text)}")
     return 0

@@ -6,6 +6,7 @@ import math
 import statistics
 import subprocess
 import time
+from collections.abc import Callable, Sequence
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -30,6 +31,8 @@ UPGRADES = 40
 UPGRADE_EVERY_SECONDS = 0.25
 CONCURRENCY = "8"
 SETTLE_SECONDS = 8.0  # for the longest drain, and until the launcher has returned memory
+
+Server = Callable[[int], list[str]]  # the command for a port
 
 
 @dataclass(frozen=True)
@@ -59,6 +62,10 @@ def ratio(rounds: list[float]) -> Ratio:
     return Ratio(statistics.median(ordered), ordered[low], ordered[high])
 
 
+def rate_ratio(slices: list[Slice], baseline: list[Slice]) -> Ratio:
+    return ratio([b.rate / a.rate for a, b in zip(baseline, slices, strict=True)])
+
+
 @dataclass(frozen=True)
 class Throughput:
     """One new connection a request. Each round measures the three servers one after the other.
@@ -72,11 +79,11 @@ class Throughput:
 
     @property
     def rate(self) -> Ratio:
-        return ratio([b.rate / a.rate for a, b in zip(self.plain, self.launcher, strict=True)])
+        return rate_ratio(self.launcher, self.plain)
 
     @property
     def rate_chance(self) -> Ratio:
-        return ratio([b.rate / a.rate for a, b in zip(self.plain, self.again, strict=True)])
+        return rate_ratio(self.again, self.plain)
 
     @property
     def cpu(self) -> Ratio:
@@ -107,35 +114,39 @@ def _under_launcher(binaries: Binaries, sock: Path, port: int) -> list[str]:
     return [str(binaries.launcher), "run", *options, "--", *server]
 
 
-def _measure_slice(binaries: Binaries, port: int, process: subprocess.Popen[bytes]) -> Slice:
-    before = cpu_seconds(process.pid)
-    report = run_load(binaries.load, port, SLICE_SECONDS, "-concurrency", CONCURRENCY)
-    used = cpu_seconds(process.pid) - before
-    return Slice(report["per_s"], used / report["requests"])
+def in_turns(
+    binaries: Binaries, servers: Sequence[Server], sets: int, rounds: int, *load: str
+) -> list[list[Slice]]:
+    """The slices of each server: short loads in alternating order. Each set has new processes, in
+    another order. load: more options of the clients."""
+    measured: list[list[Slice]] = [[] for _ in servers]
+    for number in range(sets):
+        first = number % len(servers)  # so that no server always has the same place in the order
+        with ExitStack() as stack:
+            turns = []
+            for at in [*range(first, len(servers)), *range(first)]:
+                port = free_port()
+                turns.append((port, stack.enter_context(started(servers[at](port), port)), at))
+            for _ in range(rounds):
+                for port, process, at in turns:
+                    before = cpu_seconds(process.pid)
+                    report = run_load(
+                        binaries.load, port, SLICE_SECONDS, "-concurrency", CONCURRENCY, *load
+                    )
+                    used = cpu_seconds(process.pid) - before
+                    measured[at].append(Slice(report["per_s"], used / report["requests"]))
+                turns.reverse()
+    return measured
 
 
 def throughput(binaries: Binaries, directory: Path) -> Throughput:
-    """Short loads in alternating order; each set has new processes, in another order."""
-    measured = Throughput([], [], [])
-    for number in range(SETS):
-        ports = free_port(), free_port(), free_port()
-        server, sock = str(binaries.server["v1"]), directory / f"throughput-{number}.sock"
-        servers = [
-            ([server, f"127.0.0.1:{ports[0]}"], ports[0], measured.plain),
-            (_under_launcher(binaries, sock, ports[1]), ports[1], measured.launcher),
-            ([server, f"127.0.0.1:{ports[2]}"], ports[2], measured.again),
-        ]
-        first = number % len(servers)  # so that no server always has the same place in the order
-        with ExitStack() as stack:
-            turns = [
-                (port, stack.enter_context(started(command, port)), slices)
-                for command, port, slices in servers[first:] + servers[:first]
-            ]
-            for _ in range(ROUNDS):
-                for port, process, slices in turns:
-                    slices.append(_measure_slice(binaries, port, process))
-                turns.reverse()
-    return measured
+    def plain(port: int) -> list[str]:
+        return [str(binaries.server["v1"]), f"127.0.0.1:{port}"]
+
+    def launcher(port: int) -> list[str]:
+        return _under_launcher(binaries, directory / f"throughput-{port}.sock", port)
+
+    return Throughput(*in_turns(binaries, (plain, launcher, plain), SETS, ROUNDS))
 
 
 def own_start(binaries: Binaries, version: str) -> float:

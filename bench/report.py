@@ -45,7 +45,7 @@ def _mebibytes(size: Resident) -> str:
     return f"{size.all / MIB:.1f} ({size.own / MIB:.1f} without files)"
 
 
-def _ratio(ratio: Ratio) -> str:
+def ratio_text(ratio: Ratio) -> str:
     return f"{ratio.median:.3f} ({ratio.low:.3f} to {ratio.high:.3f})"
 
 
@@ -66,9 +66,9 @@ def render(
     added = [a - b for a, b in zip(upgrades.to_flip, upgrades.own_start, strict=True)]
     worst_rollback = max(upgrades.rollback)
     rows = [
-        ("new connections a second, with / without the launcher", _ratio(throughput.rate),
+        ("new connections a second, with / without the launcher", ratio_text(throughput.rate),
          ">= 0.99", throughput.rate.median >= 0.99),
-        ("CPU for a request, with / without the launcher", _ratio(throughput.cpu),
+        ("CPU for a request, with / without the launcher", ratio_text(throughput.cpu),
          "<= 1.01", throughput.cpu.median <= 1.01),
         ("failed requests during upgrades", f"{during['failed']} of {during['requests']}",
          "0", during["failed"] == 0),
@@ -103,8 +103,8 @@ This was one run, with the clients on the same machine as the server.
   the kernel's: it checks each system call of the app with the launcher's seccomp filter. There were
   {SETS * ROUNDS} rounds with {SLICE_SECONDS} s for each. The figure is the median of the
   ratios, with its 95 % confidence interval. To show the effect of chance, the server without the
-  launcher was also compared with itself: {_ratio(throughput.rate_chance)} for connections,
-  {_ratio(throughput.cpu_chance)} for CPU.
+  launcher was also compared with itself: {ratio_text(throughput.rate_chance)} for connections,
+  {ratio_text(throughput.cpu_chance)} for CPU.
 - **A process dies:** it gets {SHARE} % of 1,000 new connections a second, and is killed. The time
   ends when the launcher has given its share to the others. They also serve the connections in its
   queue.
