@@ -62,7 +62,8 @@ def section(measured: ProxyRates) -> str:
 ## A proxy that connects for each request
 
 An nginx with two workers passes each request to another nginx. Without the launcher, it answered
-{measured.plain:.0f} requests a second. The method is that of the throughput, with {SETS * ROUNDS} rounds.
+{measured.plain:.0f} requests a second. The method is that of the throughput, with
+{SETS * ROUNDS} rounds.
 
 | launcher | requests a second, with / without | goal | |
 |---|---|---|---|
