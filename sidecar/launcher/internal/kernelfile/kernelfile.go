@@ -32,22 +32,50 @@ func ReadStart(name string, buffer []byte) []byte {
 
 // Read returns the content of a file.
 func Read(name string) ([]byte, error) {
+	file, err := Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	return file.Read()
+}
+
+// A File can be read several times. That is faster for a large one than opening it again: at the first read, the kernel generates
+// the content once for each doubling of its buffer.
+type File struct {
+	fd  int
+	raw []byte
+}
+
+// Open opens a file.
+func Open(name string) (*File, error) {
 	Yield()
 	fd, err := unix.Open(name, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer unix.Close(fd)
-	raw := make([]byte, 0, readBufferSize)
-	for {
-		raw = slices.Grow(raw, 1)
-		n, err := unix.Read(fd, raw[len(raw):cap(raw)])
-		if n <= 0 {
-			return raw, err
+	return &File{fd, make([]byte, 0, readBufferSize)}, nil
+}
+
+// Read returns the current content, which is valid until the next Read.
+func (f *File) Read() ([]byte, error) {
+	if len(f.raw) > 0 {
+		if _, err := unix.Seek(f.fd, 0, unix.SEEK_SET); err != nil {
+			return nil, err
 		}
-		raw = raw[:len(raw)+n]
+	}
+	for f.raw = f.raw[:0]; ; {
+		f.raw = slices.Grow(f.raw, 1)
+		n, err := unix.Read(f.fd, f.raw[len(f.raw):cap(f.raw)])
+		if n <= 0 {
+			return f.raw, err
+		}
+		f.raw = f.raw[:len(f.raw)+n]
 	}
 }
+
+// Close closes the file.
+func (f *File) Close() { _ = unix.Close(f.fd) }
 
 // Names returns the names in a folder.
 func Names(folder string) (names []string, err error) {

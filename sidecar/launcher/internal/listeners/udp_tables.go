@@ -13,7 +13,7 @@ const firstFullTables = 2
 
 // flowTables is what a Set knows of its tables of flows as a whole.
 type flowTables struct {
-	made       int // or inherited
+	made       int  // or inherited
 	cannotGrow bool // the last try failed
 }
 

@@ -46,14 +46,15 @@ func whileStopped(pid int, work func(ptrace.Caller) error) error {
 		return err
 	}
 	defer process.Resume()
+	defer process.ShareProcessor()()
 	return work(process)
 }
 
 // exchange replaces sockets of a stopped process. After an error, each descriptor has either its socket or the replacement,
 // with all of its epoll registrations. If even undoing fails, the connection is shut down. before was read just before the
 // stop. endOf returns when to postpone the remaining swaps, given the start of the first one.
-func exchange(process ptrace.Caller, pid int, before procfs.DescriptorTable, swaps []swap, endOf func(first time.Time) time.Time) error {
-	sockets, err := findHeld(pid, before, swaps)
+func exchange(process ptrace.Caller, pid int, before procfs.FirstRead, swaps []swap, endOf func(first time.Time) time.Time) error {
+	sockets, err := findHeld(before, swaps)
 	if err != nil || len(sockets) == 0 {
 		return err
 	}
@@ -83,8 +84,8 @@ func exchange(process ptrace.Caller, pid int, before procfs.DescriptorTable, swa
 }
 
 // findHeld returns those of the sockets that can be replaced.
-func findHeld(pid int, before procfs.DescriptorTable, swaps []swap) (sockets []held, err error) {
-	table, sets, err := before.Reread(pid)
+func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error) {
+	table, sets, err := before.Reread()
 	if err != nil {
 		return nil, err
 	}

@@ -106,7 +106,13 @@ func (a *app) state() string {
 	table := must(procfs.DescriptorsOf(a.pid))
 	nonblock, closeOnExec := procfs.DescriptorFlags(uint32(a.pid), 3)
 	registered, _ := must(procfs.ReadEpollSets(a.pid, table.Epolls)).Registrations(3, must(procfs.SocketInode(uint32(a.pid), 3)))
-	return fmt.Sprint(len(table.Sockets), nonblock, closeOnExec, registered)
+	processors := map[unix.CPUSet]bool{}
+	for _, tid := range append(procfs.Threads(a.pid), procfs.Threads(os.Getpid())...) {
+		if own := (unix.CPUSet{}); unix.SchedGetaffinity(tid, &own) == nil {
+			processors[own] = true
+		}
+	}
+	return fmt.Sprint(len(table.Sockets), nonblock, closeOnExec, registered, processors)
 }
 
 // faulty calls fault at one call, and fails that call if fault returns an error.
@@ -131,7 +137,9 @@ func (a *app) exchangeWithFault(s swap, step int, fault func() error) (reached b
 	for range forAMinute {
 		err = whileStopped(a.pid, func(process ptrace.Caller) error {
 			f.Caller = process
-			return exchange(f, a.pid, descriptorsOf(a.pid), []swap{s}, atOnce)
+			before := procfs.ReadFirst(a.pid)
+			defer before.Close()
+			return exchange(f, a.pid, before, []swap{s}, atOnce)
 		})
 		if err != ptrace.ErrNotNow {
 			break
@@ -227,7 +235,9 @@ func TestStopWithoutTimeDoesAFewSwapsAndPostponesTheRest(t *testing.T) {
 			break
 		}
 		_ = whileStopped(a.pid, func(process ptrace.Caller) error {
-			return exchange(process, a.pid, procfs.DescriptorTable{}, slices.Repeat([]swap{s}, minPerStop+2), atOnce)
+			before := procfs.ReadFirst(a.pid)
+			defer before.Close()
+			return exchange(process, a.pid, before, slices.Repeat([]swap{s}, minPerStop+2), atOnce)
 		})
 	}
 	if chosen != minPerStop || postponed != 2 {

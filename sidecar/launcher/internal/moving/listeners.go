@@ -165,7 +165,8 @@ func readListeners(pid int, inodes []uint64) (found []held, err error) {
 	}
 	for _, inode := range inodes {
 		for _, fd := range table.Sockets[inode] {
-			found = append(found, held{swap{inode: inode}, fd, sets.RegistrationsAt(fd, inode)})
+			registered, _ := sets.Registrations(fd, inode)
+			found = append(found, held{swap{inode: inode}, fd, registered})
 		}
 	}
 	// An operation of an io_uring would continue on the old socket. A server that polls its listeners uses none.

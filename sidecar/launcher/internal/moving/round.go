@@ -27,11 +27,12 @@ type round struct {
 	target  Target
 	endAt   time.Time
 	mustAsk bool            // the connections have to be listed
-	few     bool            // of them, only one stop's worth is taken
+	few     bool            // of them, only perRepeat are taken
 	waiting []candidate     // not yet taken, the most recently active first
 	settled map[uint64]bool // given back, and not worth taking again
 	relays  map[*relay]bool // true: it may have bytes to copy
 	byFD    map[int32]*relay
+	spares  spareStandIns
 
 	epoll  int
 	file   *os.File // of epoll
@@ -55,6 +56,7 @@ func newRound(moved *atomic.Int64) (*round, error) {
 
 func (r *round) close(generation int) {
 	_ = r.file.Close()
+	r.spares.close()
 	if r.err != nil {
 		logging.Event("cannot move some connections", "generation", generation, "error", r.err.Error())
 	}
@@ -110,7 +112,7 @@ func (r *round) pending(now time.Time) bool {
 func (r *round) step() {
 	if r.mustAsk {
 		if r.waiting, r.mustAsk = r.list(), false; r.few {
-			r.waiting = r.waiting[:min(len(r.waiting), perStop)]
+			r.waiting = r.waiting[:min(len(r.waiting), perRepeat)]
 		}
 	}
 	if now := time.Now(); !now.Before(r.stops.nextAt) {
@@ -118,6 +120,9 @@ func (r *round) step() {
 			r.waiting = nil
 		}
 		_ = r.takeSome() || r.returnSome(now)
+	}
+	if len(r.waiting) == 0 {
+		r.spares.close()
 	}
 	r.await()
 	now := time.Now()

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/netfd"
+	"hotupgrade.io/launcher/internal/procfs"
 )
 
 const connectTimeoutMS = 5 // a local handshake is normally complete when connect returns
@@ -26,37 +27,103 @@ func replaceable(socket int) bool {
 		is(unix.SO_PROTOCOL, unix.IPPROTO_TCP) && is(unix.SO_ZEROCOPY, 0) && is(unix.SO_RCVLOWAT, 1)
 }
 
-// newStandIn returns the ends of a local TCP connection. The stand-in has the local address and port of the client's socket, so
-// the app and the launcher's counts take it for an accepted connection. Its peer is on loopback only if the client is, because
-// servers trust such peers.
-func newStandIn(client int) (standIn, ours int, err error) {
+// A standIn is a local TCP connection. The app's end has the local address and port of the client's socket, so the app and the
+// launcher's counts take it for an accepted connection.
+type standIn struct {
+	app, ours int
+	inode     uint64 // of the app's end
+}
+
+func (s standIn) close() { netfd.CloseAll([]int{s.app, s.ours}) }
+
+// ends are the addresses of a stand-in. The peer has no port.
+type ends struct {
+	family      int
+	local, peer unix.Sockaddr
+}
+
+// endsFor puts the peer on loopback only if the client is, because servers trust such peers.
+func endsFor(client int) (ends, error) {
 	local, localErr := unix.Getsockname(client)
 	remote, remoteErr := unix.Getpeername(client)
 	family, familyErr := unix.GetsockoptInt(client, unix.SOL_SOCKET, unix.SO_DOMAIN)
 	if err := errors.Join(localErr, remoteErr, familyErr); err != nil {
-		return 0, 0, err
+		return ends{}, err
 	}
 	peer := local
 	if addressOf(remote).Addr().IsLoopback() {
 		peer = remote
 	} else if addressOf(local).Addr().IsLoopback() { // a firewall rule redirected the client
-		return 0, 0, errNoStandIn
+		return ends{}, errNoStandIn
 	}
-	listener, err := boundSocket(family, netfd.AnyPort(peer), false)
+	return ends{family, local, netfd.AnyPort(peer)}, nil
+}
+
+func (e ends) equals(other ends) bool {
+	return e.family == other.family && addressOf(e.local) == addressOf(other.local) && addressOf(e.peer) == addressOf(other.peer)
+}
+
+func newStandIn(e ends) (s standIn, err error) {
+	listener, err := boundSocket(e.family, e.peer, false)
 	if err != nil {
-		return 0, 0, err
+		return s, err
 	}
 	defer unix.Close(listener)
-	if standIn, err = boundSocket(family, local, true); err != nil {
-		return 0, 0, err
+	if s.app, err = boundSocket(e.family, e.local, true); err != nil {
+		return s, err
 	}
-	if ours, err = connectTo(listener, standIn, addressOf(local)); err != nil {
-		_ = unix.Close(standIn)
-		return 0, 0, err
+	if s.ours, err = connectTo(listener, s.app, addressOf(e.local)); err != nil {
+		_ = unix.Close(s.app)
+		return s, err
 	}
-	_ = unix.SetsockoptInt(ours, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
-	copySettings(standIn, client)
-	return standIn, ours, nil
+	_ = unix.SetsockoptInt(s.ours, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	s.inode, _ = procfs.OwnInode(s.app)
+	return s, nil
+}
+
+// spareStandIns are made while the app runs, so that a stop has time for more swaps. Most connections have the same ends as the
+// one that was taken last.
+type spareStandIns struct {
+	ready      []standIn
+	ends, last ends // of those, and of the connection that was taken last
+}
+
+// fill makes stand-ins until it has so many. If one cannot be made, take reports why.
+func (p *spareStandIns) fill(count int) {
+	if !p.last.equals(p.ends) {
+		p.close()
+		p.ends = p.last
+	}
+	for p.ends.local != nil && len(p.ready) < count {
+		s, err := newStandIn(p.ends)
+		if err != nil {
+			return
+		}
+		p.ready = append(p.ready, s)
+	}
+}
+
+// take returns a stand-in with the addresses and the settings of the client's socket.
+func (p *spareStandIns) take(client int) (s standIn, err error) {
+	e, err := endsFor(client)
+	if err != nil {
+		return s, err
+	}
+	if p.last = e; len(p.ready) > 0 && e.equals(p.ends) {
+		s, p.ready = p.ready[0], p.ready[1:]
+	} else if s, err = newStandIn(e); err != nil {
+		return s, err
+	}
+	copySettings(s.app, client)
+	return s, nil
+}
+
+// close closes those that were not taken.
+func (p *spareStandIns) close() {
+	for _, s := range p.ready {
+		s.close()
+	}
+	p.ready = nil
 }
 
 func boundSocket(family int, at unix.Sockaddr, sharesPort bool) (int, error) {

@@ -19,7 +19,8 @@ import (
 // This file decides when a process is stopped, and for which connections.
 
 const (
-	perStop    = 16   // connections
+	perStop    = 64   // connections, at most
+	perRepeat  = 16   // connections of a round for the balance
 	maxRelays  = 1024 // at a time
 	minPerStop = 4    // connections, also if a busy machine has used up the time
 	maxTries   = 5    // to stop a process for a connection
@@ -101,7 +102,7 @@ func (r *round) takeSome() bool {
 	if len(r.waiting) == 0 || room == 0 {
 		return false
 	}
-	if has, _, _ := netfd.HasRoom(4*perStop, 2); !has {
+	if room = withinFileLimit(room); room == 0 {
 		r.waiting, r.err = nil, cmp.Or(r.err, errNoRoom)
 		return false
 	}
@@ -120,6 +121,7 @@ func (r *round) takeSome() bool {
 		batch, swaps = append(batch, c), append(swaps, s)
 		return true
 	})
+	r.spares.fill(len(batch))
 	if len(batch) > 0 && errors.Is(r.stop(pid, swaps), ptrace.ErrNotNow) {
 		for _, c := range batch {
 			if c.tries++; c.tries < maxTries {
@@ -129,6 +131,16 @@ func (r *round) takeSome() bool {
 	}
 	r.waiting = append(postponed, r.waiting...)
 	return len(batch) > 0
+}
+
+// withinFileLimit returns for how many of so many connections the launcher has descriptors.
+func withinFileLimit(count int) int {
+	for ; count > 0; count /= 2 {
+		if has, _, _ := netfd.HasRoom(4*count, 2); has {
+			break
+		}
+	}
+	return count
 }
 
 // taking returns the swap that puts a stand-in in the place of a client's socket. All that can fail is done before.
@@ -147,9 +159,9 @@ func (r *round) taking(inode uint64) swap {
 		if !replaceable(current) {
 			return netfd.None, false
 		}
-		var err error
-		if standIn, c.ours, err = newStandIn(current); err == nil {
-			c.standIn, _ = procfs.OwnInode(standIn)
+		s, err := r.spares.take(current)
+		if err == nil {
+			standIn, c.ours, c.standIn = s.app, s.ours, s.inode
 			c.client, err = unix.FcntlInt(uintptr(current), unix.F_DUPFD_CLOEXEC, 0)
 			if err = cmp.Or(err, r.add(c)); err != nil {
 				done(false)
@@ -230,7 +242,10 @@ func (r *round) stop(pid int, swaps []swap) error {
 		r.err = cmp.Or(r.err, errOwnFilter)
 		return nil
 	}
-	before := descriptorsOf(pid)
+	endHurry := kernelfile.Hurry()
+	before := procfs.ReadFirst(pid)
+	defer before.Close()
+	endHurry()
 	began := time.Now()
 	endOf := func(first time.Time) time.Time { return began.Add(stopLength(first.Sub(began))) }
 	err := whileStopped(pid, func(process ptrace.Caller) error { return exchange(process, pid, before, swaps, endOf) })

@@ -19,22 +19,54 @@ type DescriptorTable struct {
 // DescriptorsOf reads the descriptors of a process.
 func DescriptorsOf(pid int) (DescriptorTable, error) { return readDescriptors(pid, nil) }
 
-// Reread returns the current descriptors of the process that t was just read from, and its epoll sets. It is faster than
-// DescriptorsOf for a server that polls its connections: closing a socket removes it from epoll, so a descriptor that is still
-// registered with the same socket need not be read again.
-func (t DescriptorTable) Reread(pid int) (DescriptorTable, EpollSets, error) {
-	sets, setsErr := ReadEpollSets(pid, t.Epolls)
-	unchanged := map[int]uint64{}
-	for _, info := range sets {
-		for line := range bytes.Lines(info) {
-			if fd, inode, ok := parseTarget(line); ok && slices.Contains(t.Sockets[inode], fd) {
-				unchanged[fd] = inode
+// A FirstRead of a process' descriptors makes the next one faster.
+type FirstRead struct {
+	pid   int
+	table DescriptorTable
+	sets  map[int]*kernelfile.File // their fdinfo, by descriptor
+}
+
+// ReadFirst leaves errors to Reread. The caller must close the result.
+func ReadFirst(pid int) FirstRead {
+	r := FirstRead{pid: pid, sets: map[int]*kernelfile.File{}}
+	r.table, _ = DescriptorsOf(pid)
+	for _, epoll := range r.table.Epolls[:min(len(r.table.Epolls), maxOpenSets)] {
+		_ = asOwner(uint32(pid), func() error {
+			file, err := kernelfile.Open(infoPath(pid, epoll))
+			if err == nil {
+				r.sets[epoll] = file
+				_, _ = file.Read()
 			}
+			return err
+		})
+	}
+	return r
+}
+
+// maxOpenSets saves descriptors. A server with more epoll sets has few connections in each.
+const maxOpenSets = 8
+
+// Close closes the files.
+func (r FirstRead) Close() {
+	for _, file := range r.sets {
+		file.Close()
+	}
+}
+
+// Reread returns the current descriptors of the process, and its epoll sets, which are valid until the next Reread. It is faster
+// than DescriptorsOf for a server that polls its connections: closing a socket removes it from epoll, so a descriptor that is
+// still registered with the same socket need not be read again.
+func (r FirstRead) Reread() (DescriptorTable, EpollSets, error) {
+	sets, setsErr := r.readSets(r.table.Epolls)
+	unchanged := make(map[int]uint64, len(sets))
+	for _, e := range sets {
+		if slices.Contains(r.table.Sockets[e.inode], e.fd) {
+			unchanged[e.fd] = e.inode
 		}
 	}
-	current, err := readDescriptors(pid, unchanged)
-	if err == nil && (setsErr != nil || !slices.Equal(current.Epolls, t.Epolls)) {
-		sets, err = ReadEpollSets(pid, current.Epolls)
+	current, err := readDescriptors(r.pid, unchanged)
+	if err == nil && (setsErr != nil || !slices.Equal(current.Epolls, r.table.Epolls)) {
+		sets, err = r.readSets(current.Epolls)
 	}
 	return current, sets, err
 }
@@ -67,50 +99,57 @@ func readDescriptors(pid int, known map[int]uint64) (t DescriptorTable, err erro
 	return t, err
 }
 
-// EpollSets has the fdinfo of epoll sets, by descriptor.
-type EpollSets map[int][]byte
+// EpollSets has the entries of epoll sets.
+type EpollSets []epollEntry
+
+type epollEntry struct {
+	epoll, fd int
+	inode     uint64
+	line      []byte // of the set's fdinfo
+}
+
+func infoPath(pid, fd int) string { return fmt.Sprintf("/proc/%d/fdinfo/%d", pid, fd) }
 
 // ReadEpollSets reads the given sets of a process.
 func ReadEpollSets(pid int, epolls []int) (EpollSets, error) {
-	sets := EpollSets{}
-	return sets, asOwner(uint32(pid), func() (err error) {
+	return FirstRead{pid: pid}.readSets(epolls)
+}
+
+func (r FirstRead) readSets(epolls []int) (sets EpollSets, err error) {
+	err = asOwner(uint32(r.pid), func() (err error) {
+		sets = make(EpollSets, 0, len(r.table.Sockets))
 		for _, epoll := range epolls {
-			if sets[epoll], err = kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%d", pid, epoll)); err != nil {
+			var info []byte
+			if file := r.sets[epoll]; file != nil {
+				info, err = file.Read()
+			} else {
+				info, err = kernelfile.Read(infoPath(r.pid, epoll))
+			}
+			if err != nil {
 				return err
+			}
+			for line := range bytes.Lines(info) {
+				if fd, inode, ok := parseTarget(line); ok {
+					sets = append(sets, epollEntry{epoll, fd, inode, line})
+				}
 			}
 		}
 		return nil
 	})
+	return sets, err
 }
 
 // Registrations returns the entries for a descriptor. all is false if its socket is also registered under another number.
 func (s EpollSets) Registrations(fd int, inode uint64) (found []Registration, all bool) {
-	mark := fmt.Appendf(nil, "ino:%x ", inode) // the search is slow if it begins with a space, which each line has many of
-	for epoll, info := range s {
-		for {
-			at := bytes.Index(info, mark)
-			if at < 0 {
-				break
+	all = true
+	for i := range s {
+		if e := &s[i]; e.inode == inode {
+			r, has := parseRegistration(e.line, fd, inode)
+			if all = all && has; has {
+				r.Epoll = e.epoll
+				found = append(found, r)
 			}
-			end := at + len(mark)
-			r, has := parseRegistration(info[bytes.LastIndexByte(info[:at], '\n')+1:end], fd, inode)
-			if !has {
-				return nil, false
-			}
-			r.Epoll, info = epoll, info[end:]
-			found = append(found, r)
 		}
 	}
-	return found, true
-}
-
-// RegistrationsAt returns the entries for one of several descriptors of a socket.
-func (s EpollSets) RegistrationsAt(fd int, inode uint64) (found []Registration) {
-	for epoll, info := range s {
-		if r, has := parseRegistration(info, fd, inode); has {
-			r.Epoll = epoll
-			found = append(found, r)
-		}
-	}
-	return found
+	return found, all
 }

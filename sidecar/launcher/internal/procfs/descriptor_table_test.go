@@ -24,13 +24,14 @@ func TestRereadFindsWhatChangedSinceTheFirstRead(t *testing.T) {
 	kept, replaced := socket(), socket()
 	keptInode, keptErr := OwnInode(kept)
 	replacedInode, replacedErr := OwnInode(replaced)
-	before, err := DescriptorsOf(os.Getpid())
+	before := ReadFirst(os.Getpid())
+	defer before.Close()
 	// A registered socket is closed, and its number is now an epoll set with the other socket.
-	err = errors.Join(err, keptErr, replacedErr, register(first, kept), register(first, replaced),
+	err := errors.Join(keptErr, replacedErr, register(first, kept), register(first, replaced),
 		unix.Dup3(second, replaced, unix.O_CLOEXEC), register(replaced, kept))
 	duplicate := opened(unix.FcntlInt(uintptr(kept), unix.F_DUPFD_CLOEXEC, 0))
 
-	table, sets, rereadErr := before.Reread(os.Getpid())
+	table, sets, rereadErr := before.Reread()
 	if err = errors.Join(err, rereadErr); err != nil {
 		t.Fatal(err)
 	}

@@ -3,7 +3,6 @@ package procfs
 import (
 	"bytes"
 	"encoding/binary"
-	"fmt"
 	"strconv"
 	"unsafe"
 
@@ -21,11 +20,9 @@ type Registration struct {
 // parseTarget returns the descriptor and the inode in a line of the fdinfo of an epoll set. It is much faster than Sscanf.
 func parseTarget(line []byte) (fd int, inode uint64, ok bool) {
 	number, rest, _ := bytes.Cut(bytes.TrimLeft(bytes.TrimPrefix(line, []byte("tfd:")), " "), []byte(" "))
-	_, rest, _ = bytes.Cut(rest, []byte("ino:"))
-	hex, _, _ := bytes.Cut(rest, []byte(" "))
-	fd, fdErr := strconv.Atoi(string(number))
-	inode, inodeErr := strconv.ParseUint(string(hex), 16, 64)
-	return fd, inode, fdErr == nil && inodeErr == nil
+	fd, err := strconv.Atoi(string(number))
+	inode, ok = hexAfter(rest, "ino:")
+	return fd, inode, ok && err == nil
 }
 
 // parseRegistration finds the entry for a descriptor in the fdinfo of an epoll set.
@@ -36,11 +33,19 @@ func parseRegistration(info []byte, fd int, inode uint64) (r Registration, has b
 		if target, targetInode, ok := parseTarget(line); !ok || target != fd || targetInode != inode {
 			continue
 		}
-		if n, _ := fmt.Sscanf(string(line), "tfd: %d events: %x data: %x", new(int), &r.events, &r.data); n == 3 {
-			return r, true
+		events, hasEvents := hexAfter(line, "events:")
+		if data, hasData := hexAfter(line, "data:"); hasEvents && hasData {
+			return Registration{events: uint32(events), data: data}, true
 		}
 	}
 	return Registration{}, false
+}
+
+func hexAfter(line []byte, name string) (value uint64, ok bool) {
+	_, rest, _ := bytes.Cut(line, []byte(name))
+	hex, _, _ := bytes.Cut(bytes.TrimLeft(rest, " "), []byte(" "))
+	value, err := strconv.ParseUint(string(hex), 16, 64)
+	return value, err == nil
 }
 
 // Event returns the struct epoll_event for this architecture. On amd64 the struct is packed.

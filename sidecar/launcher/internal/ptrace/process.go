@@ -136,8 +136,11 @@ func (p *Process) Read(at uintptr, into []byte) error {
 	return err
 }
 
-// Write implements Caller.
+// Write implements Caller. ptrace needs a call for each word, so it is used only where the faster way is not permitted.
 func (p *Process) Write(at uintptr, data []byte) error {
+	if procfs.WriteMemory(uint32(p.caller.tid), uint64(at), data) == nil {
+		return nil
+	}
 	if _, err := unix.PtracePokeData(p.caller.tid, at, data); err != nil {
 		return fmt.Errorf("cannot write to the app's memory: %w", err)
 	}
