@@ -9,6 +9,8 @@ import (
 
 // A weight divides connections, and a proxy sends all its requests over a few. So while the weight is split, a process that has
 // got more than its share of the requests asks its clients to reconnect again.
+//
+// Some HTTP/2 clients fail their open requests each time (session.go). So that ends when a client is seen to do so.
 
 const (
 	lookInterval = 100 * time.Millisecond

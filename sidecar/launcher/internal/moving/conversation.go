@@ -67,6 +67,9 @@ func (c *conversation) recognize(piece []byte, now time.Time) {
 func (c *conversation) fromServer(piece []byte, now time.Time) []byte {
 	switch {
 	case c.outcome != undecided:
+		if c.outcome == asked && c.http2.confirmed() {
+			c.http2.follow(piece, now)
+		}
 		return append(c.release(), piece...)
 	case c.requested:
 		return c.response(piece, now)
@@ -137,6 +140,11 @@ func (c *conversation) due(now time.Time) (out []byte) {
 func (c *conversation) release() (head []byte) {
 	head, c.head, c.requested = c.head, nil, false
 	return append(c.http2.release(), head...)
+}
+
+// losesRequestsAtClose reports whether a client that closes now gives up requests because of GOAWAY.
+func (c *conversation) losesRequestsAtClose() bool {
+	return c.outcome == asked && c.http2.confirmed() && len(c.http2.open) > 0
 }
 
 // awaitsResponse reports whether the server has a request in hand that will carry the request to reconnect.

@@ -33,8 +33,9 @@ type Mover struct {
 	running  bool
 	order    order // not yet taken by the goroutine
 	pending  bool
-	orders   int // how often Begin and Cancel were called
-	balanced int // the same for Balance, since its goroutine began; 0 without one
+	harmed   bool // a client has given up requests when it was asked to reconnect
+	orders   int  // how often Begin and Cancel were called
+	balanced int  // the same for Balance, since its goroutine began; 0 without one
 }
 
 type order struct {
@@ -68,7 +69,7 @@ func (m *Mover) Begin(generation int, target Target) {
 }
 
 func (m *Mover) beginLocked(generation int, o order) {
-	if o.repeats && m.order.target != nil {
+	if o.repeats && (m.harmed || m.order.target != nil) {
 		return
 	}
 	m.order, m.pending = o, true
@@ -104,16 +105,20 @@ func (m *Mover) run(generation int) {
 		m.endLocked()
 		return
 	}
-	for m.takeOrder(r) {
+	for m.takeOrder(generation, r) {
 		r.step()
 	}
 	r.close(generation)
 }
 
 // takeOrder passes a due order to the round. It returns false if nothing is left to do.
-func (m *Mover) takeOrder(r *round) bool {
+func (m *Mover) takeOrder(generation int, r *round) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if r.harmed && !m.harmed {
+		m.harmed = true
+		logging.Event("a client gave up requests at GOAWAY, so connections now move only when the weight changes", "generation", generation)
+	}
 	if now := time.Now(); m.order.cancel {
 		r.cancel(now)
 		m.order = order{}

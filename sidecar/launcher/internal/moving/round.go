@@ -41,6 +41,7 @@ type round struct {
 
 	moved   *atomic.Int64
 	stops   stops
+	harmed  bool  // a client has given up requests
 	reports bool  // repeated rounds would fill the app's log
 	err     error // the first one
 }
@@ -164,6 +165,7 @@ func (r *round) review(c *relay, now time.Time) {
 			c.returnAt = now.Add(closeTime)
 		}
 	}
+	r.harmed = r.harmed || c.toServer.ended && c.losesRequestsAtClose()
 	if c.finished() {
 		c.prepareClose()
 		r.remove(c)

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/connections"
 )
 
 // A round that was slow takes its last connections when the stop signal is due. They may be in use, with no request seen yet.
@@ -40,5 +42,25 @@ func TestFirstStopsFollowAtOnceAndManyTakeLessThanATenthOfTheTime(t *testing.T) 
 	}
 	if all := s.nextAt.Sub(start); s.total > all/10 {
 		t.Errorf("stopped for %v of %v", s.total, all)
+	}
+}
+
+func TestNoRoundIsRepeatedAfterAClientGaveUpRequests(t *testing.T) {
+	var m Mover
+	r := must(newRound(&m.Moved))
+	defer r.close(1)
+	c, now := &relay{conversation: conversation{http2: session{moment: nextFrame}}}, time.Now()
+	c.fromClient([]byte(request(1)), now)
+	c.fromServer([]byte(head(1)), now)
+	if r.review(c, now); r.harmed {
+		t.Error("a client that waits for its response counts as harmed")
+	}
+	c.toServer.ended = true
+	r.review(c, now)
+	active.Add(1) // as for a round that the Mover has begun
+	m.takeOrder(1, r)
+	m.beginLocked(1, order{target: func() connections.Server { return connections.Server{} }, repeats: true})
+	if m.Pending() {
+		t.Error("a round is repeated")
 	}
 }

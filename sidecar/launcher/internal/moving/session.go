@@ -141,10 +141,21 @@ func (s *session) fromServer(piece []byte, now time.Time) (out []byte, known boo
 			out = append(append(out, s.release()...), piece[:n]...)
 		}
 		if piece = piece[n:]; s.moment == nextFrame && s.mayInsert() {
+			s.follow(piece, now)
 			return slices.Concat(out, []byte(goAway), piece), true, asked
 		}
 	}
 	return out, known || s.confirmed(), undecided
+}
+
+// follow reads what the server sends after GOAWAY, to know which streams are still open.
+func (s *session) follow(piece []byte, now time.Time) {
+	for len(piece) > 0 {
+		n, f, result := s.server.next(piece)
+		if piece = piece[n:]; result == wholeFrame {
+			s.noteResponse(f, now)
+		}
+	}
 }
 
 func (s *session) noteResponse(f frame, now time.Time) {

@@ -85,3 +85,17 @@ func FuzzHTTP2(f *testing.F) {
 		}
 	})
 }
+
+func TestClientThatClosesBeforeItsResponsesAfterGoAwayLosesRequests(t *testing.T) {
+	talk, now := conversation{http2: session{moment: nextFrame}}, time.Now()
+	talk.fromClient([]byte(request(1)+request(3)), now)
+	if talk.losesRequestsAtClose() {
+		t.Error("it loses requests before GOAWAY")
+	}
+	rest := tail(3)
+	for i, piece := range []string{head(1) + tail(1) + head(3), rest[:4], rest[4:]} {
+		if talk.fromServer([]byte(piece), now); talk.losesRequestsAtClose() != (i < 2) {
+			t.Errorf("after piece %d: loses requests: %v", i, i >= 2)
+		}
+	}
+}
