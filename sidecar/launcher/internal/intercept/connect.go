@@ -31,6 +31,7 @@ func (c call) connect() (answered bool, rest func()) {
 		c.sockets.ConnectsUDP(c.place())
 	}
 	if c.sockets.IsAlone() {
+		c.process.connects.record(time.Now())
 		return false, nil
 	}
 	to, err := c.connectAddress()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -86,9 +87,10 @@ type Process struct {
 	// Options has what the app has set on sockets that it has not bound yet.
 	Options sockopt.Recorder
 
-	serving atomic.Bool
-	holders procfs.Holders
-	hasUDP  bool // it got a UDP slot from this launcher
+	serving  atomic.Bool
+	holders  procfs.Holders
+	hasUDP   bool // it got a UDP slot from this launcher
+	connects burst
 }
 
 // inFlight is read-locked from the receipt of a call until its answer.
@@ -125,7 +127,7 @@ func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 	var background sync.WaitGroup
 	defer background.Wait()
 	var n seccomp.Notification
-	for receive(raw, &n) {
+	for p.connects.receive(listener, &n) || receive(raw, &n) {
 		rest := p.newCall(listener, n, sockets, files).handle()
 		if rest == nil {
 			inFlight.RUnlock()
@@ -143,13 +145,19 @@ func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 func receive(listener syscall.RawConn, n *seccomp.Notification) bool {
 	received := false
 	err := listener.Read(func(fd uintptr) (done bool) {
-		inFlight.RLock()
-		if received, done = seccomp.Receive(int(fd), n); !received {
-			inFlight.RUnlock()
-		}
+		received, done = receiveWithin(0, int(fd), n)
 		return done
 	})
 	return received && err == nil
+}
+
+// receiveWithin is seccomp.Receive. If it has received a call, inFlight is read-locked.
+func receiveWithin(patience time.Duration, listener int, n *seccomp.Notification) (received, done bool) {
+	inFlight.RLock()
+	if received, done = seccomp.Receive(listener, n, patience); !received {
+		inFlight.RUnlock()
+	}
+	return received, done
 }
 
 // A call is one trapped call of one thread.

@@ -6,8 +6,8 @@
 package seccomp
 
 import (
-	"errors"
 	"fmt"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -71,18 +71,19 @@ func EnableSyncWakeUp(fd int) {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlFlags, syncWakeUp)
 }
 
-// Receive reads one trapped call without blocking. got reports whether it read one. done is false if the caller should
-// wait for the next call.
-func Receive(fd int, n *Notification) (got, done bool) {
+// Receive reads one trapped call. got reports whether it read one. done is false if the caller should wait for the next
+// call. Receive waits for at most patience, which must be short: Go's runtime does not run another goroutine in its place.
+func Receive(fd int, n *Notification, patience time.Duration) (got, done bool) {
+	timeout := unix.NsecToTimespec(int64(max(patience, 0))) // the kernel counts it down
 	for {
-		poll := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
-		ready, err := unix.Poll(poll, 0)
+		poll := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
+		ready, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&poll)), 1, uintptr(unsafe.Pointer(&timeout)), 0, 0, 0)
 		switch {
-		case errors.Is(err, unix.EINTR):
+		case errno == unix.EINTR:
 			continue
-		case err == nil && ready == 0:
+		case errno == 0 && ready == 0:
 			return false, false
-		case err != nil, poll[0].Revents&unix.POLLIN == 0:
+		case errno != 0, poll.Revents&unix.POLLIN == 0:
 			return false, true // POLLHUP: the last process has exited
 		}
 		*n = Notification{} // the kernel refuses a struct that is not zero
