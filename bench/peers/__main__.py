@@ -1,5 +1,6 @@
-"""`python -m bench.peers [SERVER...]`: measures, and writes a report."""
+"""`python -m bench.peers [--rounds N] [SERVER or WAY...]`: measures, and writes a report."""
 
+import argparse
 import os
 import signal
 import sys
@@ -42,14 +43,15 @@ def autogroup_disabled() -> Iterator[str]:
         AUTOGROUP.write_text(before)
 
 
-def main(names: list[str], autogroup: str) -> int:
+def main(names: list[str], rounds: int | None, autogroup: str) -> int:
     busy, begun = os.getloadavg()[0], usage.stolen()
     today = datetime.now(UTC).strftime("%Y-%m-%d")
     results = []
     for pair in [make() for make in pairs.ALL]:
-        if names and not any(pair.server.lower().startswith(name.lower()) for name in names):
+        if names and not any(pair.has_name(name) for name in names):
             continue
-        results.append((pair, *comparison.compare(pair, lambda line: print(line, flush=True))))
+        sides = comparison.compare(pair, rounds, lambda line: print(line, flush=True))
+        results.append((pair, *sides))
         stolen, total = (now - then for now, then in zip(usage.stolen(), begun, strict=True))
         when = (
             f"on {today} (load average {busy:.1f} before, autogroup {autogroup}, clients "
@@ -67,8 +69,12 @@ def main(names: list[str], autogroup: str) -> int:
 
 
 if __name__ == "__main__":
+    parser = argparse.ArgumentParser(prog="python -m bench.peers")
+    parser.add_argument("--rounds", type=int, choices=range(1, comparison.MAX_ROUNDS + 1))
+    parser.add_argument("names", nargs="*")
+    options = parser.parse_args()
     enter_pid_namespace()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(128 + signal.SIGTERM))  # runs `finally`
     with autogroup_disabled() as autogroup:
-        code = main(sys.argv[1:], autogroup)
+        code = main(options.names, options.rounds, autogroup)
     sys.exit(code)

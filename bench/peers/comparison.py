@@ -59,11 +59,15 @@ class Pair:
     theirs: Callable[[Path, int], Way]
     ours: Callable[[Path, int], Way]
 
+    def has_name(self, name: str) -> bool:
+        """Whether the server's name begins with it, or it is the way's."""
+        return self.server.lower().startswith(name.lower()) or self.way.lower() == name.lower()
 
-def compare(pair: Pair, log: Callable[[str], None]) -> tuple[Side, Side]:
-    """Measures both ways in turn, with equally frequent upgrades, until enough of it is undisturbed
-    or there were MAX_ROUNDS. Each way starts every second round, because the first one affects the
-    machine for the second."""
+
+def compare(pair: Pair, rounds: int | None, log: Callable[[str], None]) -> tuple[Side, Side]:
+    """Measures both ways in turn, with equally frequent upgrades, for so many rounds. With None,
+    until enough of it is undisturbed or there were MAX_ROUNDS. Each way starts every second round,
+    because the first one affects the machine for the second."""
     theirs: list[Round] = []
     ours: list[Round] = []
 
@@ -74,7 +78,7 @@ def compare(pair: Pair, log: Callable[[str], None]) -> tuple[Side, Side]:
         interval = max(UPGRADE_INTERVAL_SECONDS, theirs[-1].interval)
         ours.append(measure_round(pair.ours, pair.rate, interval))
 
-    for number in range(1, MAX_ROUNDS + 1):
+    for number in range(1, (rounds or MAX_ROUNDS) + 1):
         turns = (measure_theirs, measure_ours) if number % 2 else (measure_ours, measure_theirs)
         for measure in turns:
             measure()
@@ -83,7 +87,7 @@ def compare(pair: Pair, log: Callable[[str], None]) -> tuple[Side, Side]:
             f"ours: {_summary(ours[-1])}"
         )
         counted = min(sum(one.during.counted for one in way) for way in (theirs, ours))
-        if number >= MIN_ROUNDS and counted >= ENOUGH_SECONDS * pair.rate:
+        if not rounds and number >= MIN_ROUNDS and counted >= ENOUGH_SECONDS * pair.rate:
             break
     return Side(tuple(theirs)), Side(tuple(ours))
 

@@ -23,7 +23,8 @@ HEAD = """\
 # Comparison with other ways to replace a server
 
 `make bench-peers` writes this page. It measured these figures {when}, on
-{cores} cores. `make bench-peers ONLY="nginx envoy"` measures only some servers.
+{cores} cores. `make bench-peers ONLY="nginx envoy"` measures only some servers, and
+`ONLY="--rounds 3"` sets the number of rounds.
 
 Each pair of rows compares the same server, configuration and load. "An upgrade" is the median time
 from the command to the end of the old process. For hotupgrade, it ends when the upgrade is
@@ -73,7 +74,7 @@ def render(results: list[tuple[Pair, Side, Side]], when: str) -> str:
         steady=STEADY_SECONDS,
         upgrades=UPGRADES,
         pace=UPGRADE_INTERVAL_SECONDS,
-        rounds=comparison.MIN_ROUNDS,
+        rounds=min(len(ours.rounds) for _, _, ours in results),
         enough=comparison.ENOUGH_SECONDS,
         most=comparison.MAX_ROUNDS,
         even=EVEN_SECONDS,
