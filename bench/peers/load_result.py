@@ -14,7 +14,8 @@ class LoadResult:
     """requests: all of them.
 
     due: requests within the measured time, and all failed ones. counted: those of them that count
-    for latency. slowest: milliseconds of the slowest fiftieth of these, slowest first.
+    for latency. slowest: milliseconds of the slowest fiftieth of these, slowest first. p999_of_due:
+    milliseconds, with the requests that do not count.
     """
 
     requests: int
@@ -22,6 +23,7 @@ class LoadResult:
     due: int
     counted: int
     slowest: tuple[float, ...]
+    p999_of_due: float = math.nan
 
 
 NO_LOAD = LoadResult(0, 0, 0, 0, ())
@@ -42,16 +44,19 @@ def load_result(report: dict[str, Any], bounds: Sequence[float]) -> LoadResult:
     ]
     latencies = [math.inf] * report["failed"]
     first, last = (bounds[0], bounds[-1]) if bounds else (math.inf, math.inf)
-    due, spans = report["failed"], iter(undisturbed)
+    due, spans = list(latencies), iter(undisturbed)
     begin, end = next(spans, (math.inf, math.inf))
     for due_ms, micros in sorted(report["answers"] or ()):
-        due += first <= due_ms / 1000 < last
+        if first <= due_ms / 1000 < last:
+            due.append(micros / 1000)
         while due_ms / 1000 >= end:
             begin, end = next(spans, (math.inf, math.inf))
         if due_ms / 1000 >= begin:
             latencies.append(micros / 1000)
     slowest = sorted(latencies, reverse=True)[: len(latencies) // 50 + 1]
-    return LoadResult(report["requests"], report["failed"], due, len(latencies), tuple(slowest))
+    of_due = sorted(due, reverse=True)[len(due) // 1000] if due else math.nan
+    counts = (report["requests"], report["failed"], len(due), len(latencies))
+    return LoadResult(*counts, tuple(slowest), of_due)
 
 
 def p999(parts: Iterable[LoadResult]) -> float:

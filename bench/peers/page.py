@@ -18,6 +18,7 @@ from bench.peers.rounds import (
 
 OURS = "**hotupgrade**"
 STOPPED = "stopped at upgrade"
+PARTS = ("steady", "during", "full")
 
 HEAD = """\
 # Comparison with other ways to replace a server
@@ -64,6 +65,15 @@ The rows of hotupgrade are of the launcher alone. In a pod, the agent adds its m
 |---|---|---|---|---|---|---|---|---|---|---|---|
 """  # noqa: E501  (a table's head is one line)
 
+INTERFERENCE = """\
+## With interference
+
+On a busy host, few upgrades count. This is the p99.9 of each round with all its requests, in ms.
+
+| server, and way | steady | during | during, at full load |
+|---|---|---|---|
+"""
+
 
 def render(results: list[tuple[Pair, Side, Side]], when: str) -> str:
     head = HEAD.format(
@@ -81,7 +91,21 @@ def render(results: list[tuple[Pair, Side, Side]], when: str) -> str:
         settle=f"{SETTLE_SECONDS:.0f}",
     )
     rows = [row for result in results for row in _rows(*result)]
-    return "\n\n".join([head + "\n".join(rows), _totals(rows), *_stops(results)]) + "\n"
+    parts = [head + "\n".join(rows), _totals(rows), *_stops(results), _with_interference(results)]
+    return "\n\n".join(parts) + "\n"
+
+
+def _with_interference(results: list[tuple[Pair, Side, Side]]) -> str:
+    def cell(side: Side, part: str) -> str:
+        figures = [getattr(one, part).p999_of_due for one in side.rounds]
+        known = [figure for figure in figures if not math.isnan(figure)]
+        return _median_and_range(known) if known else "-"
+
+    return INTERFERENCE + "\n".join(
+        f"| {name} | {' | '.join(cell(side, part) for part in PARTS)} |"
+        for pair, theirs, ours in results
+        for name, side in ((_name(pair), theirs), (f"{pair.server}: {OURS}", ours))
+    )
 
 
 def _name(pair: Pair) -> str:
@@ -113,7 +137,7 @@ def _row(name: str, rate: int, side: Side) -> str:
         f"{failed} / {requests}",
         f"{failed * 1e6 / max(1, requests):.0f}",
         str(rate),
-        *(_latency(*side.p999(part)) for part in ("steady", "during", "full")),
+        *(_latency(*side.p999(part)) for part in PARTS),
         f"{statistics.median(one.cpu_per_1000 for one in rounds):.0f}",
         " to ".join(f"{size / (1 << 20):.0f}" for size in memory),
         f"{statistics.median(upgrade_seconds) * 1000:.0f}" if upgrade_seconds else "-",
@@ -127,8 +151,11 @@ def _latency(all_rounds: float, rounds: Sequence[float]) -> str:
         return "-"
     if not rounds:
         return f"all {all_rounds:.1f}"
-    middle = statistics.median(rounds)
-    return f"{middle:.1f} ({min(rounds):.1f} to {max(rounds):.1f}), all {all_rounds:.1f}"
+    return f"{_median_and_range(rounds)}, all {all_rounds:.1f}"
+
+
+def _median_and_range(rounds: Sequence[float]) -> str:
+    return f"{statistics.median(rounds):.1f} ({min(rounds):.1f} to {max(rounds):.1f})"
 
 
 def _totals(rows: list[str]) -> str:

@@ -66,3 +66,10 @@ def test_failed_upgrade_is_explained_for_either_way() -> None:
     text = page.render([(PAIR, Side((measured(0, 10),)), ours)], "today")
     why = "nginx, hotupgrade: stopped at upgrade 4 of round 2: NotReady: it did not listen"
     assert why in text
+
+
+def test_rounds_that_the_host_disturbed_have_a_table_of_their_own() -> None:
+    side = Side((replace(measured(0, 10), during=LoadResult(9, 0, 9, 0, (), 7.0)),))
+    assert "| nginx: **hotupgrade** | - | 7.0 (7.0 to 7.0) | - |" in page.render(
+        [(PAIR, side, side)], "today"
+    )
