@@ -4,6 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -18,9 +20,10 @@ import (
 type channel struct {
 	process ptrace.Caller
 	pid     int
-	memory  uintptr // mapped in the process, for the arguments of its calls
-	pair    []int   // descriptors of the process
-	ours    int     // the launcher's copy of pair[1]
+	memory  uintptr     // mapped in the process, for the arguments of its calls
+	pair    []int       // descriptors of the process
+	ours    int         // the launcher's copy of pair[1]
+	given   map[int]int // descriptors of the process that are not in their place yet, by those of the launcher
 }
 
 // The layout of the memory: a struct msghdr, and what it points to.
@@ -34,7 +37,7 @@ func openChannel(process ptrace.Caller, pid int) (*channel, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot map memory in the app: %w", err)
 	}
-	c := &channel{process: process, pid: pid, memory: memory, ours: netfd.None}
+	c := &channel{process: process, pid: pid, memory: memory, ours: netfd.None, given: map[int]int{}}
 	var pair [8]byte
 	if _, err = process.Call(unix.SYS_SOCKETPAIR, unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0, memory); err == nil {
 		err = process.Read(memory, pair[:])
@@ -48,7 +51,7 @@ func openChannel(process ptrace.Caller, pid int) (*channel, error) {
 }
 
 func (c *channel) close() {
-	for _, fd := range c.pair {
+	for _, fd := range slices.AppendSeq(c.pair, maps.Values(c.given)) {
 		c.closeInProcess(fd)
 	}
 	_, _ = c.process.Call(unix.SYS_MUNMAP, c.memory, memoryBytes)
@@ -109,20 +112,25 @@ func (c *channel) take(fds []int) (copies []int, err error) {
 	return files[1:], nil
 }
 
-// give passes a descriptor of the launcher to the process, and returns its number there.
-func (c *channel) give(socket int) (fd int, err error) {
-	control := make([]byte, unix.CmsgSpace(4))
-	if err = unix.Sendmsg(c.ours, []byte{0}, unix.UnixRights(socket), nil, unix.MSG_NOSIGNAL); err == nil {
+// give passes descriptors of the launcher to the process, and adds them to given. If the process has little room, it gets only the
+// first ones.
+func (c *channel) give(sockets ...int) (err error) {
+	control := make([]byte, unix.CmsgSpace(4*len(sockets)))
+	if err = unix.Sendmsg(c.ours, []byte{0}, unix.UnixRights(sockets...), nil, unix.MSG_NOSIGNAL); err == nil {
 		err = c.message(unix.SYS_RECVMSG, "", control, unix.MSG_CMSG_CLOEXEC)
 	}
 	if err == nil {
 		err = c.process.Read(c.memory+controlAt, control)
 	}
 	if err == nil {
-		if _, files := netfd.ParseControlMessages(control); len(files) == 1 {
-			return files[0], nil
+		_, files := netfd.ParseControlMessages(control[:min(binary.NativeEndian.Uint64(control), uint64(len(control)))]) // cmsg_len
+		for i, fd := range files[:min(len(files), len(sockets))] {
+			c.given[sockets[i]] = fd
+		}
+		if len(files) > 0 {
+			return nil
 		}
 		err = unix.EMFILE // the kernel drops a descriptor for which the process has no room
 	}
-	return netfd.None, fmt.Errorf("cannot pass a socket to the app: %w", err)
+	return fmt.Errorf("cannot pass a socket to the app: %w", err)
 }

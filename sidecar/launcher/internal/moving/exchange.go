@@ -10,6 +10,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/kernelfile"
+	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/reaper"
@@ -71,14 +72,17 @@ func exchange(process ptrace.Caller, pid int, before procfs.FirstRead, swaps []s
 	if err != nil {
 		return err
 	}
+	defer netfd.CloseAll(copies)
 	end := endOf(time.Now())
-	for i, s := range sockets {
-		if i >= minPerStop && time.Now().After(end) {
-			s.postpone()
+	for first := 0; first < len(sockets); first += minPerStop {
+		batch := sockets[first:min(first+minPerStop, len(sockets))]
+		if first > 0 && time.Now().After(end) {
+			for _, s := range batch {
+				s.postpone()
+			}
 		} else if err == nil {
-			err = c.swap(s, copies[i])
+			err = c.swap(batch, copies[first:])
 		}
-		_ = unix.Close(copies[i])
 	}
 	return err
 }
@@ -101,18 +105,29 @@ func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error)
 	return sockets, nil
 }
 
-// swap replaces one socket. current is the launcher's copy of it.
-func (c *channel) swap(s held, current int) error {
-	replacement, ok := s.choose(current)
-	if !ok {
+// swap replaces some sockets, of which the launcher has the copies. The process gets all replacements with one call.
+func (c *channel) swap(sockets []held, copies []int) error {
+	var chosen, replacements []int
+	for i, s := range sockets {
+		if replacement, ok := s.choose(copies[i]); ok {
+			chosen, replacements = append(chosen, i), append(replacements, replacement)
+		}
+	}
+	if len(chosen) == 0 {
 		return nil
 	}
-	intact, err := c.replace(s, current, replacement)
-	if !intact {
-		_, _ = unix.Shutdown(current, unix.SHUT_RDWR), unix.Shutdown(replacement, unix.SHUT_RDWR)
-		err = fmt.Errorf("%w, so the connection was closed", err)
+	err := c.give(replacements...)
+	for n, i := range chosen {
+		intact := true
+		if err == nil {
+			intact, err = c.replace(sockets[i], copies[i], replacements[n])
+		}
+		if !intact {
+			_, _ = unix.Shutdown(copies[i], unix.SHUT_RDWR), unix.Shutdown(replacements[n], unix.SHUT_RDWR)
+			err = fmt.Errorf("%w, so the connection was closed", err)
+		}
+		sockets[i].done(err == nil)
 	}
-	s.done(err == nil)
 	return err
 }
 
@@ -170,10 +185,13 @@ func (c *channel) register(fd int, registered []procfs.Registration) error {
 
 // place puts a socket of the launcher at a descriptor of the process.
 func (c *channel) place(socket, fd int, closeOnExec bool) error {
-	received, err := c.give(socket)
-	if err != nil {
-		return err
+	if _, has := c.given[socket]; !has {
+		if err := c.give(socket); err != nil {
+			return err
+		}
 	}
+	received := c.given[socket]
+	delete(c.given, socket)
 	defer c.closeInProcess(received)
 	flags := uintptr(0)
 	if closeOnExec {

@@ -3,6 +3,7 @@ package moving
 import (
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"os"
 	"os/exec"
@@ -52,7 +53,8 @@ func forAMinute(try func() bool) {
 	}
 }
 
-func startApp(t *testing.T) *app {
+// startApp gives the app the idle connections too, from descriptor 4 on.
+func startApp(t *testing.T, idle ...*os.File) *app {
 	var config net.ListenConfig
 	config.SetMultipathTCP(false)
 	listener := must(config.Listen(t.Context(), "tcp", "127.0.0.1:0"))
@@ -65,7 +67,7 @@ func startApp(t *testing.T) *app {
 	// The launcher's listeners have this option, and accepted sockets inherit it.
 	_ = unix.SetsockoptInt(int(file.Fd()), unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
 	command := exec.Command(os.Args[0])
-	command.Env, command.ExtraFiles = append(os.Environ(), echoVariable+"=1"), []*os.File{file}
+	command.Env, command.ExtraFiles = append(os.Environ(), echoVariable+"=1"), append([]*os.File{file}, idle...)
 	must(0, command.Start())
 	a := &app{command.Process.Pid, client, must(procfs.OwnInode(int(file.Fd()))), must(newRound(new(atomic.Int64)))}
 	a.round.target = func() connections.Server { return connections.Server{PIDs: []int{a.pid}} }
@@ -112,7 +114,7 @@ func (a *app) state() string {
 			processors[own] = true
 		}
 	}
-	return fmt.Sprint(len(table.Sockets), nonblock, closeOnExec, registered, processors)
+	return fmt.Sprint(len(slices.Concat(slices.Collect(maps.Values(table.Sockets))...)), nonblock, closeOnExec, registered, processors)
 }
 
 // faulty calls fault at one call, and fails that call if fault returns an error.
@@ -132,14 +134,14 @@ func (f *faulty) Call(nr uintptr, args ...uintptr) (uintptr, error) {
 }
 
 // exchangeWithFault reports whether the exchange had so many calls.
-func (a *app) exchangeWithFault(s swap, step int, fault func() error) (reached bool, err error) {
+func (a *app) exchangeWithFault(s swap, step int, fault func() error, more ...swap) (reached bool, err error) {
 	f := &faulty{left: step, fault: fault}
 	for range forAMinute {
 		err = whileStopped(a.pid, func(process ptrace.Caller) error {
 			f.Caller = process
 			before := procfs.ReadFirst(a.pid)
 			defer before.Close()
-			return exchange(f, a.pid, before, []swap{s}, atOnce)
+			return exchange(f, a.pid, before, append(more, s), atOnce)
 		})
 		if err != ptrace.ErrNotNow {
 			break
@@ -195,6 +197,28 @@ func TestConnectionSurvivesAFailureAtEachStep(t *testing.T) {
 		if failures < 7 || a.relay() != nil {
 			t.Errorf("%d calls failed, want at least 7; relay at the end: %v", failures, a.relay())
 		}
+	}
+}
+
+func TestEachOfSeveralConnectionsIsTakenOrLeftAfterAFailureAtEachStep(t *testing.T) {
+	for step, reached := 1, true; reached && step < 50; step++ {
+		idle := []*os.File{acceptedAt(t, "127.0.0.1"), acceptedAt(t, "127.0.0.1")}
+		a := startApp(t, idle...)
+		inodes := []uint64{a.inode, must(procfs.OwnInode(int(idle[0].Fd()))), must(procfs.OwnInode(int(idle[1].Fd())))}
+		before, r := a.state(), a.round
+		reached, _ = a.exchangeWithFault(r.taking(inodes[0]), step, func() error { return unix.ENOMEM }, r.taking(inodes[1]), r.taking(inodes[2]))
+		for c := range r.relays {
+			inodes[slices.Index(inodes, c.inode)] = c.standIn
+		}
+		for i, want := range inodes {
+			if got := must(procfs.SocketInode(uint32(a.pid), 3+i)); got != want {
+				t.Errorf("fault at call %d: descriptor %d has socket %d, want %d", step, 3+i, got, want)
+			}
+		}
+		if state := a.state(); state != before || !reached && len(r.relays) != len(inodes) {
+			t.Errorf("fault at call %d: state %s, want %s; %d relays", step, state, before, len(r.relays))
+		}
+		a.mustEcho(t)
 	}
 }
 

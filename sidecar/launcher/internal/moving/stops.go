@@ -22,12 +22,12 @@ const (
 	perStop    = 64   // connections, at most
 	perRepeat  = 16   // connections of a round for the balance
 	maxRelays  = 1024 // at a time
-	minPerStop = 4    // connections, also if a busy machine has used up the time
+	minPerStop = 4    // connections, also if a busy machine has used up the time; a stop swaps so many at a time
 	maxTries   = 5    // to stop a process for a connection
 	// Each stop uses up timeFactor times its length. A round may be ahead by headStart, so a small pool moves at once.
 	timeFactor = 12
 	headStart  = time.Second
-	// stopTime is when a stop begins no further swap. With the last swap and the resumption, it stays below 10 ms.
+	// stopTime is when a stop begins no further swap. With the last swaps and the resumption, it stays below 10 ms.
 	stopTime   = 8 * time.Millisecond
 	firstRetry = 50 * time.Millisecond
 	orphanTime = 5 * time.Minute // for a client to read the rest after the app has closed

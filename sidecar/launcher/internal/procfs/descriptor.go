@@ -91,7 +91,7 @@ func protocolOf(file string) (string, error) {
 func DescriptorFlags(pid uint32, fd int) (nonblock, closeOnExec bool) {
 	var raw []byte
 	err := asOwner(pid, func() (err error) {
-		raw, err = kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%d", pid, fd))
+		raw, err = kernelfile.Read(infoPath(int(pid), fd))
 		return err
 	})
 	if err != nil {
