@@ -122,6 +122,7 @@ func (r *round) takeSome() bool {
 		return true
 	})
 	r.spares.fill(len(batch))
+	r.makeRoom(4 * len(batch))
 	if len(batch) > 0 && errors.Is(r.stop(pid, swaps), ptrace.ErrNotNow) {
 		for _, c := range batch {
 			if c.tries++; c.tries < maxTries {
@@ -141,6 +142,17 @@ func withinFileLimit(count int) int {
 		}
 	}
 	return count
+}
+
+// makeRoom enlarges the launcher's table of descriptors before a stop. The kernel waits for other processors when it does so.
+func (r *round) makeRoom(more int) {
+	highest := r.epoll
+	for fd := range r.byFD {
+		highest = max(highest, int(fd))
+	}
+	if fd, err := unix.FcntlInt(uintptr(r.epoll), unix.F_DUPFD_CLOEXEC, highest+more); err == nil {
+		_ = unix.Close(fd)
+	}
 }
 
 // taking returns the swap that puts a stand-in in the place of a client's socket. All that can fail is done before.
