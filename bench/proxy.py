@@ -13,8 +13,8 @@ from tests.conformance import catalogue
 from tests.functional.launcher_process import free_port
 from tests.nginx_config import answering, nginx_config
 
-SETS = 3
-ROUNDS = 16  # a set
+SETS = 6
+ROUNDS = 20  # a set
 GOAL = 0.97
 
 
