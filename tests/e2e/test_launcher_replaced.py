@@ -2,6 +2,7 @@
 
 import http.client
 import urllib.request
+from contextlib import suppress
 from dataclasses import dataclass
 
 import pytest
@@ -15,10 +16,13 @@ from tests.cluster.images.catalogue import NEWER
 from tests.e2e.agent import agent_status, operator_certificate
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
+from tests.e2e.followed_image import followed, set_image
 from tests.e2e.load import HAND_OVER_RATE, Load
 from tests.e2e.manifests import GO, MODE_SIGNAL, NGINX_DAEMON, PORT, Options, Server
 from tests.e2e.namespace import Namespace
+from tests.e2e.node import processes_of
 from tests.e2e.pod import Pod
+from tests.e2e.registry import Registry
 from tests.e2e.workload import Workload, response
 
 REQUESTS = 5_000
@@ -111,3 +115,32 @@ def metrics(pod: Pod) -> str:
     url = f"http://{pod.address}:{METRICS_PORT}/metrics"
     with urllib.request.urlopen(url, timeout=10) as answer:
         return str(answer.read().decode())
+
+
+@pytest.mark.long
+def test_pod_with_boot_as_a_hook_gets_a_newer_agent_and_outlasts_its_sandbox(
+    namespace: Namespace, images: Registry
+) -> None:
+    workload = followed(namespace, images.push("hook-1", "v2"))
+    namespace.kubectl("delete", "pods", "--all")  # they are older than the artifact
+    workload.until_pods_are_ready(2)
+    set_image(namespace, images.push("hook-2", "v4"))
+    pod, other = workload.pods()
+    assert pod.containers == (AGENT_CONTAINER, "web")
+    namespace.kubectl("set", "image", f"pod/{pod.name}", f"{AGENT_CONTAINER}={names.AGENT_NEWER}")
+    for pause in processes_of(other.uid, "sleep"):
+        pause.kill()
+
+    def is_replaced() -> bool:
+        with suppress(OSError):  # the agent's container restarts
+            return f'version="{NEWER}"' in metrics(pod)
+        return False
+
+    def is_back() -> bool:
+        now = namespace.pod(other.name)
+        return now.ready and now.restarts == other.restarts + 2
+
+    namespace.until("the newer launcher", is_replaced)
+    namespace.until("both containers run in a new sandbox", is_back)
+    assert namespace.pod(pod.name).restarts == pod.restarts + 1
+    assert [response(each) for each in workload.pods()] == ["v4", "v4"]
