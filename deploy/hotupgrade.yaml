@@ -2900,6 +2900,8 @@ spec:
           value: "9440"
         - name: HOTUPGRADE_OPERATOR_AGENT_METRICS_PORT
           value: "9441"
+        - name: HOTUPGRADE_OPERATOR_MEMORY_BYTES
+          valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
         - name: HOTUPGRADE_OPERATOR_STORE_LIMIT_BYTES
           value: "2147483648"
         - name: HOTUPGRADE_OPERATOR_PROMETHEUS_ALLOWED

@@ -12,7 +12,7 @@ from hotupgrade_api import tls
 from hotupgrade_api.log_lines import LOG_FORMATS
 from hotupgrade_api.proxies import Proxies, proxy_url
 from hotupgrade_operator.allowed_requests import AllowedHosts
-from hotupgrade_operator.limits import agent_resources
+from hotupgrade_operator.limits import agent_resources, memory
 from hotupgrade_operator.limits.agent_resources import AgentResources
 
 PREFIX = "HOTUPGRADE_OPERATOR_"
@@ -57,6 +57,7 @@ class Settings:
     webhook_service: str  # the certificate has this Service's DNS name
     webhook_configuration: str  # gets the operator's caBundle; empty: none does
     store_limit_bytes: int
+    memory_limit_bytes: int  # of the operator's container
     prometheus_allowed: AllowedHosts  # the servers that an analysis may query
     analysis_webhooks_allowed: AllowedHosts  # the webhooks that it may call
     notifications_allowed: AllowedHosts  # the servers that may get notifications
@@ -108,6 +109,7 @@ class Settings:
             webhook_service=read.text("WEBHOOK_SERVICE", "hotupgrade-operator"),
             webhook_configuration=read.text("WEBHOOK_CONFIGURATION", ""),
             store_limit_bytes=read.number("STORE_LIMIT_BYTES", layout.STORE_LIMIT_BYTES, 1 << 40),
+            memory_limit_bytes=read.number("MEMORY_BYTES", memory.DEFAULT_LIMIT_BYTES, 1 << 63),
             prometheus_allowed=read.parsed("PROMETHEUS_ALLOWED", "*", AllowedHosts.parse),
             analysis_webhooks_allowed=read.parsed(
                 "ANALYSIS_WEBHOOKS_ALLOWED", "", AllowedHosts.parse

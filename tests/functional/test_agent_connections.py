@@ -22,7 +22,8 @@ from hotupgrade_operator.clients.agent_connection import (
     LargeAnswers,
     connect,
 )
-from hotupgrade_operator.clients.agent_connections import AgentConnections
+from hotupgrade_operator.clients.agent_connections import AgentConnections, KeptConnections
+from hotupgrade_operator.limits.memory import DEFAULT_LIMIT_BYTES
 from tests.functional.operator_parts import until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
@@ -62,7 +63,7 @@ def context() -> ssl.SSLContext:
 
 
 def connections(fleet_size: Callable[[], int] = lambda: 1) -> AgentConnections:
-    made = AgentConnections(fleet_size)
+    made = AgentConnections(KeptConnections(fleet_size, DEFAULT_LIMIT_BYTES))
     made.set_tls_context(context())
     return made
 

@@ -1,8 +1,8 @@
 """The connections to agents. Some stay open for the next request.
 
 A handshake takes as much CPU time as ten requests, so an upgrade starts sooner if there are
-connections to all its pods. But each takes some 25 kB. In a large fleet, only the connections that
-an upgrade uses stay open.
+connections to all its pods. If the limits of memory and open files do not allow one for each agent,
+only the connections that an upgrade uses stay open.
 """
 
 import ssl
@@ -19,40 +19,43 @@ from hotupgrade_operator.clients.agent_connection import (
     LargeAnswers,
     connect,
 )
-from hotupgrade_operator.limits import open_files
+from hotupgrade_operator.limits import memory, open_files
 
-MAX_KEPT = 4000
-SMALL_FLEET = 3000  # agents
-KEPT_SECONDS = 900.0  # an idle agent is called every 375 s if there are 3000
+# An idle agent is called every 125 ms for each agent of the fleet.
+KEPT_SECONDS, KEPT_SECONDS_EACH = 900.0, 0.25
 BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
 
 
 class KeptConnections:
     """Decides which connections stay open after an answer."""
 
-    def __init__(self, fleet_size: Callable[[], int], most: int) -> None:
-        """fleet_size: how many agents there are."""
+    def __init__(self, fleet_size: Callable[[], int], memory_limit_bytes: int) -> None:
+        """fleet_size: how many agents there are. memory_limit_bytes: of the operator."""
         self._fleet_size = fleet_size
-        self._most = most
+        self._memory_limit_bytes = memory_limit_bytes
+        self._spare_files = open_files.spare()
         # When, by the address; the earliest first. A dict would search for the first one.
         self._called: OrderedDict[str, float] = OrderedDict()
 
     @property
     def idle_seconds(self) -> float:
         """How long a connection stays open without a call."""
-        return KEPT_SECONDS if self._is_small else BUSY_SECONDS
+        agents = self._fleet_size()
+        if agents > self._most(agents):
+            return BUSY_SECONDS
+        return max(KEPT_SECONDS, agents * KEPT_SECONDS_EACH)
 
-    @property
-    def _is_small(self) -> bool:
-        return self._fleet_size() <= min(SMALL_FLEET, self._most)
+    def _most(self, agents: int) -> int:
+        return min(memory.most_connections(self._memory_limit_bytes, agents), self._spare_files)
 
     def keep(self, address: str, now: float, *, command: bool) -> bool:
         """Call it for each request. now: of the monotonic clock."""
-        while self._called and now - next(iter(self._called.values())) > self.idle_seconds:
+        expired, agents = now - self.idle_seconds, self._fleet_size()
+        while self._called and next(iter(self._called.values())) < expired:
             del self._called[next(iter(self._called))]
-        last = self._called.pop(address, None)
-        wanted = self._is_small or command or last is not None
-        if wanted and len(self._called) < self._most:
+        last, most = self._called.pop(address, None), self._most(agents)
+        wanted = agents <= most or command or last is not None
+        if wanted and len(self._called) < most:
             self._called[address] = now
             return True
         return False
@@ -65,9 +68,8 @@ class _Idle:
 
 
 class AgentConnections:
-    def __init__(self, fleet_size: Callable[[], int]) -> None:
-        """fleet_size: how many agents there are."""
-        self._kept = KeptConnections(fleet_size, min(MAX_KEPT, open_files.spare()))
+    def __init__(self, kept: KeptConnections) -> None:
+        self._kept = kept
         self._large = LargeAnswers()
         self._context: ssl.SSLContext | None = None
         self._idle: OrderedDict[str, _Idle] = OrderedDict()  # by the address; the oldest first

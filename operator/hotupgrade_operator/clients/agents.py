@@ -24,8 +24,9 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
 from hotupgrade_operator.clients.agent_answer import AgentIdentity, TokenReviewer, read_status
 from hotupgrade_operator.clients.agent_connection import Answer
-from hotupgrade_operator.clients.agent_connections import AgentConnections
+from hotupgrade_operator.clients.agent_connections import AgentConnections, KeptConnections
 from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.limits.memory import DEFAULT_LIMIT_BYTES
 
 SECONDS = 10.0
 WATCH_SECONDS = 5  # then the agent answers without news, which shows that it still runs
@@ -45,10 +46,15 @@ class AgentRefused(Exception):
 class Agents:
     """address: HOST:PORT, as the pod has it."""
 
-    def __init__(self, reviewer: TokenReviewer, fleet_size: Callable[[], int] = lambda: 0) -> None:
-        """fleet_size: how many agents there are."""
+    def __init__(
+        self,
+        reviewer: TokenReviewer,
+        fleet_size: Callable[[], int] = lambda: 0,
+        memory_limit_bytes: int = DEFAULT_LIMIT_BYTES,
+    ) -> None:
+        """See KeptConnections."""
         self._identity = AgentIdentity(reviewer)
-        self._connections = AgentConnections(fleet_size)
+        self._connections = AgentConnections(KeptConnections(fleet_size, memory_limit_bytes))
 
     def set_tls_context(self, context: ssl.SSLContext) -> None:
         """For later calls. Those under way end with the certificate that they began with."""

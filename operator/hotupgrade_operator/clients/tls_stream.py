@@ -1,5 +1,5 @@
 """A TLS connection that takes little memory while it waits: 25 kB, against 60 kB for one of the
-event loop's own. So the operator can keep one to each of 10,000 pods.
+event loop's own. The operator keeps thousands.
 
 OpenSSL does not get the socket. It would go on reading for as long as a hostile peer sends messages
 without data, and the event loop would wait.
@@ -29,8 +29,6 @@ class Reader(Protocol):
 class TlsStream:
     """Its owner has to close it."""
 
-    __slots__ = ("_incoming", "_loop", "_outgoing", "_reader", "_socket", "_tls", "_unsent")
-
     def __init__(self, connected: socket.socket, context: ssl.SSLContext) -> None:
         self._socket = connected
         self._loop = asyncio.get_running_loop()
@@ -38,6 +36,7 @@ class TlsStream:
         self._tls = context.wrap_bio(self._incoming, self._outgoing)
         self._reader: Reader | None = None  # None: before `start`, and after the end
         self._unsent = b""
+        self._has_read = False
 
     @property
     def is_open(self) -> bool:
@@ -108,6 +107,7 @@ class TlsStream:
             self._incoming.write(_buffer[:size])
             while size and self._incoming.pending and self._reader is not None:
                 if size := cast(int, self._tls.read(len(_buffer), _buffer)):
+                    self._free_write_buffer()
                     self._reader.received(_buffer[:size])
             if not size:
                 self._end("")
@@ -115,6 +115,13 @@ class TlsStream:
             pass
         except OSError as error:
             self._end(str(error))
+
+    def _free_write_buffer(self) -> None:
+        """Session tickets come before the first data. OpenSSL allocates 17 kB when it reads one,
+        and frees them only after a write."""
+        if not self._has_read:
+            self._has_read = True
+            self._tls.write(b"")
 
     def _end(self, error: str) -> None:
         reader, self._reader = self._reader, None

@@ -7,20 +7,26 @@ import sys
 import pytest
 
 from hotupgrade_operator.clients.agent_connections import BUSY_SECONDS, KeptConnections
+from hotupgrade_operator.limits.memory import DEFAULT_LIMIT_BYTES, LEAST_CONNECTIONS
 
 
 def test_large_fleet_keeps_only_those_of_an_upgrade() -> None:
-    kept = KeptConnections(lambda: 10_000, most=10_000)
+    kept = KeptConnections(lambda: 10_000, DEFAULT_LIMIT_BYTES)
     assert not kept.keep("idle", 0.0, command=False)
     assert kept.keep("upgrading", 0.0, command=True)
     assert kept.keep("upgrading", BUSY_SECONDS, command=False)
     assert not kept.keep("upgrading", 3 * BUSY_SECONDS, command=False)
 
 
-def test_few_open_files_are_left_to_an_upgrade() -> None:
-    kept = KeptConnections(lambda: 100, most=2)
-    assert not kept.keep("idle", 0.0, command=False)
-    assert [kept.keep(name, 0.0, command=True) for name in "abca"] == [True, True, False, True]
+def test_fleet_that_fits_into_the_memory_keeps_idle_connections() -> None:
+    assert KeptConnections(lambda: 200, DEFAULT_LIMIT_BYTES).keep("idle", 0.0, command=False)
+
+
+def test_full_table_keeps_those_that_it_has() -> None:
+    kept = KeptConnections(lambda: 10_000, memory_limit_bytes=1)
+    found = [kept.keep(str(number), 0.0, command=True) for number in range(2 * LEAST_CONNECTIONS)]
+    assert 0 < sum(found) <= LEAST_CONNECTIONS
+    assert kept.keep("0", 1.0, command=True)
 
 
 @pytest.mark.parametrize("hard", [256, 1024])
