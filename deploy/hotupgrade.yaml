@@ -2900,7 +2900,7 @@ spec:
           value: "9440"
         - name: HOTUPGRADE_OPERATOR_AGENT_METRICS_PORT
           value: "9441"
-        - name: HOTUPGRADE_OPERATOR_MEMORY_BYTES
+        - name: HOTUPGRADE_OPERATOR_MEMORY_LIMIT_BYTES
           valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
         - name: HOTUPGRADE_OPERATOR_STORE_LIMIT_BYTES
           value: "2147483648"

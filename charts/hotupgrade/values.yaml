@@ -24,7 +24,7 @@ operator:
   replicas: 2  # all serve the webhook, one reconciles
   resources:
     requests: {cpu: 50m, memory: 128Mi}
-    limits: {memory: 512Mi}
+    limits: {memory: 512Mi}  # also limits the connections to agents; docs/limits.md
   priorityClassName: ""
   nodeSelector: {kubernetes.io/os: linux}
   tolerations: []

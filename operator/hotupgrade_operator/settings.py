@@ -109,7 +109,9 @@ class Settings:
             webhook_service=read.text("WEBHOOK_SERVICE", "hotupgrade-operator"),
             webhook_configuration=read.text("WEBHOOK_CONFIGURATION", ""),
             store_limit_bytes=read.number("STORE_LIMIT_BYTES", layout.STORE_LIMIT_BYTES, 1 << 40),
-            memory_limit_bytes=read.number("MEMORY_BYTES", memory.DEFAULT_LIMIT_BYTES, 1 << 63),
+            memory_limit_bytes=read.number(
+                "MEMORY_LIMIT_BYTES", memory.DEFAULT_LIMIT_BYTES, 1 << 63
+            ),
             prometheus_allowed=read.parsed("PROMETHEUS_ALLOWED", "*", AllowedHosts.parse),
             analysis_webhooks_allowed=read.parsed(
                 "ANALYSIS_WEBHOOKS_ALLOWED", "", AllowedHosts.parse

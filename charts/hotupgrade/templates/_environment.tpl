@@ -34,7 +34,7 @@
   value: {{ .Values.agent.port | quote }}
 - name: HOTUPGRADE_OPERATOR_AGENT_METRICS_PORT
   value: {{ .Values.agent.metricsPort | quote }}
-- name: HOTUPGRADE_OPERATOR_MEMORY_BYTES
+- name: HOTUPGRADE_OPERATOR_MEMORY_LIMIT_BYTES
   valueFrom: {resourceFieldRef: {resource: limits.memory, divisor: "1"}}
 - name: HOTUPGRADE_OPERATOR_STORE_LIMIT_BYTES
   value: {{ .Values.agent.storeLimitBytes | int64 | quote }}
