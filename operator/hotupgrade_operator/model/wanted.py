@@ -32,6 +32,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     not_enlarged: str = ""  # why the container cannot be enlarged now
     needs_replacement: bool = False  # it has not responded for so long that only a new pod helps
     upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
+    agent_starts: bool = False  # it is new, and its agent needs a moment longer than its app
     is_left_out: bool = False  # its node is lost, and the upgrade goes on without it
     lacks: str = ""  # what of the spec it was created without
 

@@ -160,7 +160,8 @@ def _superseded(plan: Plan) -> ConditionContent:
 
 
 def _degraded(plan: Plan) -> ConditionContent:
-    degraded = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
+    found = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
+    degraded = [e for e in found if not (e[1] is Standing.UNREACHABLE and e[0].agent_starts)]
     if not degraded:
         return false(Reason.AS_EXPECTED)
     pod, where = degraded[0]

@@ -21,6 +21,7 @@ from hotupgrade_operator.model.standing import Standing, has_restart
 from hotupgrade_operator.model.wanted import AssessedPod
 from hotupgrade_operator.wanted.drift import Drift, find_drift, other_mode
 
+AGENT_START_SECONDS = 15.0
 TIMEOUT_SECONDS = 60.0  # without an answer; an update of the launcher or a busy node takes less
 KUBELET_SECONDS = 60  # it resizes a container within a few seconds, or says why not
 
@@ -143,7 +144,11 @@ def _with_timeouts(
             replaced = bool(pod.agent_error) and timed_out and (seen.workload.rolling or not serves)
         # An agent that is cut off goes on with its upgrade, but not forever.
         ended = replaced or silent >= max(spec.progress_deadline_seconds, TIMEOUT_SECONDS)
-        return replace(pod, needs_replacement=replaced, upgrade_has_ended=ended)
+        is_new = pod.agent is None and not (pod.revision_label or pod.crash_looping)
+        starts = is_new and pod.started and silent < AGENT_START_SECONDS
+        return replace(
+            pod, needs_replacement=replaced, upgrade_has_ended=ended, agent_starts=starts
+        )
 
     return tuple(pod if pod.responds else assessed(pod) for pod in pods)
 

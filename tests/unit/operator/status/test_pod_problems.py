@@ -210,3 +210,15 @@ def test_hot_capable_is_known_before_the_first_upgrade() -> None:
         w.put(msgspec.structs.replace(found, agent=None, agent_error="no answer"))
     w.reconcile()
     assert w.condition("HotCapable") == ("Unknown", "NoAgentAnswered")
+
+
+def test_new_pod_is_degraded_only_if_its_agent_does_not_answer_soon():
+    w = world(None, pods=2)
+    w.settle()
+    new = {"agent": None, "agent_error": "connection refused", "revision_label": ""}
+    w.put(msgspec.structs.replace(w.find("web-0"), **new))
+    w.reconcile()
+    assert w.condition("Degraded")[0] == "False"
+    w.wait(20)
+    w.reconcile()
+    assert w.condition("Degraded") == ("True", "AgentUnreachable")
