@@ -33,7 +33,7 @@ class _Waiting(msgspec.Struct, frozen=True):
 class _Terminated(msgspec.Struct, frozen=True, rename="camel"):
     exit_code: int = 0
     message: str = ""
-    finished_at: str = ""
+    finished_at: str | None = None  # null if the kubelet has lost the container
 
 
 class _State(msgspec.Struct, frozen=True):
@@ -103,7 +103,7 @@ def _read(status: EphemeralStatus) -> ImageContainer:
         )
     elif ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
-    name, image, at = status.name, status.image_id, ended.finished_at
+    name, image, at = status.name, status.image_id, ended.finished_at or ""
     return ImageContainer(name, image, problem, at, outdated, ended.message, bool(problem))
 
 

@@ -10,6 +10,9 @@ def test_pod_with_times_that_are_not_set_is_read() -> None:
     status = {
         "conditions": [{"type": "Ready", "status": "True", "lastTransitionTime": None}],
         "containerStatuses": [{"name": "web", "state": {"running": {"startedAt": None}}}],
+        "ephemeralContainerStatuses": [
+            {"name": "a", "state": {"terminated": {"finishedAt": None}}}
+        ],
     }
     pod = msgspec.convert({"metadata": {"name": "web"}, "status": status}, Pod)
     assert pod.ready
