@@ -12,8 +12,10 @@ from tempfile import TemporaryDirectory
 import msgspec
 import pytest
 
+from hotupgrade_agent.install import install
 from hotupgrade_agent.store import Store
 from hotupgrade_api.image_copy import IMAGES, ImageCopy
+from hotupgrade_api.pod_layout import LAUNCHER_FILE
 from tests.functional.container import UID, run_in_image
 from tests.functional.launcher_process import launcher_binary
 
@@ -29,7 +31,7 @@ class Pod:
         self.program = self.image / "app/server"
         self.program.write_bytes(b"#!v2")
         launcher = launcher_binary()
-        Store(self.store, 2 * launcher.stat().st_size).install_launcher(launcher)
+        install(Store(self.store, 2 * launcher.stat().st_size).root, LAUNCHER_FILE, launcher)
         (self.store / "message").touch()
         for path in (self.store, *self.store.rglob("*")):
             os.chown(path, UID, UID)

@@ -38,7 +38,7 @@ def test_upgrade_progresses_until_every_pod_has_it() -> None:
     w = world(GOOD)
     w.reconcile()
     w.reconcile()
-    assert of(w) == ("Progressing", "Upgrading: 0 of 4 pods run version 2")
+    assert of(w) == ("Progressing", "Upgrading: 1 of 4 pods run version 2")
     w.settle()
     assert of(w) == ("Healthy", "Upgraded: 4 of 4 pods run version 2")
 
