@@ -46,23 +46,22 @@ func search(pids []int, deadline time.Time) (found []PIDFile) {
 			found = append(found, f)
 		}
 	}
-	folders, files := candidates(pids[0])
+	kept := listings{}
+	defer lastListings.Store(&kept)
+	folders, files := candidates(pids[0], kept)
 	for _, name := range files {
 		check(name)
 	}
 	for i := 0; i < len(folders) && i < maxFolders && time.Now().Before(deadline); i++ {
-		names, _ := kernelfile.Names(folders[i])
-		for _, name := range names {
-			if hasPIDFileName(name) {
-				check(path.Join(folders[i], name))
-			}
+		for _, name := range kept.of(folders[i], time.Now()).pidFiles {
+			check(path.Join(folders[i], name))
 		}
 	}
 	return found
 }
 
 // candidates returns the folders to search, and the files that the process' command line names.
-func candidates(pid int) (folders, files []string) {
+func candidates(pid int, kept listings) (folders, files []string) {
 	proc := fmt.Sprintf("/proc/%d/", pid)
 	cwd, _ := os.Readlink(proc + "cwd")
 	add := func(folder string, withSubfolders bool) {
@@ -71,10 +70,9 @@ func candidates(pid int) (folders, files []string) {
 			return
 		}
 		folders = append(folders, resolved)
-		entries, _ := os.ReadDir(resolved)
-		for _, entry := range entries {
-			if withSubfolders && entry.IsDir() && len(folders) < maxFolders {
-				folders = append(folders, path.Join(resolved, entry.Name()))
+		for _, name := range kept.of(resolved, time.Now()).subfolders {
+			if withSubfolders && len(folders) < maxFolders {
+				folders = append(folders, path.Join(resolved, name))
 			}
 		}
 	}
