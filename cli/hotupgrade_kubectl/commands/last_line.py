@@ -19,14 +19,12 @@ LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
 
 async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
     """The message stays as it is if no line can be read."""
+    if LAST_LINE in message:
+        return message
     with suppress(CannotReach, NotFound, ValueError):
         status = (await cluster.hot_upgrade(name)).status
         rejected = entry(status, status.rejected_revision)
-        if (
-            rejected
-            and LAST_LINE not in message
-            and (line := await _read(cluster, name, status, rejected))
-        ):
+        if rejected and (line := await _read(cluster, name, status, rejected)):
             start, cause, advice = message.partition(rejected.message)
             return f"{start}{cause}; {LAST_LINE}{line}{advice}"
     return message
