@@ -78,7 +78,15 @@ def uids(namespace):
 
 
 def logs(namespace):
-    """Of each init container that ran again."""
+    """Of each init container that ran again. The agent knows its result before the kubelet does."""
+
+    def are_reported(pod):
+        statuses = pod["status"].get("ephemeralContainerStatuses", [])
+        started = {each["name"] for each in statuses if "waiting" not in each["state"]}
+        names = [each["name"] for each in pod["spec"].get("ephemeralContainers", [])]
+        return all(name in started for name in names if "-init-" in name)
+
+    namespace.until("the kubelet reports them", lambda: all(map(are_reported, raw(namespace))))
     return [
         namespace.kubectl("logs", pod["metadata"]["name"], "-c", each["name"]).strip()
         for pod in raw(namespace)
