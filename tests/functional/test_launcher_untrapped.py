@@ -28,11 +28,11 @@ from tests.functional.launcher_process import (
 SERVERS = ROOT / "tests/functional/servers"
 
 
-def io_uring_server(folder: Path, port: int) -> list[str]:
+def io_uring_server(folder: Path, port: int, call: str = "listen") -> list[str]:
     server = folder / "server"
-    source = SERVERS / "c/listens_by_io_uring.c"
+    source = SERVERS / "c/uses_io_uring.c"
     subprocess.run(["cc", "-O", "-o", str(server), str(source)], check=True)
-    return [str(server), str(port)]
+    return [str(server), call, str(port)]
 
 
 def build_of_32_bits(folder: Path) -> str:
@@ -62,6 +62,18 @@ def test_server_whose_calls_cannot_be_trapped_is_not_upgraded(
         assert len(versions(f"http://127.0.0.1:{port}/")) == 1
 
 
+@pytest.mark.parametrize(("call", "served"), [("fsync", "v2"), ("accept", "v1")])
+def test_io_uring_prevents_a_stop_first_only_if_it_is_for_sockets(tmp_path, call, served):
+    port = free_port()
+    with LauncherProcess(tmp_path, io_uring_server(tmp_path, port, call)) as launcher:
+        until("it serves", lambda: launcher.states() == ["serving"])
+        answer = launcher.call(
+            "upgrade", "--stop-first", "--rollback-window", "0s", "--env", "VERSION=v2"
+        )
+        assert ("may accept through io_uring" in answer.stderr) == (call == "accept")
+        assert versions(f"http://127.0.0.1:{port}/") == {served}, answer.stderr
+
+
 def test_new_version_that_listens_through_io_uring_is_rolled_back(tmp_path: Path) -> None:
     port = free_port()
     program = io_uring_server(tmp_path, port)[0]
@@ -69,7 +81,7 @@ def test_new_version_that_listens_through_io_uring_is_rolled_back(tmp_path: Path
     command = ["sh", "-c", f"exec ${{NEW:-{go_server('v1')} 127.0.0.1:{port}}}"]
     with LauncherProcess(tmp_path, command) as launcher:
         until("it serves", lambda: launcher.states() == ["serving"])
-        new = ["--env", f"NEW={program} {port}", "--env", "VERSION=v2"]
+        new = ["--env", f"NEW={program} listen {port}", "--env", "VERSION=v2"]
         answer = launcher.call("upgrade", *new, "--ready-timeout", "3s")
         assert "NotHotCapable" in answer.stderr
         assert f"the new process listens on 127.0.0.1:{port} by calls" in answer.stderr

@@ -3,6 +3,7 @@ package imagediff
 import (
 	"cmp"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ const maxLinks = 40 // path_resolution(7)
 type part struct {
 	path, real, replaces string
 	folder               bool
+	byName               bool // a script or a supervisor finds it through PATH
 }
 
 // sharedFolders contain more than one program.
@@ -35,6 +37,9 @@ var systemFolders = []string{
 
 // appVariables point to the app's code. Other variables may name a folder that programs also find without them.
 var appVariables = []string{"APP*", "BUNDLE_GEMFILE", "CLASSPATH", "NODE_PATH", "PYTHONPATH", "RUBYLIB", "VIRTUAL_ENV"}
+
+// supervisorFiles say what supervisord, s6 and runit start. They are relative to the image's root.
+var supervisorFiles = []string{"etc/supervisor*", "etc/supervisor*/*", "etc/supervisor/conf.d/*", "etc/*/*/run"}
 
 // choose returns the first part that contains all differences. If there is none, the error names a difference outside
 // the part that contains most of them.
@@ -89,16 +94,17 @@ func (c comparison) parts() ([]part, error) {
 		if p.folder && app.OnlyFile {
 			return nil, fmt.Errorf("cannot replace the folder %s in mode Signal", p.path)
 		}
+		p.byName = !app.OnlyFile && c.isStartedByName(p)
 		return []part{p}, nil
 	case app.OnlyFile:
 		return c.files(), nil
 	}
-	return append(c.folders(), c.files()...), nil
+	return slices.Concat(c.folders(), c.files(), c.startedByName()), nil
 }
 
 func (c comparison) partAt(path, replaces string) part {
 	real := c.resolve(path)
-	return part{path, real, replaces, c.isFolder(real)}
+	return part{path: path, real: real, replaces: replaces, folder: c.isFolder(real)}
 }
 
 // folders returns the candidate folders for the working directory and for the paths in the command and the variables.
@@ -161,9 +167,46 @@ func (c comparison) files() []part {
 		if at == 0 {
 			p.replaces = ""
 		}
-		found = append(found, p)
+		if c.isNamed(p) { // the value in --ping=true is not /bin/true
+			found = append(found, p)
+		}
 	}
 	return found
+}
+
+// startedByName returns the only file that differs, if it is a program that an entrypoint script or a supervisor starts.
+func (c comparison) startedByName() []part {
+	if len(c.differing) != 1 {
+		return nil
+	}
+	name := filepath.Base(c.differing[0].path)
+	p := c.partAt(c.locate(name), name)
+	if p.byName = c.isStartedByName(p); !p.byName {
+		return nil
+	}
+	return []part{p}
+}
+
+// isStartedByName reports whether the part is a compiled program in PATH, whose name is in the command, in a file that the
+// command names, or in a supervisor's configuration. The launcher later checks that the new file runs.
+func (c comparison) isStartedByName(p part) bool {
+	inPath := slices.Contains(filepath.SplitList(c.variables["PATH"]), filepath.Dir(p.path))
+	if !inPath || c.locate(p.replaces) != p.path || filepath.Base(p.path) != p.replaces || !c.startsWith(p.real, elfMagic) {
+		return false
+	}
+	var texts []string
+	for _, word := range c.words() {
+		texts = append(texts, c.locate(word))
+	}
+	for _, pattern := range supervisorFiles {
+		found, _ := fs.Glob(os.DirFS(c.Root+"/"), pattern)
+		texts = append(texts, found...)
+	}
+	hasName := func(content []byte) bool {
+		return isText(content) && slices.Contains(pathtext.Words(string(content)), p.replaces)
+	}
+	return slices.Contains(c.words(), p.replaces) ||
+		slices.ContainsFunc(texts, func(path string) bool { return c.withContent(c.resolve(path), hasName) })
 }
 
 // standsAlone reports whether the file works in another folder: it is a compiled program, or a script without others of its

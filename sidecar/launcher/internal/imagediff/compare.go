@@ -116,7 +116,7 @@ func (c comparison) isNamed(p part) bool {
 			slices.ContainsFunc(c.app.Command, names)
 	}
 	isPath := filepath.IsAbs(p.replaces)
-	return p.replaces == "" || slices.Contains(c.app.Command, p.replaces) || isPath && slices.ContainsFunc(c.app.Command, names)
+	return p.replaces == "" || p.byName || slices.Contains(c.app.Command, p.replaces) || isPath && slices.ContainsFunc(c.app.Command, names)
 }
 
 // checkSpace checks that the writable copies of a folder stay below half of the container's limit. The kubelet evicts a

@@ -99,6 +99,24 @@ func with(layers ...files) files {
 	return all
 }
 
+func TestProgramBehindAScriptOrSupervisorIsFound(t *testing.T) {
+	const program, found = "/usr/local/bin/cache", "/usr/local/bin/cache for cache"
+	of := func(command, file, text, want string) release {
+		both := files{program: elf + "1", "/usr/bin/true": elf, "/usr/bin/supervisord": "#!/usr/bin/python3\n", file: text}
+		return release{command: command, workDir: "/", both: both, changed: files{program: elf}, want: want}
+	}
+	fixed := of("/start", "/start", "exec cache", found)
+	fixed.app = protocol.AppContainer{Path: program, Replaces: "cache"}
+	run(t, map[string]release{
+		"a script":          of("/start|--ping=true", "/start", "#!/bin/sh\nset -- cache \"$@\"\nexec \"$@\"\n", found),
+		"in a later pod":    fixed,
+		"a shell's text":    of("sh|-c|exec cache -v", "/unused", "1", found),
+		"supervisord":       of("supervisord", "/etc/supervisor/conf.d/a.conf", "command=cache -v", found),
+		"also by its path":  of("/start", "/start", "cache -t\nexec "+program, "/start contains the path"),
+		"nothing starts it": of("/start|--ping=true", "/start", "exec other", "name no file or folder"),
+	})
+}
+
 func TestTheFileOrFolderWithTheDifferencesIsFound(t *testing.T) {
 	run(t, map[string]release{
 		"Python":  {command: "python3|-m|uvicorn|main:app", both: python, changed: code, want: "/app for /app"},

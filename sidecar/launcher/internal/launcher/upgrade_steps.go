@@ -87,6 +87,13 @@ func (l *Launcher) CheckReadyLocked(g *process.Generation) {
 func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
 	l.mu.Lock()
 	u := l.upgrades.withID(c.Upgrade)
+	if u != nil && c.Command == "weight" && u.State == protocol.UpgradeListening && !u.New.Remote {
+		if err := u.New.Spec.CheckRuns(u.New.Executable.Env, u.New.PIDs); err != nil {
+			l.RollBackLocked(u.New, protocol.RollbackNotHotCapable, err.Error())
+			l.mu.Unlock()
+			return protocol.Refusal(protocol.CodeUnsupported, "cannot upgrade hot: %s", err.Error())
+		}
+	}
 	if u != nil && u.first != nil {
 		l.mu.Unlock()
 		return l.changeStopFirst(u, c)

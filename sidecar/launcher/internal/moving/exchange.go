@@ -97,7 +97,7 @@ func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error)
 		if fds := table.Sockets[s.inode]; len(fds) == 1 {
 			registered, all := sets.Registrations(fds[0], s.inode)
 			// An operation of an io_uring would continue on the old socket. A server that polls the socket uses none.
-			if all && (!table.HasRing || len(registered) > 0) {
+			if all && (len(table.Rings) == 0 || len(registered) > 0) {
 				sockets = append(sockets, held{s, fds[0], registered})
 			}
 		}

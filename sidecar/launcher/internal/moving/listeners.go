@@ -170,7 +170,8 @@ func readListeners(pid int, inodes []uint64) (found []held, err error) {
 		}
 	}
 	// An operation of an io_uring would continue on the old socket. A server that polls its listeners uses none.
-	if table.HasRing && !slices.ContainsFunc(found, func(s held) bool { return len(s.registered) > 0 }) {
+	polls := slices.ContainsFunc(found, func(s held) bool { return len(s.registered) > 0 })
+	if !polls && slices.ContainsFunc(table.Rings, func(ring int) bool { return procfs.RingMayUseSockets(pid, ring) }) {
 		return nil, errors.New("it may accept through io_uring")
 	}
 	return found, nil

@@ -188,6 +188,17 @@ func socketsIn(tid int, fn func(at Descriptor, inode uint64)) (has bool, err err
 	return has, err
 }
 
+// Runs reports whether the file is the program of the process.
+func Runs(pid int, file string) bool {
+	var running os.FileInfo
+	_ = asOwner(uint32(pid), func() (err error) {
+		running, err = os.Stat(fmt.Sprintf("/proc/%d/exe", pid))
+		return err
+	})
+	wanted, err := os.Stat(file)
+	return err == nil && os.SameFile(running, wanted)
+}
+
 // registeredSockets returns the sockets that are registered with an io_uring. They may have no descriptor; see
 // IORING_REGISTER_FILES in io_uring_register(2).
 func registeredSockets(tid, ring int) (inodes []uint64) {

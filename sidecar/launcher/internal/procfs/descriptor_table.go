@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"hotupgrade.io/launcher/internal/kernelfile"
 )
@@ -13,7 +14,7 @@ import (
 type DescriptorTable struct {
 	Sockets map[uint64][]int // by inode
 	Epolls  []int
-	HasRing bool // it has an io_uring
+	Rings   []int // of io_uring
 }
 
 // DescriptorsOf reads the descriptors of a process.
@@ -88,7 +89,7 @@ func readDescriptors(pid int, known map[int]uint64) (t DescriptorTable, err erro
 			case "anon_inode:[eventpoll]":
 				t.Epolls = append(t.Epolls, fd)
 			case "anon_inode:[io_uring]":
-				t.HasRing = true
+				t.Rings = append(t.Rings, fd)
 			default:
 				if inode, err := parseSocketLink(target); err == nil {
 					t.Sockets[inode] = append(t.Sockets[inode], fd)
@@ -98,6 +99,31 @@ func readDescriptors(pid int, known map[int]uint64) (t DescriptorTable, err erro
 	})
 	return t, err
 }
+
+// The kernel leaves its lists out of the fdinfo of an io_uring while that is in use.
+const ringReads, ringPause = 20, time.Millisecond
+
+// RingMayUseSockets reports whether an io_uring has a registered socket, or an operation that waits until a descriptor is ready.
+// Operations on regular files never wait in that list (io_uring/fdinfo.c). It is also true if the kernel does not tell.
+func RingMayUseSockets(pid, ring int) bool {
+	for range ringReads {
+		var info []byte
+		_ = asOwner(uint32(pid), func() (err error) {
+			info, err = kernelfile.Read(infoPath(pid, ring))
+			return err
+		})
+		if files, polls, found := bytes.Cut(info, []byte("PollList:")); found {
+			return bytes.Contains(polls, []byte("op=")) || slices.ContainsFunc(socketNames, func(name string) bool {
+				return bytes.Contains(files, []byte(": "+name))
+			})
+		}
+		time.Sleep(ringPause)
+	}
+	return true
+}
+
+// socketNames begin the name of a registered socket. Older kernels give its protocol.
+var socketNames = []string{"socket:[", "TCP", "MPTCP", "UDP", "UNIX"}
 
 // EpollSets has the entries of epoll sets.
 type EpollSets []epollEntry

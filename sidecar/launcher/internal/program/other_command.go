@@ -23,8 +23,12 @@ func OtherCommand(version protocol.Serving, words []string) spawn.Image {
 		return text
 	}
 	image := spawn.Image{Env: version.Env}
+	isInPath := spawn.LookPath(version.Replaces, image.Environ()) == version.By // then `pgrep NAME` keeps its name
 	for _, word := range words {
-		image.Argv = append(image.Argv, moved(word))
+		if !isInPath {
+			word = moved(word)
+		}
+		image.Argv = append(image.Argv, word)
 	}
 	if folder, err := os.Getwd(); err == nil && (moved(folder) != folder || environ.Get(image.Env, "PWD") != "") {
 		image.Dir = moved(folder)

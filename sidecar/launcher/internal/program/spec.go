@@ -61,8 +61,11 @@ func resolveFile(argv []string, p *protocol.Program, env []string) (spawn.Image,
 	if err != nil {
 		return spawn.Image{}, err
 	}
-	image, err := replaceWord(argv, *p)
-	if err != nil {
+	var image spawn.Image
+	if all := environ.ForApp(os.Environ(), env); isStartedByName(argv, *p, all) {
+		image = spawn.Image{Argv: argv, Env: []string{environ.Artifact + "=" + p.File}}
+		env = environ.Override(env, []string{"PATH=" + searchPrefix(*p) + environ.Get(all, "PATH")})
+	} else if image, err = replaceWord(argv, *p); err != nil {
 		_ = file.Close()
 		return spawn.Image{}, err
 	}
