@@ -29,6 +29,7 @@ SECTIONS = {
     STOPPING: "If the app stops first",
     frozenset({Way.STOP_FIRST}): "If the app stops first, with scope Path",
     frozenset({Way.TWIN, Way.KEEPER}): "With scope Image",
+    HOT - {Way.KEEPER}: "Unless the app stops first with scope Image",
 }
 ONLY_WARNS: Cures = {}
 WHOLE = "Use [scope Image](base-images.md)."
@@ -72,8 +73,9 @@ CURES: dict[Find, Cures] = {
         "Scope Path: `USER`, `WORKDIR` or `HOME` differs, or an `ENV` was added or removed.": WHOLE,
         "Scope Path: code, a script or a link [names the app's folder](rules.md#paths-in-the-code) "
         "by its absolute path.": "Use a relative path, or scope Image.",
-        "Scope Path: an entrypoint script or a supervisor hides the program, the command starts a "
-        "script in a volume, or the app may use a file that it cannot read.": WHOLE,
+        "Scope Path: [an entrypoint script](rules.md#entrypoint-scripts) does not find the program "
+        "through `PATH`, the command starts a script in a volume, or the app may use a file that "
+        "it cannot read.": WHOLE,
         "The image has another [command or stop signal](rules.md#command-and-stop-signal).": ONCE,
         "The HotUpgrade has `artifact.requires: Restart`.": "Remove that field.",
     },
@@ -112,8 +114,18 @@ CURES: dict[Find, Cures] = {
     workload.stop_signal: {"The image's stop signal is unknown.": "Set `handoff.stopSignal`."},
     workload.ports: {"The app has an SCTP port.": "There is none."},
     lifecycle.probes: {
-        "A probe cannot tell the new process from the old one, such as `cat /tmp/ready` or "
-        "`pgrep`.": "Set [`spec.health`](rules.md#probes)."
+        "A probe cannot tell the new process from the old one, such as one that reads a file "
+        "in an `emptyDir`.": "Set [`spec.health`](rules.md#probes)."
+    },
+    lifecycle.probes_of_processes: {
+        "A probe looks at processes, such as `pgrep`, and two would run.": (
+            "Set `overlap: Never`, or [`spec.health`](rules.md#probes)."
+        )
+    },
+    lifecycle.probes_of_files: {
+        "A probe looks at a file of the container, such as `cat /tmp/ready`.": (
+            "Set `overlap: Never` and scope Image, or [`spec.health`](rules.md#probes)."
+        )
     },
     lifecycle.termination: {
         "A `preStop` hook does more than sleep.": "Set `overlap: Never`. If the old process can do "

@@ -1,16 +1,26 @@
 """The annotation hotupgrade.io/injected, which the webhook writes on a pod."""
 
+from enum import StrEnum
 from typing import Any
 
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.wire import Wire
 
 
+class SharedState(StrEnum):
+    """What the command of a probe looks at, and the old version may have there too."""
+
+    PROCESSES = "processes"
+    FILES = "files"  # of the container
+    POD_FILES = "podFiles"  # in a volume that ends with the pod
+
+
 class InjectionRecord(Wire, frozen=True, kw_only=True):
     """refused: why launcher and agent are not in the pod; empty if they are. lacks: the field of
     the HotUpgrade's spec that would allow the injection, `container` or `command`; empty if none
     would. health, liveness, startup: why the pod's readiness, liveness or startup probe cannot
-    check a new process; empty if it can.
+    check a new process; empty if it can. shared_state: by the field of each probe that can do so
+    only because the pod stops first.
 
     command, handoff: those of the spec that the container started with; empty if the pod is older
     than its HotUpgrade. handoff is also None if an older release injected the pod.
@@ -47,6 +57,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     health: str = ""
     liveness: str = ""
     startup: str = ""
+    shared_state: dict[str, SharedState] = {}
     pod_resources: dict[str, Any] | None = None
     pull_secrets: list[str] = []
     secrets: list[str] = []

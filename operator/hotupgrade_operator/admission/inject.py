@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.artifact import is_whole_image
-from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.injection_record import InjectionRecord, SharedState
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission import (
     container_resources,
@@ -55,6 +55,7 @@ from hotupgrade_operator.kube.init_containers import memory_needs
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.kube.object_references import watched_kinds
 from hotupgrade_operator.kube.pod import RESTORE_HELPER
+from hotupgrade_operator.kube.probe_command import ended_by
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_settings import restart_digest
 from hotupgrade_operator.model.image_source import follows_workload
@@ -117,9 +118,10 @@ def inject(pod: Object, injection: Injection) -> Object:
         raise Suspended(injection.suspended, app, restart)
     command = chosen_command(app, injection) or command_of_image(app, injection, restart)
     containers = [*before["containers"], *(before.get("initContainers") or [])]
-    ready = default_probes.readiness(app, containers)
-    alive = default_probes.liveness(app, containers)
-    startup, startup_note = default_probes.startup(app, containers)
+    trusted = _trusted_probes(app, before, injection)
+    ready = default_probes.readiness(app, containers, trusted)
+    alive = default_probes.liveness(app, containers, trusted)
+    startup, startup_note = default_probes.startup(app, containers, trusted)
     health = HealthDefault(health=ready.health, liveness=alive.health, startup=startup)
     try:
         allocation = container_resources.allocate(
@@ -166,6 +168,7 @@ def inject(pod: Object, injection: Injection) -> Object:
         health=ready.note,
         liveness=alive.note,
         startup=startup_note,
+        shared_state=trusted,
         pod_resources=before["resources"] if raised else None,
         pull_secrets=secrets,
         secrets=list(mounted.values()),
@@ -179,6 +182,12 @@ def inject(pod: Object, injection: Injection) -> Object:
     after = with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
     support = injection.twin_support
     return _completed(after, support, is_whole_image(injection.spec.artifact), injection.stop_first)
+
+
+def _trusted_probes(app: Object, pod: Object, injection: Injection) -> dict[str, SharedState]:
+    is_whole = is_whole_image(injection.spec.artifact)
+    gone = ended_by(stop=injection.stop_first, new_container=is_whole)
+    return {k: state for k, state in default_probes.shared_state(app, pod).items() if state in gone}
 
 
 def _completed(

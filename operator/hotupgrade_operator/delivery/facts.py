@@ -123,6 +123,7 @@ class Facts:
             spec=msgspec.structs.replace(own.spec, template=template),
             objects=found.objects,
             unusable_probes=found.unusable_probes,
+            shared_state=found.shared_state,
             is_unreadable=found.is_unreadable,
         )
         spec = msgspec.structs.replace(self.spec, container=self.app.name)

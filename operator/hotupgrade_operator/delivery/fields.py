@@ -29,7 +29,6 @@ class Checked:
 
 Verdict = Honoured | NoConcern | Checked
 
-SCRATCH_VOLUMES = ("emptyDir", "ephemeral", "gitRepo")  # they end with the pod
 NETWORK_VOLUMES = ("nfs", "cephfs", "glusterfs", "azureFile", "quobyte")  # many nodes write them
 
 _PARTS = NoConcern("its fields have rows of their own")

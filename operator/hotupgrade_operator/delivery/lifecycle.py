@@ -4,13 +4,15 @@ spec.health stands in for each probe that cannot. What a command connects to sho
 runs; then the agent reports a failed hand-over.
 """
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from hotupgrade_api.health import LATER_KINDS
+from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.kube.default_probes import unusable
 from hotupgrade_operator.kube.pod_template import POD_SPEC, Container, Probe
+from hotupgrade_operator.kube.probe_command import ended_by
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.model.delivery import Finding
 from hotupgrade_operator.model.observation import PodObservation
@@ -18,6 +20,7 @@ from hotupgrade_operator.model.wanted import AssessedPod
 
 CANNOT_ASK = "cannot ask the new process"
 SET_HEALTH = "set spec.health with httpGet, grpc or exec to stand in for it"
+STOP_FIRST = "let the app stop first"
 SET_IGNORE = "set spec.handoff.podTermination to Ignore if the old process can do without it"
 SAME_SOCKETS = f"{CANNOT_ASK}: in mode Signal, both accept from the same sockets"
 
@@ -26,15 +29,29 @@ def probes(facts: Facts) -> Iterator[Finding]:
     app, health, by_signal = facts.app, facts.spec.health, facts.spec.handoff.signal is not None
     if by_signal and health.exec is not None:
         yield Finding("spec.health.exec", SAME_SOCKETS, "use httpGet")
-    if health.stands_in:
-        return
-    notes = facts.workload.unusable_probes.get(app.name, {})
+    yield from _unusable(facts, (None, SharedState.POD_FILES), SET_HEALTH)
+    for name, probe in _probes_of(app) if by_signal and not health.stands_in else ():
+        if probe.exec is not None:
+            yield Finding(f"{app.path}.{name}.exec", SAME_SOCKETS, SET_HEALTH)
+
+
+def probes_of_processes(facts: Facts) -> Iterator[Finding]:
+    return _unusable(facts, (SharedState.PROCESSES,), f"{SET_HEALTH}, or {STOP_FIRST}")
+
+
+def probes_of_files(facts: Facts) -> Iterator[Finding]:
+    return _unusable(facts, (SharedState.FILES,), f"{SET_HEALTH}, or {STOP_FIRST} with scope Image")
+
+
+def _unusable(
+    facts: Facts, states: Collection[SharedState | None], remedy: str
+) -> Iterator[Finding]:
+    app, workload = facts.app, facts.workload
+    notes = {} if facts.spec.health.stands_in else workload.unusable_probes.get(app.name, {})
     for name, probe in _probes_of(app):
-        field = f"{app.path}.{name}{'' if probe.exec is None else '.exec'}"
-        if name in notes:
-            yield Finding(field, f"{CANNOT_ASK}: {notes[name]}", SET_HEALTH)
-        elif probe.exec is not None and by_signal:
-            yield Finding(field, SAME_SOCKETS, SET_HEALTH)
+        if name in notes and workload.shared_state.get(app.name, {}).get(name) in states:
+            field = f"{app.path}.{name}{'' if probe.exec is None else '.exec'}"
+            yield Finding(field, f"{CANNOT_ASK}: {notes[name]}", remedy)
 
 
 def exec_probes(facts: Facts) -> Iterator[Finding]:
@@ -69,6 +86,12 @@ def unhonoured_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
     if field := _unknown_to_agent(spec, pod, notes):
         return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
+    gone = ended_by(stop=pod.stops_first, new_container=by_kubelet)
+    notes |= {
+        name: f"it would see the {state} of the old one"
+        for name, state in pod.record.shared_state.items()
+        if state not in gone
+    }
     if not notes or spec.health.stands_in:
         return ""
     name, note = next(iter(notes.items()))

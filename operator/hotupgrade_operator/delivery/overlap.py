@@ -7,8 +7,14 @@ from collections.abc import Iterator
 
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.fields import NETWORK_VOLUMES, SCRATCH_VOLUMES
-from hotupgrade_operator.kube.pod_template import READ_ONLY_VOLUMES, Container, Mount, VolumeSource
+from hotupgrade_operator.delivery.fields import NETWORK_VOLUMES
+from hotupgrade_operator.kube.pod_template import (
+    READ_ONLY_VOLUMES,
+    SCRATCH_VOLUMES,
+    Container,
+    Mount,
+    VolumeSource,
+)
 from hotupgrade_operator.model.delivery import Finding, Way
 
 ALLOW = "set spec.handoff.overlap to Allow if two processes may run at a time"

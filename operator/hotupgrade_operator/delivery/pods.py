@@ -141,8 +141,8 @@ def _why_no_image_change(pod: PodObservation, ref: str) -> str:
     if pod.twin.became_unready:
         name = pod.twin.of(pod.twin.changes.role).name
         return (
-            f"its kubelet reported it unready while the image of container {name} changed, so "
-            "scope Image does not work in this cluster"
+            f"its kubelet reported it unready while the image of container {name} changed. "
+            "Unless a container was killed then, scope Image does not work in this cluster"
         )
     if pod.twin.app.status.image_id and not pod.twin.first_digest:
         return f"its node reports no digest of {pod.first_image}, which a rollback would need"

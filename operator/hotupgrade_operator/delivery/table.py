@@ -100,6 +100,8 @@ CHECKS = (
     Check(workload.stop_signal, PreflightCheck.STOP_SIGNAL),
     Check(workload.ports, PreflightCheck.PORTS),
     Check(lifecycle.probes, PreflightCheck.PROBES),
+    Check(lifecycle.probes_of_processes, PreflightCheck.PROBES, excludes=OVERLAPPING),
+    Check(lifecycle.probes_of_files, PreflightCheck.PROBES, excludes=HOT - {Way.KEEPER}),
     Check(lifecycle.exec_probes, PreflightCheck.PROBES, excludes=OVERLAPPING),
     Check(lifecycle.termination, PreflightCheck.PRE_STOP_HOOKS, excludes=OVERLAPPING),
     Check(lifecycle.hook, PreflightCheck.PRE_STOP_HOOKS, excludes=frozenset({Way.STOP_FIRST})),

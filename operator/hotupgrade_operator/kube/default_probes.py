@@ -2,31 +2,28 @@
 container."""
 
 import re
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 from typing import cast
 
 import msgspec
 
 from hotupgrade_api.health import KINDS, Exec, Grpc, Startup
+from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import Health, HttpGet, TcpSocket
 from hotupgrade_api.scalars import Scheme
+from hotupgrade_operator.kube import probe_command
 from hotupgrade_operator.kube.env_expansion import Environment
+from hotupgrade_operator.kube.pod_template import SCRATCH_VOLUMES
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.service_mesh import original_probe
 
+FIELDS = ("readinessProbe", "livenessProbe", "startupProbe")
 NO_PROBE = "the container has no readiness probe"  # every release begins its note with this
 PORTS_INSTEAD = "instead, each port must accept a connection. Set spec.health of the HotUpgrade"
 # The fields that choose a protocol, and the only value that the agent speaks.
 PROTOCOLS = {"mode": "Plaintext", "protocol": "HTTP1"}
-# Commands that look at files or processes, which both versions share. This finds the usual ones
-# early, also beside a client in a shell's text. The launcher finds each that connects to nothing.
-SHARED_STATE = re.compile(
-    r"(?:^|[;&\n]|\|\||sh -[a-z]{0,4}c |\bif )[ !]{0,40}(?:(?:/usr)?/bin/)?(?:busybox )?"
-    r"((?:cat|ls|stat)(?= /(?!dev/tcp)[^|;&\n]{0,200}(?:$|[;&\n]|\|\|))"
-    r"|pgrep|pidof|ps|kill|(?:test|\[\[?) -[efs])(?= |$)"
-)
 # The kubelet parses a probe's path as a URL, and replaces its scheme and host.
 SCHEME_AND_HOST = re.compile(r"^(?:[a-z][a-z0-9+.-]*://|//(?!/))[^/?#]*", re.IGNORECASE)
 MAX_SECONDS = 60
@@ -44,8 +41,8 @@ class DarkProbe:
 
 def unusable(ready: str, alive: str, started: str) -> dict[str, str]:
     """From the notes of a container's probes: those that it has and the agent cannot send."""
-    notes = {"readinessProbe": ready, "livenessProbe": alive, "startupProbe": started}
-    return {name: note for name, note in notes.items() if note and not note.startswith(NO_PROBE)}
+    notes = zip(FIELDS, (ready, alive, started), strict=True)
+    return {name: note for name, note in notes if note and not note.startswith(NO_PROBE)}
 
 
 def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
@@ -58,18 +55,39 @@ def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
     }
 
 
-def readiness(container: Object, of_pod: Sequence[Object] = ()) -> DarkProbe:
-    """of_pod: all containers. Without a probe, the agent only connects to each port."""
+def shared_state(container: Object, pod_spec: Object) -> dict[str, SharedState]:
+    """By the field of each probe that looks at files or processes."""
+    volumes = pod_spec.get("volumes") or []
+    of_pod = {v.get("name") for v in volumes if not v.keys().isdisjoint((*SCRATCH_VOLUMES, "csi"))}
+    folders = [m["mountPath"] for m in container.get("volumeMounts") or [] if m["name"] in of_pod]
+    return {
+        field: state
+        for field in FIELDS
+        if (
+            state := probe_command.shared_state(
+                _words(container.get(field) or {}, container), folders
+            )
+        )
+    }
+
+
+def readiness(
+    container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
+) -> DarkProbe:
+    """of_pod: all containers. trusted: the fields of the probes that may look at files or
+    processes. Without a probe, the agent only connects to each port."""
     probe = container.get("readinessProbe")
     if not probe:
         return DarkProbe(note=f"{NO_PROBE}: {PORTS_INSTEAD}")
-    found = _own_probe("readiness", probe, container, of_pod)
+    found = _own_probe("readiness", probe, container, of_pod, trusted)
     if not isinstance(found, Health):
         return DarkProbe(note=found)
     return DarkProbe(found)
 
 
-def startup(container: Object, of_pod: Sequence[Object] = ()) -> tuple[Startup, str]:
+def startup(
+    container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
+) -> tuple[Startup, str]:
     """Also returns why the agent cannot send the startup probe; its times apply anyway.
 
     The kubelet counts each initialDelaySeconds from the start of the container, so they do not add
@@ -87,18 +105,23 @@ def startup(container: Object, of_pod: Sequence[Object] = ()) -> tuple[Startup, 
         return times, ""
     tries = (probe.get("failureThreshold") or 3) * (probe.get("periodSeconds") or 10)
     times = msgspec.structs.replace(times, limit_seconds=max(delay, own_delay + tries))
-    found = _own_probe("startup", probe, container, of_pod)
+    found = _own_probe("startup", probe, container, of_pod, trusted)
     if not isinstance(found, Health):
         return times, found
     return msgspec.structs.replace(times, probe=found), ""
 
 
 def _own_probe(
-    name: str, probe: Object, container: Object, of_pod: Sequence[Object]
+    name: str, probe: Object, container: Object, of_pod: Sequence[Object], trusted: Collection[str]
 ) -> Health | str:
     """As _dark_probe, but not for the port of another container."""
     if (original := original_probe(probe, of_pod)) is None:
         return f"the {name} probe calls istio-proxy, which has no record of the original"
+    look = probe_command.first_look(_words(original, container))
+    if look and f"{name}Probe" not in trusted:
+        return (
+            f"the {name} probe runs `{look}`, which sees the files and processes of both versions"
+        )
     found = _dark_probe(name, original, container)
     port = found.port if isinstance(found, Health) else None
     if port is not None and not _declares(container, port):
@@ -112,13 +135,15 @@ def _declares(container: Object, port: int) -> bool:
     return any(each.get("containerPort") == port for each in container.get("ports") or [])
 
 
-def liveness(container: Object, of_pod: Sequence[Object] = ()) -> DarkProbe:
+def liveness(
+    container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
+) -> DarkProbe:
     """Fast enough to fail before the kubelet restarts the container, with the old process and its
     connections."""
     probe = container.get("livenessProbe")
     if not probe:
         return DarkProbe()
-    found = _own_probe("liveness", probe, container, of_pod)
+    found = _own_probe("liveness", probe, container, of_pod, trusted)
     if not isinstance(found, Health):
         return DarkProbe(note=found)
     period, failures = probe.get("periodSeconds") or 10, probe.get("failureThreshold") or 3
@@ -150,8 +175,8 @@ def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
     kind = next((kind for kind in KINDS if probe.get(kind) is not None), "")
     if not kind:
         return f"the {name} probe is of an unknown kind"
-    action = probe[kind]
-    found = _command(action, container) if kind == "exec" else _request(kind, action, container)
+    command = Health(exec=Exec(command=_words(probe, container)))
+    found = command if kind == "exec" else _request(kind, probe[kind], container)
     if not isinstance(found, Health):
         return f"the {name} probe {found}"
     seconds = min(max(probe.get("timeoutSeconds") or 1, 1), MAX_SECONDS)
@@ -169,11 +194,10 @@ def expanded(command: list[str], container: Object) -> list[str]:
     return Environment(values).words(command) or []
 
 
-def _command(action: Object, container: Object) -> Health | str:
-    words = expanded(action.get("command") or [], container)
-    if shared := SHARED_STATE.search(" ".join(words)):
-        return f"runs `{shared[1]}`, which sees the files and processes of both versions"
-    return Health(exec=Exec(command=words))
+def _words(probe: Object, container: Object) -> list[str]:
+    """Empty unless it is of kind exec."""
+    command = (probe.get("exec") or {}).get("command")
+    return expanded(command, container) if command else []
 
 
 def _request(kind: str, action: Object, container: Object) -> Health | str:

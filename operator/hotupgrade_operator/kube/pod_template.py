@@ -13,6 +13,7 @@ from hotupgrade_operator.kube.env_expansion import Environment, Variable
 POD_SPEC = "spec.template.spec"
 CLAIM_TEMPLATE = "volumeClaimTemplate"  # as a VolumeSource.kind
 READ_ONLY_VOLUMES = ("configMap", "secret", "projected", "downwardAPI", "image")
+SCRATCH_VOLUMES = ("emptyDir", "ephemeral", "gitRepo")  # they end with the pod
 GRACE_SECONDS = 30  # the default of terminationGracePeriodSeconds
 
 

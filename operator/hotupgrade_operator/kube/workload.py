@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 import msgspec
 
+from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.upgrade_record import Author
 from hotupgrade_operator.kube.hold import FREE, Hold
 from hotupgrade_operator.kube.pod_template import Container, WorkloadSpec
@@ -54,6 +55,8 @@ class Workload:
     adopted: frozenset[str] = frozenset()
     # By container and probe: why it cannot ask a new process.
     unusable_probes: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    # Of those, the ones that look at files or processes.
+    shared_state: Mapping[str, Mapping[str, SharedState]] = field(default_factory=dict)
     fields: frozenset[str] = frozenset()  # see field_names.py
     # The access modes of the claims that the app writes to. None: they were not looked up.
     claims: Mapping[str, tuple[str, ...]] | None = None

@@ -100,6 +100,9 @@ def read_spec(spec: Object) -> Workload:
             spec=typed,
             objects={each["name"]: object_names(each, pod) for each in containers},
             unusable_probes=default_probes.unusable_by_container(pod),
+            shared_state={
+                c["name"]: default_probes.shared_state(c, pod) for c in pod["containers"]
+            },
             settings_digest=settings_digest({"metadata": {}, **spec["template"]}),
         )
     except (msgspec.ValidationError, *WRONG_TYPE):

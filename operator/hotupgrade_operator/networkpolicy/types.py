@@ -7,9 +7,11 @@ from enum import StrEnum
 import msgspec
 
 from hotupgrade_operator.kube.labels import LabelSelector
+from hotupgrade_operator.kube.resource import Resource
 
 API_VERSION = "networking.k8s.io/v1"
 KIND = "NetworkPolicy"
+POLICIES = Resource("networking.k8s.io", "v1", "networkpolicies")
 
 
 class Direction(StrEnum):

@@ -54,7 +54,7 @@ def ready_condition(
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
         return waits or true(
             _complete_reason(plan),
-            progress + _brought(wanted, plan) + _gap(after) + _missed(wanted),
+            progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted),
         )
     is_paused = plan.goal is Goal.WAIT or step_waits(wanted, after)
     takes_steps = plan.replacement is Replacement.IN_STEPS and not (is_paused or plan.overdue)
@@ -245,9 +245,11 @@ def _missed(wanted: Wanted) -> str:
     return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}"
 
 
-def _gap(after: HotUpgradeStatus) -> str:
+def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
     gap = after.gap
     seconds = f"{gap.longest_milliseconds / 1000:.1f} s"
+    if gap.longest_milliseconds > (limit := wanted.spec.handoff.max_wait_seconds) * 1000:
+        return f"; {gap.pod} did not serve for {seconds}, and refused clients after {limit} s"
     return f"; {gap.waited_clients} clients waited, for at most {seconds}" if gap.pod else ""
 
 

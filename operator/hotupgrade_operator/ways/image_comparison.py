@@ -27,8 +27,6 @@ from hotupgrade_operator.model.image_source import (
 from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.resolution import Comparison, Resolution, pulling, unavailable
 
-WHOLE_IMAGE = "spec.artifact.source.oci.scope Image brings such a release hot"
-
 
 @dataclass(frozen=True)
 class _Result:
@@ -139,11 +137,11 @@ def _results(
         comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, asked)
         # The container may be in a pod that does not need the result itself.
         chosen = next((pod for pod in able if pod.image_container(name)), None)
-        results.append(_result(comparison, chosen) if chosen else _Result(comparison))
+        results.append(_result(seen, comparison, chosen) if chosen else _Result(comparison))
     return results
 
 
-def _result(comparison: Comparison, pod: PodObservation) -> _Result:
+def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _Result:
     listed = pod.image_container(comparison.lister) or ImageContainer("")
     compared = pod.image_container(comparison.container) or ImageContainer("")
     result = _Result(comparison, compared.image)
@@ -158,7 +156,9 @@ def _result(comparison: Comparison, pod: PodObservation) -> _Result:
     if compared.problem:
         why = f"{compared.problem} (compared with {pod.first_image})"
         has_no_twin = comparison.wanted.only_file  # mode Signal
-        return replace(result, obstacle=why if has_no_twin else f"{why}; {WHOLE_IMAGE}")
+        return replace(
+            result, obstacle=why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
+        )
     if not (listed.finished_at and compared.finished_at):
         return result
     try:
@@ -166,6 +166,12 @@ def _result(comparison: Comparison, pod: PodObservation) -> _Result:
     except msgspec.DecodeError:
         # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
         return replace(result, obstacle=f"{pod.name} has too many containers to report a result")
+
+
+def _about_scope_image(seen: Observation) -> str:
+    ref = seen.spec.workload_ref
+    command = f"kubectl hotupgrade enable {ref.kind.lower()}/{ref.name} -n {seen.namespace}"
+    return f"scope Image brings such a release hot: {command} --scope Image"
 
 
 def _digest(*parts: object) -> str:

@@ -10,6 +10,7 @@ import yaml
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.health import Grpc, Health
+from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
 from hotupgrade_kubectl.lint import enabling, pods
@@ -102,6 +103,7 @@ ALLOW, NGINX = {"overlap": "Allow"}, {"mode": "Signal", "signal": {"profile": "N
 POST_START = {"lifecycle": {"postStart": {"exec": {"command": ["./prepare"]}}}}
 CONFIGURED = [{"configMapRef": {"name": "settings"}}]
 LOAD_BALANCER = [{"conditionType": "target-health.elbv2.k8s.aws/web"}]
+PGREP = {"livenessProbe": {"exec": {"command": ["pgrep", "web"]}}}
 PING = {"readinessProbe": {"exec": {"command": ["redis-cli", "ping"]}}}
 PRE_STOP = {"lifecycle": {"preStop": {"exec": {"command": ["nginx", "-s", "quit"]}}}}
 HTTP_STOP = {"lifecycle": {"preStop": {"httpGet": {"port": 80}}}}
@@ -146,6 +148,8 @@ CASES = {
     "client as probe": Case("", PING),
     "client as probe, own hand-over": Case("readinessProbe.exec", PING, handoff=NGINX),
     "file as probe": Case("startupProbe", {"startupProbe": {"exec": {"command": ["cat", "/up"]}}}),
+    "process as probe": Case("livenessProbe", PGREP),
+    "process as probe, alone": Case("", PGREP, handoff={"overlap": "Never"}, stops="overlap"),
     "other host": Case("livenessProbe", {"livenessProbe": {"tcpSocket": {"port": 1, "host": "a"}}}),
     "preStop": Case("lifecycle.preStop.exec", PRE_STOP),
     "preStop, Ignore": Case("", PRE_STOP, handoff={"podTermination": "Ignore"}),
@@ -405,3 +409,33 @@ def test_enable_points_to_backups_if_a_pod_with_a_claim_gets_containers(scope, p
     spec = msgspec.convert(written, HotUpgradeSpec)
     told = " ".join(enabling.what_goes_hot(pods.plan(spec, facts.workload, whole_images=True)))
     assert ("Goes hot" in told, "docs/backup.md" in told) == (True, points)
+
+
+@pytest.mark.parametrize(
+    ("scope", "file", "way"),
+    [
+        ("Image", "/up", Way.KEEPER),
+        ("Path", "/up", Way.ROLLING),
+        ("Image", "/data/up", Way.ROLLING),
+    ],
+)
+def test_probe_may_read_a_file_only_if_the_old_one_is_gone(scope, file, way):
+    case = volume("", {"emptyDir": {}}, kind="StatefulSet")
+    case = replace(case, app=case.app | {"readinessProbe": {"exec": {"command": ["cat", file]}}})
+    written = case.written_spec() | {"artifact": {"source": {"oci": {"scope": scope}}}}
+    found = pods.plan(
+        msgspec.convert(written, HotUpgradeSpec), case.facts().workload, whole_images=True
+    )
+    assert found.delivery.way is way
+    assert bool(found.record.shared_state) == (not found.record.health) == (way is Way.KEEPER)
+
+
+def test_pod_that_was_made_to_stop_first_rolls_if_its_probe_would_see_two_processes():
+    w = world(GOOD)
+    state = {"livenessProbe": SharedState.PROCESSES}
+    changed = msgspec.structs.replace
+    made = (changed(p, record=changed(p.record, shared_state=state)) for p in w.seen.pods)
+    w.seen = replace(w.seen, pods=tuple(made))
+    w.reconcile()
+    assert "it would see the processes of the old one" in str(w.seen.status)
+    assert not any(pod.progress for pod in w.seen.pods)

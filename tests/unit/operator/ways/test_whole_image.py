@@ -297,7 +297,7 @@ def test_a_release_that_a_copy_cannot_bring_names_scope_image():
     w.differences["app:1"] = "/usr/lib/libc.so.6 differs"
     w.set_image("app:2")
     w.settle(rounds=3)
-    assert w.seen.status.image.refused.endswith("scope Image brings such a release hot")
+    assert w.seen.status.image.refused.endswith("enable deployment/web -n shop --scope Image")
 
 
 @pytest.mark.parametrize(

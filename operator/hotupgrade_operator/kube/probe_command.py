@@ -1,0 +1,67 @@
+"""Finds the commands of probes that look at files or processes, so that the old version could make
+them pass.
+
+It finds the usual ones, also beside a client in a shell's text. Side by side, the launcher also
+finds each command that connects to nothing.
+"""
+
+import posixpath
+import re
+from collections.abc import Collection, Sequence
+
+from hotupgrade_api.injection_record import SharedState
+
+LOOKS = re.compile(
+    r"(?:^|[;&\n]|\|\||sh(?: -[a-z]{1,5}){1,4} |\bif )[ !]{0,40}(?:(?:/usr)?/bin/)?(?:busybox )?"
+    r"((?:cat|ls|stat)(?= /(?!dev/tcp)[^|;&\n]{0,200}(?:$|[;&\n]|\|\|))"
+    r"|pgrep|pidof|ps|kill|(?:test|\[\[?) -[efs])(?= |$)"
+)
+LIST_PROCESSES = ("pgrep", "pidof", "ps")
+# Images read a password from the file in NAME_FILE, if there is one.
+READS_SECRET = re.compile(
+    r'\bif \[\[? -[efs] "?\$\{?\w{1,99}_FILE(?::-)?\}?"? \]\]?;?\s{0,99}then\s{1,99}'
+    r'(?:export )?\w{1,99}="?\$\((?:cat |<)[^)\n]{1,200}\)"?;?\s{0,99}fi\b'
+)
+# The shell never reaches what follows this first line.
+REPLACES_SHELL = re.compile(r"\s*exec [a-zA-Z/][^\n|&;\\]*(?=\n)")
+PATH = re.compile(r"""(?<![\w/.:})])/[^\s"';&|()<>]*""")
+LITERAL_PATH = re.compile(r""" ["']?/[\w./-]*(?:[\s"';&|]|$)""")
+
+
+def first_look(words: Sequence[str]) -> str:
+    """Such as `pgrep`; empty if the command looks at neither files nor processes."""
+    found = LOOKS.search(_deciding_text(words))
+    return found[1] if found else ""
+
+
+def shared_state(words: Sequence[str], pod_folders: Collection[str]) -> SharedState | None:
+    """pod_folders: the mounts of the volumes that end with the pod. A persistent volume does not
+    count, because a new pod would find the same files there."""
+    text = _deciding_text(words)
+    if not (looks := [*LOOKS.finditer(text)]):
+        return None
+    paths = [_real(each) for each in PATH.findall(text)]
+    folders = [_real(each) for each in (*pod_folders, "/dev/shm")]  # noqa: S108
+    if any(path.startswith(folder) for path in paths for folder in folders):
+        return SharedState.POD_FILES
+    of_files = [each for each in looks if each[1] not in LIST_PROCESSES]
+    if pod_folders and not all(LITERAL_PATH.match(text, each.end()) for each in of_files):
+        return SharedState.POD_FILES  # the text does not tell where the file is
+    names_file = any("bin/" not in path and path != "/dev/null/" for path in paths)
+    return SharedState.FILES if of_files or names_file else SharedState.PROCESSES
+
+
+def ended_by(*, stop: bool, new_container: bool) -> frozenset[SharedState]:
+    """What is gone when the new process starts. stop: the old one stops first."""
+    gone = (SharedState.PROCESSES, *[SharedState.FILES] * new_container)
+    return frozenset(gone if stop else ())
+
+
+def _deciding_text(words: Sequence[str]) -> str:
+    reached = (found[0] if (found := REPLACES_SHELL.match(word)) else word for word in words)
+    return READS_SECRET.sub("", " ".join(reached))
+
+
+def _real(path: str) -> str:
+    """With a slash at its end. In nearly all images, /var/run is a link to /run."""
+    return re.sub(r"^/var/run/", "/run/", posixpath.normpath(path).rstrip("/") + "/")
