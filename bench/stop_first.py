@@ -10,10 +10,11 @@ import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from threading import Event
 
+from bench.connection_pool import SQLALCHEMY, queries
 from bench.release_picture import Connection, longest_gap, median_release, picture
 from bench.report import machine
 from tests.cluster.layout import DATA_VARIABLE, Layout
@@ -32,8 +33,9 @@ REST_SECONDS, TIMEOUT_SECONDS = 2.0, 30
 RELEASES = (Release.GOOD, Release.FIRST, Release.GOOD)
 PICTURE = Path(__file__).resolve().parents[1] / "docs/images/release.svg"
 HEAD = (
-    "| way | longest gap, s: median (range) | refused | other failures | connections |\n"
-    "|---|---|---|---|---|\n"
+    "| way | longest gap, s: median (range) | refused | other failures | connections "
+    "| errors of a pool | with pre-ping |\n"
+    "|---|---|---|---|---|---|---|\n"
 )
 
 
@@ -44,6 +46,15 @@ class Way:
     change: Callable[[Shop, Release], None]
     enabled: bool = False
     drawn_as: str = ""  # its heading in the picture
+
+
+@dataclass(frozen=True)
+class Measured:
+    """releases: the new connections of each."""
+
+    releases: list[list[Connection]] = field(default_factory=list)
+    pool_errors: list[Exception] = field(default_factory=list)
+    pre_ping_errors: list[Exception] = field(default_factory=list)
 
 
 def deploy(shop: Shop, release: Release) -> None:
@@ -112,30 +123,36 @@ def connections(shop: Shop) -> Iterator[list[Connection]]:
             running.result()
 
 
-def measure(way: Way, cluster: Cluster, images: Registry) -> list[list[Connection]]:
-    """The connections of each release."""
-    releases = []
+def measure(way: Way, cluster: Cluster, images: Registry) -> Measured:
+    found = Measured()
     with open_shop(way.program, cluster, images, way.enabled) as shop:
         shop.deploy()
         for release in RELEASES:
-            with connections(shop) as results:
+            with (
+                queries(shop.address, found.pool_errors.append, pre_ping=False),
+                queries(shop.address, found.pre_ping_errors.append, pre_ping=True),
+                connections(shop) as results,
+            ):
                 way.change(shop, release)
-            releases.append(results)
-    return releases
+            found.releases.append(results)
+    return found
 
 
-def row(way: Way, releases: list[list[Connection]]) -> str:
+def row(way: Way, found: Measured) -> str:
+    releases = found.releases
     gaps, count = [longest_gap(each).seconds for each in releases], sum(map(len, releases))
     failures = [each.failure for release in releases for each in release if each.failure]
     refused = sum("Refused" in each for each in failures)
     spread = f"{statistics.median(gaps):.2f} ({min(gaps):.2f} to {max(gaps):.2f})"
-    text = f"| {way.name} | {spread} | {refused} | {len(failures) - refused} | {count} |\n"
-    print(text, *sorted(set(failures))[:3], flush=True)
+    text = f"| {way.name} | {spread} | {refused} | {len(failures) - refused} | {count} "
+    text += f"| {len(found.pool_errors)} | {len(found.pre_ping_errors)} |\n"
+    print(text, *sorted(set(failures))[:3], *found.pre_ping_errors[:2], flush=True)
     return text
 
 
 def main() -> None:
     if DATA_VARIABLE not in os.environ:
+        SQLALCHEMY.get()
         POSTGRESQL.base(Release.FIRST)
         return
     cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
@@ -147,10 +164,10 @@ def main() -> None:
     ):
         rows, drawn = "", {}
         for way in WAYS:
-            releases = measure(way, cluster, images)
-            rows += row(way, releases)
+            found = measure(way, cluster, images)
+            rows += row(way, found)
             if way.drawn_as:
-                drawn[way.drawn_as] = median_release(releases)
+                drawn[way.drawn_as] = median_release(found.releases)
     PICTURE.write_text(picture("A release of one PostgreSQL pod", dict(reversed(drawn.items()))))
     end = f"\n{machine()}; load {os.getloadavg()[1]:.1f}.\n"
     print(f"written to {write_report('stop-first', HEAD + rows + end)} and {PICTURE}")

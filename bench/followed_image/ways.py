@@ -1,4 +1,4 @@
-"""Four ways to bring a new image to the pods of a Deployment."""
+"""Ways to bring a new image to the pods of a Deployment."""
 
 import time
 from collections.abc import Callable
@@ -62,8 +62,8 @@ def deploy(namespace: Namespace, image: str) -> None:
     _until_rolled_out(namespace)
 
 
-def _prepare_rolling(namespace: Namespace, workload: Object) -> None:
-    workload["spec"]["strategy"] = {"rollingUpdate": {"maxSurge": "25%", "maxUnavailable": 0}}
+def _prepare_rolling(surge: str, namespace: Namespace, workload: Object) -> None:
+    workload["spec"]["strategy"] = {"rollingUpdate": {"maxSurge": surge, "maxUnavailable": 0}}
     (app,) = workload["spec"]["template"]["spec"]["containers"]
     app["lifecycle"] = {"preStop": {"sleep": {"seconds": PRE_STOP_SECONDS}}}
     _create(namespace, workload)
@@ -87,6 +87,13 @@ def _prepare_hot(scope: OciScope, namespace: Namespace, workload: Object) -> Non
     _create(namespace, enabling.labelled(workload, "web"))
     _until_rolled_out(namespace)
     namespace.until_condition("web", "Ready", "Upgraded")
+
+
+def _prepare_without_command(namespace: Namespace, workload: Object) -> None:
+    """As most charts: the operator must learn the command of each image."""
+    (app,) = workload["spec"]["template"]["spec"]["containers"]
+    app["args"] = [*app.pop("command")[1:], *app.get("args", ())]
+    _prepare_hot(OciScope.PATH, namespace, workload)
 
 
 def _upgrade_hot(namespace: Namespace, image: str) -> None:
@@ -143,9 +150,11 @@ def _set_gate(namespace: Namespace, pod: Pod, status: str) -> None:
 
 
 WAYS = {
-    "rolling": Way("rolling update", _prepare_rolling, _roll),
+    "rolling": Way("rolling update", partial(_prepare_rolling, "25%"), _roll),
+    "surge": Way("rolling update, maxSurge 100%", partial(_prepare_rolling, "100%"), _roll),
     "in-place": Way("image changed in place", _prepare_in_place, _change_in_place),
     "path": Way("HotUpgrade", partial(_prepare_hot, OciScope.PATH), _upgrade_hot),
+    "no-command": Way("HotUpgrade, no command", _prepare_without_command, _upgrade_hot),
     "image": Way("HotUpgrade, scope Image", partial(_prepare_hot, OciScope.IMAGE), _upgrade_hot),
 }
 ROLLING = WAYS["rolling"]
