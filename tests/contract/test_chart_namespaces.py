@@ -4,7 +4,7 @@ import subprocess
 
 import pytest
 
-from hotupgrade_kubectl.commands.served_namespace import NOT_SERVED
+from hotupgrade_kubectl.commands.chart_values import NOT_SERVED
 from tests.contract.rendered_chart import environment
 from tools.chart import NAMESPACE, objects, one, render
 

@@ -144,5 +144,5 @@ metadata:
     {{- include "hotupgrade.labels" .root | nindent 4 }}
 spec:
   policyName: {{ include "hotupgrade.operator" .root }}-{{ .policy }}
-  validationActions: [Deny, Audit]
+  validationActions: [{{ .actions | default "Deny, Audit" }}]
 {{- end }}

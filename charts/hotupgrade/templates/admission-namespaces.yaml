@@ -17,7 +17,7 @@ spec:
       resources: [hotupgrades]
       scope: Namespaced
   validations:
-  # The plugin recognizes the first words: commands/served_namespace.py.
+  # The plugin recognizes the first words: commands/chart_values.py.
   - expression: request.namespace in {{ toJson .Values.namespaces }}
     reason: Forbidden
     messageExpression: >-

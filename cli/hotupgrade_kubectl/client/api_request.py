@@ -18,6 +18,7 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 TIMEOUT_SECONDS = 30.0
 WATCH_SECONDS = 20  # less than the timeout, which then finds a dead connection
 FIELD_MANAGER = "kubectl-hotupgrade"  # the history names it
+JSON = {"Content-Type": "application/json"}
 MERGE = "application/merge-patch+json"
 STRATEGIC_MERGE = "application/strategic-merge-patch+json"
 
@@ -69,14 +70,20 @@ async def watch(
                     yield line
 
 
-async def create(
-    api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any], *, dry_run: bool = False
-) -> bytes:
+async def create(api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]) -> bytes:
     """The response's body. Raises as get does."""
-    headers, query = {"Content-Type": "application/json"}, [("dryRun", "All")] if dry_run else []
-    return await _answer(
-        api, what, ("POST", path), header_params=headers, query_params=query, body=whole
-    )
+    return await _answer(api, what, ("POST", path), header_params={**JSON}, body=whole)
+
+
+async def dry_run(
+    api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]
+) -> list[str]:
+    """As create, but it stores nothing. Returns the API server's warnings."""
+    more = {"header_params": {**JSON}, "query_params": [("dryRun", "All")], "body": whole}
+    with _reaching(what):
+        response = await _response(api, what, ("POST", path), **more)
+        await response.read()
+    return [*response.response.headers.getall("Warning", ())]
 
 
 async def merge(

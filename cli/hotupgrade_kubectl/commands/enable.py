@@ -25,9 +25,10 @@ from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.client import registry
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.commands import agent_access
+from hotupgrade_kubectl.commands.chart_values import allows_scope_image
 from hotupgrade_kubectl.commands.enable_options import Enable
 from hotupgrade_kubectl.commands.request import until
-from hotupgrade_kubectl.commands.served_namespace import require_served
 from hotupgrade_kubectl.lint import enabling, pods
 from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
@@ -50,9 +51,9 @@ NO_WHOLE_IMAGES = (
     "Scope Image would suit it better, but the operator refuses that. Install the chart of "
     "hotupgrade with images.whole: true, and run this command again with --scope Image."
 )
-TRIES_WHOLE_IMAGES = (
-    "Without --dry-run, it chooses scope Image if the chart of hotupgrade has images.whole. Add "
-    "--scope Image to see that."
+ASSUMES_WHOLE_IMAGES = (
+    "Scope Image needs images.whole in the chart of hotupgrade, which could not be checked. "
+    "Without that, add --scope Path."
 )
 
 
@@ -72,7 +73,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
     what = f"{ref.kind.lower()}/{ref.name}"
     raw = await cluster.workload(ref)
     try:
-        await require_served(cluster, ref)
+        whole_images = await allows_scope_image(cluster, ref)
         whole, workload = decode(raw, Object), read_workload(raw, ref.kind)
         changes = await _find_changes(cluster, asked, workload.spec.template)
         if workload.owner and not (asked.ignores_owner or changes.has_label):
@@ -80,15 +81,21 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         workload = await cluster.with_claims(workload, changes.spec["container"])
         kernels = kernels_for(whole["spec"]["template"]["spec"], await cluster.nodes())
         workload = replace(workload, kernels=kernels)
-        if _must_ask(asked, changes, workload) and not _confirms(console):
+        if _must_ask(asked, changes, workload, whole_images) and not _confirms(console):
             asked = replace(asked, overlap=Overlap.NEVER)
-        changes, fallback, hints = _choose(asked, changes, workload)
-        lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=True)
+        labels, is_new = workload.spec.template.metadata.labels, changes.added is None
+        access = await agent_access.arrange(
+            cluster, changes.name, changes.spec, labels, is_new=is_new
+        )
+        changes = replace(changes, spec=access.spec)
+        changes, fallback, hints = _choose(asked, changes, workload, whole_images)
+        is_whole = whole_images is not False
+        lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=is_whole)
         if not asked.dry_run:
             spec, status = await _write(cluster, asked, changes, fallback)
-            lines = _explain(workload, spec, status, whole_images=spec is not fallback)
+            lines = _explain(workload, spec, status, whole_images=is_whole and spec is not fallback)
             hints = [NO_WHOLE_IMAGES] if spec is fallback else hints
-        lines += hints
+        lines += [*hints, *access.lines]
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
         raise CannotEnable(f"cannot enable {what}: {error}") from error
     if asked.as_yaml:
@@ -156,10 +163,10 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
 
 
 def _choose(
-    asked: Enable, changes: _Changes, workload: Workload
+    asked: Enable, changes: _Changes, workload: Workload, whole_images: bool | None
 ) -> tuple[_Changes, Object | None, list[str]]:
-    """For a new HotUpgrade. Only the operator knows whether its chart allows scope Image, so this
-    also returns the spec to write if it refuses that, and a dry run does without it. Last come
+    """For a new HotUpgrade. whole_images: None if it is not known. An older chart does not tell
+    either, so this also returns the spec to write if the operator refuses scope Image. Last come
     lines for people. Raises NotInjected."""
     if changes.added is not None:
         return changes, None, []
@@ -168,16 +175,19 @@ def _choose(
     if asked.scope or not is_whole_image(msgspec.convert(best, HotUpgradeSpec).artifact):
         return replace(changes, spec=best), None, []
     plain = chosen(changes.spec, workload, replace(options, whole_images=False))
-    if asked.dry_run:
-        return replace(changes, spec=plain), None, [TRIES_WHOLE_IMAGES]
-    return replace(changes, spec=best), plain, []
+    if whole_images is False:
+        return replace(changes, spec=plain), None, [NO_WHOLE_IMAGES]
+    hints = [ASSUMES_WHOLE_IMAGES] if asked.dry_run and whole_images is None else []
+    return replace(changes, spec=best), plain, hints
 
 
-def _must_ask(asked: Enable, changes: _Changes, workload: Workload) -> bool:
+def _must_ask(
+    asked: Enable, changes: _Changes, workload: Workload, whole_images: bool | None
+) -> bool:
     """Only a person knows of a scheduler or an ID generator in the process."""
     if not asked.is_interactive or asked.overlap or asked.dry_run or changes.added is not None:
         return False
-    spec = msgspec.convert(_choose(asked, changes, workload)[0].spec, HotUpgradeSpec)
+    spec = msgspec.convert(_choose(asked, changes, workload, whole_images)[0].spec, HotUpgradeSpec)
     return pods.plan(spec, workload, whole_images=True).delivery.way in OVERLAPPING
 
 

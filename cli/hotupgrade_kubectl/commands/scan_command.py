@@ -3,6 +3,7 @@ no operator."""
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from pathlib import Path
 
 from rich.console import Console
 
@@ -16,12 +17,15 @@ from hotupgrade_kubectl.lint.scan import Note, Scan, Scanned, scan
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
 from hotupgrade_kubectl.output.tables import new_table
 from hotupgrade_operator.kube.hold import HOLD_FIELDS
-from hotupgrade_operator.kube.resource import CLAIMS, HOT_UPGRADES, workloads
+from hotupgrade_operator.kube.resource import CLAIMS, HOT_UPGRADES, Resource, workloads
+from hotupgrade_operator.networkpolicy.types import POLICIES
 
 KINDS = {
     **{kind: workloads(kind) for kind in HOLD_FIELDS},
     "PersistentVolumeClaim": CLAIMS,
     KIND: HOT_UPGRADES,
+    "NetworkPolicy": POLICIES,
+    "Rollout": Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
 }
 
 
@@ -32,7 +36,15 @@ def of_files(files: Sequence[str]) -> Scan:
         raise CannotLint(
             f"cannot scan {each.file}:{each.line}: {each.message}; {each.remedy}".rstrip("; ")
         )
-    return scan(found)
+    return scan(found, [*_subfolders(files)])
+
+
+def _subfolders(files: Sequence[str]) -> Iterator[str]:
+    """They are not read, as with kubectl: they often have a chart's templates, or patches."""
+    for folder in filter(Path.is_dir, map(Path, files)):
+        below = sorted(each for each in folder.glob("[!.]*") if each.is_dir())
+        if unread := [each.name for each in below if each not in map(Path, files)]:
+            yield f"subfolders of {folder}, unless you name them too: {', '.join(unread)}"
 
 
 async def of_cluster(cluster: Cluster, everywhere: bool) -> Scan:
@@ -43,12 +55,13 @@ async def of_cluster(cluster: Cluster, everywhere: bool) -> Scan:
         named = {"apiVersion": f"{resource.group}/{resource.version}".lstrip("/"), "kind": kind}
         try:
             items = await cluster.objects(resource, everywhere)
-        except NotFound:  # hotupgrade is not installed
+        except NotFound:  # its CRD is not installed
             continue
         except Refused as error:
             refused[kind] = error
             continue
         found += [Document.without_text({**each, **named}) for each in items]
+    refused.pop("Rollout", None)  # RBAC also refuses a kind that does not exist
     if refused.keys() >= HOLD_FIELDS.keys():
         raise next(iter(refused.values()))
     return scan(found, [str(error) for error in refused.values()], await cluster.nodes())
@@ -60,7 +73,13 @@ def show(console: Console, result: Scan, as_json: bool) -> None:
         return
     if not result.workloads:
         show_line(console, "Found no Deployment, StatefulSet or DaemonSet.")
-        return
+    else:
+        _show_workloads(console, result)
+    for line in ("Not checked:", *(f"    {each}" for each in result.not_checked)):
+        show_line(console, line)
+
+
+def _show_workloads(console: Console, result: Scan) -> None:
     table = new_table(["NAMESPACE", "WORKLOAD", "ENABLED", "RELEASE", "SCOPE"])
     for each in result.workloads:
         enabled = "yes" if each.enabled else "no"
@@ -86,8 +105,6 @@ def _lines(result: Scan) -> Iterator[str]:
     counts = Counter(each.way for each in result.workloads)
     yield ""
     yield f"Workloads: {', '.join(f'{count} {way}' for way, count in counts.most_common())}."
-    yield "Not checked:"
-    yield from (f"    {each}" for each in result.not_checked)
 
 
 def _note_lines(title: str, note: Note) -> Iterator[str]:

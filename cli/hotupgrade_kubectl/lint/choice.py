@@ -14,6 +14,7 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.enabling import (
     CannotEnable,
     Object,
+    UnknownContainer,
     find_container,
     new_spec,
     warnings,
@@ -67,6 +68,10 @@ def chosen(spec: Object, workload: Workload, options: Options) -> Object:
     return _with(spec, options.scope or OciScope.PATH, options.overlap)
 
 
+def is_workload(document: Document) -> bool:
+    return document.api_version == APPS and document.kind in HOLD_FIELDS
+
+
 def workloads_with_specs(
     found: Sequence[Document],
 ) -> Iterator[tuple[Document, HotUpgradeSpec | None]]:
@@ -76,9 +81,8 @@ def workloads_with_specs(
         with suppress(msgspec.ValidationError):
             spec = msgspec.convert(without_nulls(each.value.get("spec")), HotUpgradeSpec)
             specs[each.namespace, spec.workload_ref.kind, spec.workload_ref.name] = spec
-    for each in found:
-        if each.api_version == APPS and each.kind in HOLD_FIELDS:
-            yield each, specs.get((each.namespace, each.kind, each.name))
+    for each in filter(is_workload, found):
+        yield each, specs.get((each.namespace, each.kind, each.name))
 
 
 def planned(document: Document, spec: HotUpgradeSpec | None, index: Index) -> Planned:
@@ -99,6 +103,8 @@ def for_workloads(found: Sequence[Document]) -> dict[str, list[str]]:
         name = f"{each.kind.lower()}/{each.name}"
         try:
             lines[name] = _explain(each, spec, index)
+        except UnknownContainer as error:
+            lines[name] = [f"Warn: `enable` {error}"]
         except CANNOT_PLAN as error:
             lines[name] = [f"Warn: it cannot go hot: {error}"]
     return {name: text for name, text in lines.items() if text}

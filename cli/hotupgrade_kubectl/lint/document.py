@@ -174,6 +174,8 @@ def _items(whole: Document) -> Iterator[Document]:
     assert isinstance(whole.node, yaml.MappingNode)
     # Of duplicate keys the last one counts.
     of_items = next(v for k, v in reversed(whole.node.value) if k.value == "items")
+    kind = whole.kind.removesuffix("List")  # the API server omits it in the items of a typed list
+    implied = {"apiVersion": whole.api_version, "kind": kind} if kind else {}
     for item, node in zip(items, of_items.value, strict=True):
         if isinstance(item, dict):
-            yield replace(whole, value=item, node=node)
+            yield replace(whole, value={**implied, **item}, node=node)

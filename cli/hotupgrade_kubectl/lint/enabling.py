@@ -50,9 +50,9 @@ QUESTION = (
     "elections do."
 )
 STOP_INSTEAD = (
-    "With --overlap Never, releases go hot: the old process stops first, and its pod serves nobody "
-    "until the new one is ready. Use that if a rolling update can hang: without a spare device, or "
-    "with a volume for one node."
+    "With --overlap Never{scope}, releases go hot: the old process stops first, and its pod serves "
+    "nobody until the new one is ready. Use that if a rolling update can hang: without a spare "
+    "device, or with a volume for one node."
 )
 
 
@@ -60,11 +60,16 @@ class CannotEnable(CommandFailed):
     """The message says what to change."""
 
 
+class UnknownContainer(CannotEnable):
+    """Only the user knows which container is the app."""
+
+
 def find_container(template: Template, workload: str, wanted: str) -> Container:
     """The app's container: the first of these signs that only one has. Raises CannotEnable."""
     containers = template.spec.containers
     own = [each for each in containers if each.name not in service_mesh.PROXIES]
     default = template.metadata.annotations.get(DEFAULT_CONTAINER)
+    app_names = {template.metadata.labels.get(key) for key in ("app.kubernetes.io/name", "app")}
     signs = (
         own,
         [each for each in own if each.name == default],
@@ -72,13 +77,16 @@ def find_container(template: Template, workload: str, wanted: str) -> Container:
         [each for each in own if _image_name(each) == workload],
         [each for each in own if each.ports],
         [each for each in own if each.readiness_probe != Probe()],
+        [each for each in own if each.name in app_names],
+        [each for each in own if _image_name(each) in app_names],
+        [each for each in own if f"-{each.name}-" in f"-{workload}-"],  # Helm adds to the name
     )
     for found in [[each for each in containers if each.name == wanted]] if wanted else signs:
         if len(found) == 1:
             return found[0]
     why = f"there is no container {wanted}" if wanted else "cannot tell which container is the app"
     names = ", ".join(each.name for each in containers)
-    raise CannotEnable(f"{why}: --container must be one of {names}")
+    raise UnknownContainer(f"{why}: --container must be one of {names}")
 
 
 def new_hot_upgrade(name: str, namespace: str, spec: Object, notes: Object) -> Object:
@@ -247,9 +255,20 @@ def _why_not_hot(found: Planned) -> list[str]:
     lines = [f"Warn: {result}: {each.message}" for each in planned.obstacles]
     if any(each.check is PreflightCheck.ADMISSION for each in planned.obstacles):
         return lines
-    if with_other_overlap(found, Overlap.NEVER).stops_first:
-        lines.append(STOP_INSTEAD)
+    if _stops_first_with_scope_image(found):
+        lines.append(STOP_INSTEAD.format(scope=" --scope Image"))
+    elif with_other_overlap(found, Overlap.NEVER).stops_first:
+        lines.append(STOP_INSTEAD.format(scope=""))
     return lines + _about_two_processes(found.facts, planned)
+
+
+def _stops_first_with_scope_image(found: Planned) -> bool:
+    facts = found.facts
+    if not (facts.can_change_images and follows_workload(facts.spec.artifact)):
+        return False
+    artifact = msgspec.convert({"source": {"oci": {"scope": OciScope.IMAGE}}}, Artifact)
+    whole = replace(facts, spec=msgspec.structs.replace(facts.spec, artifact=artifact))
+    return with_other_overlap(replace(found, facts=whole), Overlap.NEVER).stops_first
 
 
 def _about_two_processes(facts: Facts, planned: Delivery) -> list[str]:

@@ -1,20 +1,23 @@
 """Pure: how a release of each workload would be delivered, by the operator's table."""
 
-from collections.abc import Sequence
+from collections import Counter
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 import msgspec
 
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
-from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, planned, workloads_with_specs
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, NetworkPolicyMode
+from hotupgrade_kubectl.lint import kinds, network
+from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, workloads_with_specs
 from hotupgrade_kubectl.lint.document import Document
-from hotupgrade_kubectl.lint.enabling import unprobed, with_other_overlap
+from hotupgrade_kubectl.lint.enabling import UnknownContainer, unprobed, with_other_overlap
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.pods import Planned
 from hotupgrade_operator.delivery.cluster import owner
 from hotupgrade_operator.kube.node import NodeObject
 from hotupgrade_operator.model.delivery import Finding, Way
+from hotupgrade_operator.networkpolicy import types as policy_types
 
 WAYS = {
     Way.SIDE_BY_SIDE: "side by side",
@@ -24,12 +27,15 @@ WAYS = {
     Way.ROLLING: "rolling",
     None: "none",  # strategy.type is HotOnly
 }
+UNKNOWN = "unknown"
 NEVER_CHECKED = (
     "the images: a release rolls if it changes ENTRYPOINT or CMD, and with scope Path also if it "
     "changes the base image or the runtime",
     "the running program: its free memory, its locks and its kinds of sockets",
+    "the chart of hotupgrade: scope Image needs images.whole",
     "quotas, policies and other webhooks: `enable` tries them before it changes a workload",
 )
+POD_FIELDS = {"template", "jobTemplate", "containers"}
 NO_NODES = "the nodes: they need Linux 5.19 or later, and containerd"
 SPEC_UNKNOWN = "it has the label {label}, but its HotUpgrade was not found; this is for a new one"
 
@@ -69,20 +75,44 @@ def scan(
 ) -> Scan:
     """unread: what is missing among the objects, and why."""
     index = Index(found, nodes)
-    rows = (_scanned(each, spec, index) for each, spec in workloads_with_specs(found))
+    wanted = (policy_types.API_VERSION, policy_types.KIND)
+    policies = [each for each in found if (each.api_version, each.kind) == wanted]
+    rows = (_scanned(each, spec, index, policies) for each, spec in workloads_with_specs(found))
     ordered = sorted(rows, key=lambda row: (row.namespace, row.kind, row.name))
-    return Scan(tuple(ordered), (*unread, *NEVER_CHECKED, *([] if nodes else [NO_NODES])))
+    return Scan(
+        tuple(ordered), (*unread, *_skipped(found), *NEVER_CHECKED, *([] if nodes else [NO_NODES]))
+    )
 
 
-def _scanned(document: Document, spec: HotUpgradeSpec | None, index: Index) -> Scanned:
+def _skipped(found: Sequence[Document]) -> Iterator[str]:
+    """Objects that have pods, and those with a wrong kind."""
+    others = Counter[str]()
+    for each in (each for each in found if not is_workload(each)):
+        spec = each.value.get("spec")
+        if each.kind and (wrong := kinds.wrong(each.api_version, each.kind)):
+            (field,), what, remedy = wrong[0]
+            yield f"{each.file}:{each.line((field,))}: {field} {what}; {remedy}"
+        elif each.kind == "Rollout" or (isinstance(spec, dict) and POD_FIELDS & spec.keys()):
+            others[each.kind or "without a kind"] += 1
+    if others:
+        yield f"other kinds of workload: {', '.join(f'{n} {k}' for k, n in sorted(others.items()))}"
+
+
+def _scanned(
+    document: Document, spec: HotUpgradeSpec | None, index: Index, policies: Sequence[Document]
+) -> Scanned:
     row = Scanned(document.namespace, document.kind, document.name, bool(spec), WAYS[Way.ROLLING])
     try:
-        return _filled(row, planned(document, spec, index))
+        return _filled(row, planned(document, spec, index), policies)
+    except UnknownContainer as error:
+        return msgspec.structs.replace(
+            row, way=UNKNOWN, warnings=(Note(message=f"`enable` {error}"),)
+        )
     except CANNOT_PLAN as error:
         return msgspec.structs.replace(row, obstacles=(Note(message=str(error)),))
 
 
-def _filled(row: Scanned, plan: Planned) -> Scanned:
+def _filled(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Scanned:
     found = plan.delivery
     obstacles = [] if row.enabled else [*owner(plan.facts)]  # `enable` refuses it
     if obstacles := obstacles + [each.finding for each in found.obstacles]:
@@ -97,8 +127,18 @@ def _filled(row: Scanned, plan: Planned) -> Scanned:
         way=WAYS[found.way],
         scope=found.scope.value,
         stops_first_because=_notes([replace(each, remedy="") for each in _why_alone(plan)]),
-        warnings=_notes(warnings),
+        warnings=_notes([*warnings, *_blocked_agent(row, plan, policies)]),
     )
+
+
+def _blocked_agent(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Iterator[Finding]:
+    labels = plan.facts.workload.spec.template.metadata.labels
+    names = network.blocking(policies, row.namespace, labels, row.name)
+    if names and plan.facts.spec.network_policy.mode is NetworkPolicyMode.VERIFY:
+        remedy = "`enable` opens it, if you may create NetworkPolicies"
+        if row.enabled:
+            remedy = "set spec.networkPolicy.mode to Manage, or releases get a rolling update"
+        yield Finding("", network.describe(names), remedy)
 
 
 def _why_alone(plan: Planned) -> list[Finding]:

@@ -47,6 +47,7 @@ class Front:
     requests: list[web.Request] = field(default_factory=list)
     failures: dict[str, int] = field(default_factory=dict)
     refusal: str = ""  # of an admission policy, for each new object
+    warning: str = ""  # the same
 
     @web.middleware
     async def admit(self, request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -55,7 +56,10 @@ class Front:
             return failure(status, "", f"failure {status}")
         if self.refusal and request.method == "POST":
             return failure(403, "Forbidden", self.refusal)
-        return await handler(request)
+        response = await handler(request)
+        if self.warning and request.method == "POST":
+            response.headers["Warning"] = f'299 - "{self.warning}"'
+        return response
 
 
 class Plugin:

@@ -10,7 +10,7 @@ import yaml
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_kubectl.commands.served_namespace import NOT_SERVED
+from hotupgrade_kubectl.commands.chart_values import NO_SCOPE_IMAGE, NOT_SERVED
 from hotupgrade_kubectl.lint.enabling import CannotEnable, new_spec, with_scope
 from hotupgrade_kubectl.main import parser
 from tests.e2e.registry import PASSWORD, USER
@@ -281,10 +281,6 @@ async def test_stateful_set_gets_no_second_process_until_the_user_allows_it(plug
 async def test_scope_is_path_if_the_operator_refuses_the_chosen_one(operated, images):
     hook = {"preStop": {"exec": {"command": ["/drain"]}}}
     await deploy(operated, app(images.open, lifecycle=hook))
-    assert (
-        "Without --dry-run, it chooses scope Image"
-        in (await operated.run(*DRY, "--overlap=Never")).output
-    )
     done = await operated.run("enable", "deploy/shop", "--overlap=Never")
     assert done.code == 0, done.error
     assert "The old process stops first" in done.output
@@ -322,3 +318,34 @@ async def test_person_at_a_terminal_is_asked_about_two_copies(operated, typed, o
     os.close(theirs)
     spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
     assert spec["handoff"].get("overlap") == overlap
+
+
+@pytest.mark.parametrize(("warning", "oci"), [("", {"scope": "Image"}), (NO_SCOPE_IMAGE, {})])
+async def test_dry_run_chooses_the_scope_that_the_chart_allows(plugin, front, warning, oci):
+    await deploy(plugin, SIDECAR)
+    front.warning = warning
+    assert (await printed_spec(plugin, "--overlap=Never"))["artifact"]["source"]["oci"] == oci
+
+
+async def isolate(plugin):
+    spec = {"podSelector": {"matchLabels": {"app": "shop"}}, "ingress": [{"ports": [{"port": 80}]}]}
+    policy = {"metadata": {"name": "of-chart"}, "spec": spec}
+    await plugin.server.put(kind_of("networkpolicies"), "shop", policy)
+
+
+async def test_operator_opens_the_agents_port_if_a_policy_blocks_it(plugin):
+    await deploy(plugin, SIDECAR)
+    assert "networkPolicy" not in await printed_spec(plugin)
+    await isolate(plugin)
+    assert (await printed_spec(plugin))["networkPolicy"] == {"mode": "Manage"}
+
+
+async def test_user_without_the_right_gets_a_policy_that_opens_the_port(plugin, front):
+    await deploy(plugin, SIDECAR)
+    await isolate(plugin)
+    front.failures = {"selfsubjectaccessreviews": 403}
+    assert "networkPolicy" not in await printed_spec(plugin)
+    said, _, policy = (await plugin.run(*DRY[:3])).output.partition("blocks all clients:")
+    assert "Warn: NetworkPolicy of-chart" in said
+    await plugin.server.put(kind_of("networkpolicies"), "shop", yaml.safe_load(policy))
+    assert "NetworkPolicy" not in (await plugin.run(*DRY[:3])).output

@@ -117,3 +117,45 @@ async def test_volume_of_a_stateful_set_is_the_reason_and_has_no_remedy(plugin):
     await plugin.server.put(kind_of("persistentvolumeclaims"), "shop", claim)
     why, _ = (await scanned(plugin))[0]["db"]["stopsFirstBecause"]
     assert ("keeps data in /data" in why["message"], why["remedy"]) == (True, "")
+
+
+async def of_manifests(plugin, folder, *objects):
+    (folder / "all.yaml").write_text(yaml.safe_dump_all(objects))
+    return await scanned(plugin, str(folder))
+
+
+@pytest.mark.parametrize(
+    ("name", "labels", "way"),
+    [
+        ("shop", {"app.kubernetes.io/name": "redis"}, "side by side"),
+        ("shop-redis-ha-server", {}, "side by side"),
+        ("shop", {}, "unknown"),
+    ],
+)
+async def test_several_containers_are_no_reason_to_roll(plugin, tmp_path, name, labels, way):
+    workload = deployment(name)
+    template = workload["spec"]["template"]
+    template["metadata"]["labels"] |= labels
+    sentinel = {"name": "sentinel", "image": "a:1", **POST_START}
+    template["spec"]["containers"] = [sentinel, {"name": "redis", "image": "a:1"}]
+    found, _ = await of_manifests(plugin, tmp_path, workload)
+    assert (found[name]["way"], "--container" in str(found)) == (way, way == "unknown")
+
+
+async def test_it_names_what_it_skips(plugin, tmp_path):
+    (tmp_path / "overlays").mkdir()
+    rollout = {**deployment("a"), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"}
+    item = {key: deployment("listed")[key] for key in ("metadata", "spec")}
+    listed = {"apiVersion": "apps/v1", "kind": "DeploymentList", "items": [item]}
+    misspelt = {**deployment("b"), "kind": "Deploymnet"}
+    found, unchecked = await of_manifests(plugin, tmp_path, rollout, rollout, listed, misspelt)
+    assert [*found] == ["listed"]
+    for part in ("overlays", "2 Rollout", "'Deploymnet' is unknown; must be Deployment"):
+        assert part in " ".join(unchecked)
+
+
+async def test_policy_that_blocks_the_agent_is_named(shop):
+    policy = {"metadata": {"name": "own"}, "spec": {"podSelector": {"matchLabels": {"app": "db"}}}}
+    await shop.server.put(kind_of("networkpolicies"), "shop", policy)
+    found, _ = await scanned(shop)
+    assert [name for name, each in found.items() if "NetworkPolicy own" in str(each)] == ["db"]

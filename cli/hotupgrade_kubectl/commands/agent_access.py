@@ -1,0 +1,55 @@
+"""What `enable` does about NetworkPolicies that keep the operator from the agents."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+
+import msgspec
+import yaml
+
+from hotupgrade_api.resource import HotUpgradeSpec, NetworkPolicyMode
+from hotupgrade_kubectl.client.access import may
+from hotupgrade_kubectl.client.api_request import NotFound, Refused
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.lint import network
+from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.enabling import Object
+from hotupgrade_operator.networkpolicy.types import POLICIES
+
+MANAGED = "The operator adds a policy that opens it: spec.networkPolicy.mode is Manage."
+BY_HAND = (
+    "so releases get a rolling update. Set spec.networkPolicy.mode to Manage, or apply this policy "
+    "with the operator's namespace. Delete it together with the other, or it blocks all clients:"
+)
+
+
+@dataclass(frozen=True)
+class AgentAccess:
+    spec: Object
+    lines: tuple[str, ...] = ()  # for people
+
+
+async def arrange(
+    cluster: Cluster, name: str, spec: Object, labels: Mapping[str, str], *, is_new: bool
+) -> AgentAccess:
+    """Writes nothing. labels: of the pod template. An existing HotUpgrade keeps its mode."""
+    if msgspec.convert(spec, HotUpgradeSpec).network_policy.mode is not NetworkPolicyMode.VERIFY:
+        return AgentAccess(spec)
+    try:
+        found = map(Document.without_text, await cluster.objects(POLICIES, everywhere=False))
+    except (NotFound, Refused) as error:
+        why = f"Warn: {error}. The condition NetworkReady will show whether one blocks the agent."
+        return AgentAccess(spec, (why,))
+    if not (names := network.blocking(found, cluster.namespace, labels, name)):
+        return AgentAccess(spec)
+    if is_new and await _may_manage(cluster):
+        managed = {**spec, "networkPolicy": {"mode": NetworkPolicyMode.MANAGE.value}}
+        return AgentAccess(managed, (f"{network.describe(names)}. {MANAGED}",))
+    policy = yaml.safe_dump(network.opening_policy(cluster.namespace, name), sort_keys=False)
+    indented = (f"    {line}" for line in policy.splitlines())
+    return AgentAccess(spec, (f"Warn: {network.describe(names)}, {BY_HAND}", *indented))
+
+
+async def _may_manage(cluster: Cluster) -> bool:
+    """The chart's admission policy demands these rights of the HotUpgrade's author."""
+    verbs = ("create", "delete")
+    return all([await may(cluster.api, v, POLICIES, namespace=cluster.namespace) for v in verbs])
