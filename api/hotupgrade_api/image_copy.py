@@ -69,11 +69,13 @@ class AppContainer(Wire, frozen=True, kw_only=True):
 
 class Brought(Wire, frozen=True, kw_only=True):
     """The message of `compare --with` if a hot upgrade is possible. differences: how many files,
-    folders and links differ. All of them are in `path`."""
+    folders and links differ. All of them are in `path`. by_name: it is a program that a script or
+    a supervisor finds through PATH."""
 
     path: str
     replaces: str = ""
     differences: int = 0
+    by_name: bool = False
 
 
 def image_digest(ref: str) -> str:

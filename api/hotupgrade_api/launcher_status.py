@@ -203,6 +203,7 @@ class LauncherStatus(Wire, frozen=True, kw_only=True):
     launcher_version: str = ""
     configurable: bool = False  # `start` takes a configuration; False: older launcher
     stops_first: bool = False  # `start` takes stopFirst; False: older launcher
+    searches_path: bool = False  # `replaces` may be a program in PATH; False: older launcher
     no_listener: bool = False  # it is not hot capable only because the app listens nowhere
     architecture: str = ""  # of its node, such as amd64; empty: older launcher
     revision: str = "image"  # of the serving process

@@ -11,6 +11,7 @@ SCRIPTS = {
     "adds the name": ('exec web "$@"', [], "v2"),
     "tests the name": ('[ "$1" = web ] && exec "$@"', ["web"], "v2"),
     "stays the parent": ('web "$@"; exit', [], "v2"),
+    "gets the path": ('PATH={folder}/v1; echo web "$1"; exec "$@"', ["web"], "v2"),
     "has its own PATH": ('PATH={folder}/v1; exec web "$@"', [], "v1"),
 }
 
@@ -28,6 +29,6 @@ def test_upgrade_succeeds_only_if_the_new_file_runs(tmp_path, text, words, serve
         until("it serves", lambda: launcher.states() == ["serving"])
         new = ("--replace", f"web={tmp_path}/v2/web")
         answer = launcher.call("upgrade", *new, "--rollback-window", "0s")
-        assert ("did not start the new web" in answer.stderr) == (served == "v1")
+        assert ("started the new web" in answer.stderr) == (served == "v1")
         until("one process is left", lambda: len(launcher.pids()) == 1)
         assert versions(f"http://{address}/") == {served}, answer.stderr

@@ -21,6 +21,7 @@ from tests.worlds.examples import template_of
 from tests.worlds.world import World, world
 
 TAG = "registry.example.com:5000/web:2"
+BEHIND_A_SCRIPT = "/usr/local/bin/cache"
 
 
 def digest(number: int) -> str:
@@ -114,7 +115,8 @@ class ImageWorld(World):
         found = self.differences.get(pod.first_image, "/app/server")
         if " " in found:
             return replace(ended, problem=found)
-        brought = Brought(path=added.comparison.wanted.path or found, differences=1)
+        path = added.comparison.wanted.path or found
+        brought = Brought(path=path, differences=1, by_name=path == BEHIND_A_SCRIPT)
         return replace(ended, message=msgspec.json.encode(brought).decode())
 
 

@@ -14,9 +14,9 @@ NOT_SERVED = "the operator does not serve the namespace"  # as in admission-name
 NO_SCOPE_IMAGE = "the operator will refuse scope Image"  # as in admission-scope.yaml
 
 
-async def allows_scope_image(cluster: Cluster, ref: WorkloadRef) -> bool | None:
+async def allows_scope_image(cluster: Cluster, ref: WorkloadRef) -> bool:
     """Stores nothing. Raises CannotReach, and CannotEnable if the namespace is not served. Other
-    refusals give None, so that `--dry-run` works for a user who may only read."""
+    refusals count as a yes, so that `--dry-run` works for a user who may only read."""
     namespace, spec = cluster.namespace, enabling.new_spec(ref.kind, ref.name)
     spec["artifact"] = enabling.with_scope(spec["artifact"], OciScope.IMAGE)
     whole = enabling.new_hot_upgrade("dry-run", namespace, spec, {})
@@ -27,5 +27,5 @@ async def allows_scope_image(cluster: Cluster, ref: WorkloadRef) -> bool | None:
         _, found, rest = str(error).partition(NOT_SERVED)
         if found:
             raise enabling.CannotEnable(found + rest) from error
-        return None
+        return True
     return not any(NO_SCOPE_IMAGE in each for each in warnings)

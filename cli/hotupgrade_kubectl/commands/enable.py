@@ -51,10 +51,7 @@ NO_WHOLE_IMAGES = (
     "Scope Image would suit it better, but the operator refuses that. Install the chart of "
     "hotupgrade with images.whole: true, and run this command again with --scope Image."
 )
-ASSUMES_WHOLE_IMAGES = (
-    "Scope Image needs images.whole in the chart of hotupgrade, which could not be checked. "
-    "Without that, add --scope Path."
-)
+NEEDS_WHOLE_IMAGES = "If the chart of hotupgrade lacks images.whole, add --scope Path."
 
 
 @dataclass(frozen=True)
@@ -89,11 +86,12 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         )
         changes = replace(changes, spec=access.spec)
         changes, fallback, hints = _choose(asked, changes, workload, whole_images)
-        is_whole = whole_images is not False
-        lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=is_whole)
+        lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=whole_images)
         if not asked.dry_run:
             spec, status = await _write(cluster, asked, changes, fallback)
-            lines = _explain(workload, spec, status, whole_images=is_whole and spec is not fallback)
+            lines = _explain(
+                workload, spec, status, whole_images=whole_images and spec is not fallback
+            )
             hints = [NO_WHOLE_IMAGES] if spec is fallback else hints
         lines += [*hints, *access.lines]
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
@@ -163,11 +161,11 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
 
 
 def _choose(
-    asked: Enable, changes: _Changes, workload: Workload, whole_images: bool | None
+    asked: Enable, changes: _Changes, workload: Workload, whole_images: bool
 ) -> tuple[_Changes, Object | None, list[str]]:
-    """For a new HotUpgrade. whole_images: None if it is not known. An older chart does not tell
-    either, so this also returns the spec to write if the operator refuses scope Image. Last come
-    lines for people. Raises NotInjected."""
+    """For a new HotUpgrade. An older chart does not say that it lacks images.whole, so this also
+    returns the spec to write if the operator refuses scope Image. Last come lines for people.
+    Raises NotInjected."""
     if changes.added is not None:
         return changes, None, []
     options = Options(asked.scope, asked.overlap)
@@ -175,15 +173,12 @@ def _choose(
     if asked.scope or not is_whole_image(msgspec.convert(best, HotUpgradeSpec).artifact):
         return replace(changes, spec=best), None, []
     plain = chosen(changes.spec, workload, replace(options, whole_images=False))
-    if whole_images is False:
+    if not whole_images:
         return replace(changes, spec=plain), None, [NO_WHOLE_IMAGES]
-    hints = [ASSUMES_WHOLE_IMAGES] if asked.dry_run and whole_images is None else []
-    return replace(changes, spec=best), plain, hints
+    return replace(changes, spec=best), plain, [NEEDS_WHOLE_IMAGES] * asked.dry_run
 
 
-def _must_ask(
-    asked: Enable, changes: _Changes, workload: Workload, whole_images: bool | None
-) -> bool:
+def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images: bool) -> bool:
     """Only a person knows of a scheduler or an ID generator in the process."""
     if not asked.is_interactive or asked.overlap or asked.dry_run or changes.added is not None:
         return False

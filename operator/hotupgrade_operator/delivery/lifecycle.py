@@ -15,12 +15,12 @@ from hotupgrade_operator.kube.pod_template import POD_SPEC, Container, Probe
 from hotupgrade_operator.kube.probe_command import ended_by
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.model.delivery import Finding
+from hotupgrade_operator.model.image_source import scope_image_command
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.wanted import AssessedPod
 
 CANNOT_ASK = "cannot ask the new process"
 SET_HEALTH = "set spec.health with httpGet, grpc or exec to stand in for it"
-STOP_FIRST = "let the app stop first"
 SET_IGNORE = "set spec.handoff.podTermination to Ignore if the old process can do without it"
 SAME_SOCKETS = f"{CANNOT_ASK}: in mode Signal, both accept from the same sockets"
 
@@ -36,11 +36,12 @@ def probes(facts: Facts) -> Iterator[Finding]:
 
 
 def probes_of_processes(facts: Facts) -> Iterator[Finding]:
-    return _unusable(facts, (SharedState.PROCESSES,), f"{SET_HEALTH}, or {STOP_FIRST}")
+    return _unusable(facts, (SharedState.PROCESSES,), f"{SET_HEALTH}, or let the app stop first")
 
 
 def probes_of_files(facts: Facts) -> Iterator[Finding]:
-    return _unusable(facts, (SharedState.FILES,), f"{SET_HEALTH}, or {STOP_FIRST} with scope Image")
+    command = f"{scope_image_command(facts.spec.workload_ref)} --overlap Never"
+    return _unusable(facts, (SharedState.FILES,), f"{SET_HEALTH}, or run: {command}")
 
 
 def _unusable(

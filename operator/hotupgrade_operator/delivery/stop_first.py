@@ -8,6 +8,7 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.delivery.overlap import lasting_mounts
 from hotupgrade_operator.model.delivery import Finding
+from hotupgrade_operator.model.image_source import scope_image_command
 from hotupgrade_operator.model.observation import PodObservation
 from hotupgrade_operator.model.wanted import AssessedPod
 
@@ -75,7 +76,8 @@ def migration(facts: Facts) -> Iterator[Finding]:
     for init, run in zip(facts.reruns.containers, facts.reruns.runs(), strict=True):
         if run.changes_data and not (goes_back(facts) or facts.begun):
             why = "writes a persistent volume, which a reboot could leave to the old version"
-            yield Finding(init.path, why, "use scope Image")
+            command = scope_image_command(facts.spec.workload_ref)
+            yield Finding(init.path, why, f"use scope Image: {command}")
 
 
 def named_version(facts: Facts) -> Iterator[Finding]:

@@ -17,6 +17,10 @@ LOOKS = re.compile(
     r"|pgrep|pidof|ps|kill|(?:test|\[\[?) -[efs])(?= |$)"
 )
 LIST_PROCESSES = ("pgrep", "pidof", "ps")
+ONLY_PROCESSES = re.compile(
+    rf"(?:\S*sh(?: -[a-z]+)+ )?\s*\S*(?:{'|'.join(LIST_PROCESSES)})\b"
+    r"(?:[^;&|(`\n]|(?<=>)&|\| ?grep )*(?:\|\| exit 1)?\s*"
+)
 # Images read a password from the file in NAME_FILE, if there is one.
 READS_SECRET = re.compile(
     r'\bif \[\[? -[efs] "?\$\{?\w{1,99}_FILE(?::-)?\}?"? \]\]?;?\s{0,99}then\s{1,99}'
@@ -44,11 +48,11 @@ def shared_state(words: Sequence[str], pod_folders: Collection[str]) -> SharedSt
     folders = [_real(each) for each in (*pod_folders, "/dev/shm")]  # noqa: S108
     if any(path.startswith(folder) for path in paths for folder in folders):
         return SharedState.POD_FILES
-    of_files = [each for each in looks if each[1] not in LIST_PROCESSES]
-    if pod_folders and not all(LITERAL_PATH.match(text, each.end()) for each in of_files):
-        return SharedState.POD_FILES  # the text does not tell where the file is
-    names_file = any("bin/" not in path and path != "/dev/null/" for path in paths)
-    return SharedState.FILES if of_files or names_file else SharedState.PROCESSES
+    if ONLY_PROCESSES.fullmatch(text):
+        return SharedState.PROCESSES
+    of_files = (each for each in looks if each[1] not in LIST_PROCESSES)
+    is_known = "$" not in text and all(LITERAL_PATH.match(text, each.end()) for each in of_files)
+    return SharedState.FILES if is_known or not pod_folders else SharedState.POD_FILES
 
 
 def ended_by(*, stop: bool, new_container: bool) -> frozenset[SharedState]:

@@ -6,7 +6,7 @@ import msgspec
 
 from hotupgrade_api.artifact import OciScope, is_whole_image
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.resource import Artifact, OciSource
+from hotupgrade_api.resource import Artifact, OciSource, WorkloadRef
 from hotupgrade_api.resource_status import ResolvedImage
 
 TAG = re.compile(r":[^:/@]+\Z")  # a colon before the last slash belongs to the registry's port
@@ -110,3 +110,7 @@ def followed_scope(artifact: Artifact | None) -> OciScope | None:
     """None if the artifact does not follow the workload's image."""
     source = image_source(artifact)
     return source.scope if source and not source.ref else None
+
+
+def scope_image_command(ref: WorkloadRef) -> str:
+    return f"kubectl hotupgrade enable {ref.kind.lower()}/{ref.name} --scope Image"

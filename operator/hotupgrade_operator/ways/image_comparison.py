@@ -22,6 +22,7 @@ from hotupgrade_operator.model.image_source import (
     is_uncompared,
     name_to_pull,
     name_with_digest,
+    scope_image_command,
     with_digest,
 )
 from hotupgrade_operator.model.observation import Observation, PodObservation
@@ -162,16 +163,27 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
     if not (listed.finished_at and compared.finished_at):
         return result
     try:
-        return replace(result, brought=decode(compared.message, Brought))
+        brought = decode(compared.message, Brought)
     except msgspec.DecodeError:
         # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
         return replace(result, obstacle=f"{pod.name} has too many containers to report a result")
+    if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
+        why = f"a script starts {brought.path}, and a pod stops first or has an earlier launcher"
+        return replace(result, obstacle=f"{why}; {_about_scope_image(seen)}")
+    return replace(result, brought=brought)
 
 
 def _about_scope_image(seen: Observation) -> str:
-    ref = seen.spec.workload_ref
-    command = f"kubectl hotupgrade enable {ref.kind.lower()}/{ref.name} -n {seen.namespace}"
-    return f"scope Image brings such a release hot: {command} --scope Image"
+    command = scope_image_command(seen.spec.workload_ref)
+    return f"scope Image brings such a release hot: {command} -n {seen.namespace}"
+
+
+def _can_start_by_name(pod: PodObservation) -> bool:
+    """Only the running process shows whether the script has found the new file. After a stop,
+    that would be too late."""
+    launcher = pod.launcher
+    is_able = launcher is None or (launcher.searches_path and not launcher.no_listener)
+    return is_able and not pod.record.stop_first
 
 
 def _digest(*parts: object) -> str:

@@ -94,7 +94,7 @@ func (c comparison) parts() ([]part, error) {
 		if p.folder && app.OnlyFile {
 			return nil, fmt.Errorf("cannot replace the folder %s in mode Signal", p.path)
 		}
-		p.byName = !app.OnlyFile && c.isStartedByName(p)
+		p.byName = !app.OnlyFile && !c.isNamed(p) && c.isStartedByName(p)
 		return []part{p}, nil
 	case app.OnlyFile:
 		return c.files(), nil
@@ -202,11 +202,16 @@ func (c comparison) isStartedByName(p part) bool {
 		found, _ := fs.Glob(os.DirFS(c.Root+"/"), pattern)
 		texts = append(texts, found...)
 	}
-	hasName := func(content []byte) bool {
-		return isText(content) && slices.Contains(pathtext.Words(string(content)), p.replaces)
+	all := strings.Join(c.app.Command, " ")
+	for _, path := range texts {
+		c.withContent(c.resolve(path), func(content []byte) bool {
+			if isText(content) {
+				all += "\n" + string(content)
+			}
+			return true
+		})
 	}
-	return slices.Contains(c.words(), p.replaces) ||
-		slices.ContainsFunc(texts, func(path string) bool { return c.withContent(c.resolve(path), hasName) })
+	return slices.Contains(pathtext.Words(all), p.replaces) && !pathtext.SetsSearchPath(all)
 }
 
 // standsAlone reports whether the file works in another folder: it is a compiled program, or a script without others of its

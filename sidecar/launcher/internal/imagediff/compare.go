@@ -52,7 +52,7 @@ func (i Image) Compare(own, first []byte, app protocol.AppContainer, variables m
 	if err == nil {
 		err = c.check(chosen)
 	}
-	return protocol.Brought{Path: chosen.path, Replaces: chosen.replaces, Differences: len(c.differing)}, err
+	return protocol.Brought{Path: chosen.path, Replaces: chosen.replaces, Differences: len(c.differing), ByName: chosen.byName}, err
 }
 
 // compareSettings returns an error for a setting that only a new container has in all of its processes.

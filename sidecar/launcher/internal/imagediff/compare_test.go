@@ -113,6 +113,8 @@ func TestProgramBehindAScriptOrSupervisorIsFound(t *testing.T) {
 		"a shell's text":    of("sh|-c|exec cache -v", "/unused", "1", found),
 		"supervisord":       of("supervisord", "/etc/supervisor/conf.d/a.conf", "command=cache -v", found),
 		"also by its path":  of("/start", "/start", "cache -t\nexec "+program, "/start contains the path"),
+		"its own PATH":      of("/start", "/start", "export PATH=/usr/local/bin\nexec cache", "name no file or folder"),
+		"a CLASSPATH":       of("/start", "/start", "CLASSPATH=/a cache", found),
 		"nothing starts it": of("/start|--ping=true", "/start", "exec other", "name no file or folder"),
 	})
 }

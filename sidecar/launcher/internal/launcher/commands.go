@@ -170,7 +170,7 @@ func (l *Launcher) status() protocol.LauncherStatus {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := protocol.LauncherStatus{
-		V: protocol.Version, Sequence: l.sequence, LauncherVersion: Version, Architecture: runtime.GOARCH, Configurable: true, StopsFirst: true,
+		V: protocol.Version, Sequence: l.sequence, LauncherVersion: Version, Architecture: runtime.GOARCH, Configurable: true, StopsFirst: true, SearchesPath: true,
 		Revision: l.container.Own.Revision, Superseded: l.superseded, Stopping: l.generations.Stopping, Restarts: l.restarts,
 		MemoryBytes: snapshot.Used, MemoryLimitBytes: snapshot.Limit, Pairing: l.pair.StatusLocked(),
 	}

@@ -87,7 +87,7 @@ func (l *Launcher) CheckReadyLocked(g *process.Generation) {
 func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
 	l.mu.Lock()
 	u := l.upgrades.withID(c.Upgrade)
-	if u != nil && c.Command == "weight" && u.State == protocol.UpgradeListening && !u.New.Remote {
+	if u != nil && (c.Command == "weight" || c.Command == "promote") && u.State == protocol.UpgradeListening && !u.New.Remote {
 		if err := u.New.Spec.CheckRuns(u.New.Executable.Env, u.New.PIDs); err != nil {
 			l.RollBackLocked(u.New, protocol.RollbackNotHotCapable, err.Error())
 			l.mu.Unlock()

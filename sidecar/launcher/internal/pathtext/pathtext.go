@@ -73,3 +73,14 @@ func beginsPath(before string) bool {
 func endsName(after string) bool {
 	return after == "" || after[0] == '/' || strings.IndexByte(afterPaths, after[0]) >= 0
 }
+
+// SetsSearchPath reports whether a script or a configuration file assigns the variable PATH.
+func SetsSearchPath(text string) bool {
+	for {
+		before, after, found := strings.Cut(text, "PATH=")
+		if !found || before == "" || strings.ContainsAny(before[len(before)-1:], beforePaths) {
+			return found
+		}
+		text = after
+	}
+}

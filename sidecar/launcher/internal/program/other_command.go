@@ -3,6 +3,7 @@ package program
 import (
 	"os"
 	"path/filepath"
+	"slices"
 
 	"hotupgrade.io/launcher/internal/environ"
 	"hotupgrade.io/launcher/internal/pathtext"
@@ -10,12 +11,15 @@ import (
 	"hotupgrade.io/launcher/internal/spawn"
 )
 
+// The new process keeps the name of the old one, so these programs must not get its path.
+var takeProcessNames = []string{"killall", "pgrep", "pidof", "pkill", "ps"}
+
 // OtherCommand returns a command that is not the app's, such as a probe, with the files, the variables and the working
 // directory of a version. Its Path is "" if the program is not found.
 func OtherCommand(version protocol.Serving, words []string) spawn.Image {
 	moved := func(text string) string {
 		switch {
-		case text == version.Replaces:
+		case text == version.Replaces && !slices.Contains(takeProcessNames, filepath.Base(words[0])):
 			return version.By
 		case filepath.IsAbs(version.Replaces):
 			return pathtext.Replace(text, filepath.Clean(version.Replaces), version.By)
@@ -23,12 +27,8 @@ func OtherCommand(version protocol.Serving, words []string) spawn.Image {
 		return text
 	}
 	image := spawn.Image{Env: version.Env}
-	isInPath := spawn.LookPath(version.Replaces, image.Environ()) == version.By // then `pgrep NAME` keeps its name
 	for _, word := range words {
-		if !isInPath {
-			word = moved(word)
-		}
-		image.Argv = append(image.Argv, word)
+		image.Argv = append(image.Argv, moved(word))
 	}
 	if folder, err := os.Getwd(); err == nil && (moved(folder) != folder || environ.Get(image.Env, "PWD") != "") {
 		image.Dir = moved(folder)

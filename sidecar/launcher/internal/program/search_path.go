@@ -32,8 +32,17 @@ func isStartedByName(command []string, p protocol.Program, env []string) bool {
 	if len(beside) != 1 || startOf(spawn.LookPath(name, env), 4) != "\x7fELF" {
 		return false
 	}
-	script := startOf(spawn.LookPath(command[0], env), maxScript)
-	return !slices.Contains(command, name) || strings.HasPrefix(script, "#!") && slices.Contains(pathtext.Words(script), name)
+	return !slices.Contains(command, name) || testsName(startOf(spawn.LookPath(command[0], env), maxScript), name)
+}
+
+func testsName(script, name string) bool {
+	if !strings.HasPrefix(script, "#!") || pathtext.SetsSearchPath(script) {
+		return false
+	}
+	return slices.ContainsFunc(strings.Split(script, "\n"), func(line string) bool {
+		words := pathtext.Words(line)
+		return slices.Contains(words, "$1") && slices.Contains(words, name)
+	})
 }
 
 // startOf returns "" if it cannot read the file.
@@ -64,7 +73,8 @@ func (s Spec) CheckRuns(env []string, pids func() []int) error {
 		return slices.ContainsFunc(all, func(pid int) bool { return procfs.Runs(pid, file) })
 	}
 	if runs(original) || !runs(s.Program.File) {
-		return fmt.Errorf("%s did not start the new %s: it must find that program through PATH", s.Argv[0], s.Program.Replaces)
+		return fmt.Errorf("cannot see that %s started the new %s: it must find that through PATH, and the launcher must be "+
+			"allowed to inspect it; in a pod, scope Image needs neither", s.Argv[0], s.Program.Replaces)
 	}
 	return nil
 }

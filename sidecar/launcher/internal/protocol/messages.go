@@ -295,6 +295,7 @@ type LauncherStatus struct {
 	LauncherVersion  string              `json:"launcherVersion,omitempty"`
 	Configurable     bool                `json:"configurable,omitempty"`
 	StopsFirst       bool                `json:"stopsFirst,omitempty"`
+	SearchesPath     bool                `json:"searchesPath,omitempty"`
 	NoListener       bool                `json:"noListener,omitempty"`
 	Architecture     string              `json:"architecture,omitempty"`
 	Revision         string              `json:"revision,omitempty"`
@@ -407,6 +408,7 @@ type Brought struct {
 	Path        string `json:"path"`
 	Replaces    string `json:"replaces,omitempty"`
 	Differences int    `json:"differences,omitempty"`
+	ByName      bool   `json:"byName,omitempty"`
 }
 
 // DecodeCommand parses one line from the socket. It ignores unknown fields, which a newer peer may send. It rejects an

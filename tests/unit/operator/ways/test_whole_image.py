@@ -13,7 +13,8 @@ from hotupgrade_api.twin import Role
 from hotupgrade_operator.kube.image_container import EphemeralStatus, image_containers
 from hotupgrade_operator.kube.pod_spec import Limits
 from tests.worlds.followed_image import FOLLOWS
-from tests.worlds.image_world import digest, image_world
+from tests.worlds.image_world import BEHIND_A_SCRIPT, digest, image_world
+from tests.worlds.stopping_world import with_launcher
 from tests.worlds.twin_world import WHOLE, twin_world
 
 FIRST, SECOND, THIRD = (f"app:{tag}@{digest(n)}" for tag, n in ((1, 1), (2, 4), (3, 5)))
@@ -297,7 +298,19 @@ def test_a_release_that_a_copy_cannot_bring_names_scope_image():
     w.differences["app:1"] = "/usr/lib/libc.so.6 differs"
     w.set_image("app:2")
     w.settle(rounds=3)
-    assert w.seen.status.image.refused.endswith("enable deployment/web -n shop --scope Image")
+    assert w.seen.status.image.refused.endswith("enable deployment/web --scope Image -n default")
+
+
+@pytest.mark.parametrize(("is_new", "stops"), [(True, False), (False, False), (True, True)])
+def test_program_behind_a_script_needs_a_new_launcher_and_two_processes(is_new, stops):
+    w, changed = image_world(FOLLOWS), msgspec.structs.replace
+    with_launcher(w, searches_path=is_new)
+    pods = (changed(p, record=changed(p.record, stop_first=stops)) for p in w.seen.pods)
+    w.seen = replace(w.seen, pods=tuple(pods))
+    w.differences["app:1"] = BEHIND_A_SCRIPT
+    w.set_image("app:2")
+    w.settle(rounds=3)
+    assert ("a script starts" in w.seen.status.image.refused) == (stops or not is_new)
 
 
 @pytest.mark.parametrize(
