@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
+from hotupgrade_api.stop_first import GAP_FILE
 from tests.functional.datagrams import asked_once
 from tests.functional.launcher_process import (
     LauncherProcess,
     free_port,
+    go_server,
     launcher_binary,
     listens,
     odd_server,
@@ -61,6 +63,24 @@ def test_app_that_also_fails_as_pid_1_is_started_there_only_once(tmp_path: Path)
         seen.append([pid == "1" for pid in starts.read_text().split()])
         starts.unlink()
     assert seen == [[False, True], [False, False]]
+
+
+@pytest.mark.parametrize("moment", ["in a gap", "after a stop"])
+def test_version_that_fails_once_does_not_take_the_launchers_place(tmp_path, moment):
+    socket = tmp_path / "socket"
+    if moment == "in a gap":
+        (tmp_path / GAP_FILE).write_text("{}")
+    else:
+        server = [str(go_server("v1")), f"127.0.0.1:{free_port()}"]
+        with LauncherProcess(tmp_path, server, under=CONTAINER) as container:
+            until("it serves", lambda: container.states() == ["serving"])
+            container.must("upgrade", "--stop-first", "--rollback-window", "0s")
+            os.kill(process_one(container), signal.SIGKILL)
+        socket = container.socket
+    options = ["--socket", socket, "--store", tmp_path, "--on-exit", "restart-once"]
+    command = [*CONTAINER, launcher_binary(), "run", *options, "--", "sh", "-c", "echo $$; exit 3"]
+    done = subprocess.run(command, timeout=60, check=False, capture_output=True, text=True)
+    assert (done.returncode, "1" in done.stdout.split()) == (3, False)
 
 
 def test_app_survives_the_signals_that_pid_1_ignores(tmp_path: Path) -> None:

@@ -25,6 +25,7 @@ class Result:
 
 def problems(program: Program, release: Release, plain: Result, hot: Result) -> list[str]:
     is_good = release is Release.GOOD
+    gets_fresh_pod = release is Release.CRASHING and bool(program.data)  # Kubernetes takes over
     found = {
         "the release is not what its name says": (plain.exit_status == 0) != is_good,
         "writes are lost": hot.lost > plain.lost,
@@ -32,7 +33,7 @@ def problems(program: Program, release: Release, plain: Result, hot: Result) -> 
         "connections are refused": is_good and any("efused" in each for each in hot.failures),
         "the exit status is wrong": hot.exit_status != plain.exit_status,
         "another version serves": hot.serves not in (plain.serves, {Release.GOOD}),
-        "it does not go hot": not hot.same_pods,
+        "it does not go hot": not (hot.same_pods or gets_fresh_pod),
     }
     where = f"{program.name}, {release.name.lower()}"
     details = f"{sorted(set(hot.failures))[:3]}; {hot.said}"

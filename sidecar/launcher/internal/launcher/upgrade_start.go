@@ -15,6 +15,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/mode"
 	"hotupgrade.io/launcher/internal/podsettings"
+	"hotupgrade.io/launcher/internal/processone"
 	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/shortage"
@@ -53,6 +54,9 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	}
 	if refused != nil {
 		return refused
+	}
+	if c.StopFirst {
+		processone.RuleOut(l.config)
 	}
 	spec := l.container.Own
 	spec.Handoff, spec.Version, spec.Env = spec.Handoff.Over(c.Handoff), c.Version, environ.FromMap(c.Env)

@@ -15,6 +15,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/config"
 	"hotupgrade.io/launcher/internal/environ"
+	"hotupgrade.io/launcher/internal/gap"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/procfs"
@@ -42,8 +43,19 @@ func MayBeRequired(c config.Config, g *process.Generation) bool {
 	if procfs.Self != 1 || !exitedAtOnce || c.OnExit == config.RestartAlways || c.Mode == protocol.ModeActivation || g.Status.ExitStatus() == 0 && !c.InPod() {
 		return false
 	}
+	if c.Store != "" && gap.Read(c.Store) != nil { // as after RuleOut, whose marker a reboot may have removed
+		return false
+	}
 	_, err := os.Stat(c.Socket + markerSuffix)
 	return c.Socket == "" || os.IsNotExist(err)
+}
+
+// RuleOut is for an app that stops first. It has run under the launcher, and if its next version crashes once, only the launcher
+// can show that this has recovered.
+func RuleOut(c config.Config) {
+	if procfs.Self == 1 && c.Socket != "" {
+		_ = os.WriteFile(c.Socket+markerSuffix, []byte("it has run under the launcher\n"), 0o600)
+	}
 }
 
 // Exec executes the image in place of the launcher, after g has exited. It returns only with an error. The command socket may
