@@ -78,6 +78,11 @@ def no_init_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{pod.name} cannot run an init container again: {why}" if why else ""
 
 
+def abandoned_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    name = next((each.name for each in pod.image_containers if each.abandoned), "")
+    return f"the kubelet of {pod.name} has not started container {name}" if name else ""
+
+
 def no_init_run(pod: PodObservation, names: Collection[str]) -> str:
     """names: of the init containers that must run again."""
     for name in names:

@@ -113,8 +113,8 @@ CHECKS = (
 )
 # For each pod, while a followed image is held. An obstacle in one pod applies to all.
 IMAGE_CHECKS = {
-    OciScope.PATH: (pods.no_copy, pods.no_init_container),
-    OciScope.IMAGE: (pods.no_image_change, pods.no_init_container),
+    OciScope.PATH: (pods.no_copy, pods.no_init_container, pods.abandoned_container),
+    OciScope.IMAGE: (pods.no_image_change, pods.no_init_container, pods.abandoned_container),
 }
 # The same, but only once, before an image begins. They never apply to HotOnly or to a way back.
 NEW_IMAGE_CHECKS = (pods.too_many_images,)

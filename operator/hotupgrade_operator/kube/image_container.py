@@ -55,7 +55,8 @@ class ImageContainer:
     """image: as the node resolved it, with its digest; empty until it has. problem: why it cannot
     start, or failed. finished_at: RFC 3339; empty while it runs. outdated: the pod's launcher is of
     an earlier release, and cannot copy. message: its result. cannot_start: the node has the image,
-    and the problem is another."""
+    and the problem is another. abandoned: it was created and not started, because the kubelet
+    restarted in between. The kubelet never starts such an ephemeral container."""
 
     name: str
     image: str = ""
@@ -64,6 +65,7 @@ class ImageContainer:
     outdated: bool = False
     message: str = ""
     cannot_start: bool = False
+    abandoned: bool = False
 
     @property
     def passed(self) -> bool:
@@ -96,7 +98,9 @@ def _read(status: EphemeralStatus) -> ImageContainer:
     if waiting is not None and waiting.reason not in STARTING:
         return ImageContainer(status.name, problem=pull_problem(waiting.reason, waiting.message))
     if ended is None:
-        return ImageContainer(status.name)
+        return ImageContainer(
+            status.name, abandoned=waiting == _Waiting() and bool(status.image_id)
+        )
     problem, outdated = "", ended.exit_code == WRONG_USAGE and not ended.message
     if outdated:
         problem = (

@@ -65,7 +65,8 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
     if scope and not followed:
         of_next = delivery(replace(known, scope=scope, changes_image=True))
     # 5. The pods.
-    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now)
+    all_roll = bool(scope and of_next.way) and any(each.check for each in of_next.obstacles)
+    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, all_roll=all_roll)
     if status.restart.number:
         goal = status.update_revision if found.refusal else target.revision
         goal = status.stable_revision if is_rejected(status, goal, seen.generation) else goal

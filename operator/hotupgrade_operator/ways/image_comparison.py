@@ -16,6 +16,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_operator.delivery.pods import abandoned_container
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.model.image_source import (
     is_resolved,
@@ -161,7 +162,7 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
             result, obstacle=why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
         )
     if not (listed.finished_at and compared.finished_at):
-        return result
+        return replace(result, obstacle=abandoned_container(seen.spec, pod))
     try:
         brought = decode(compared.message, Brought)
     except msgspec.DecodeError:

@@ -1,5 +1,7 @@
 """Pods that missed their injection are shown, and replaced once if the spec allows it."""
 
+import dataclasses
+
 import pytest
 from msgspec.structs import replace
 
@@ -76,6 +78,16 @@ def test_pod_without_a_launcher_needs_the_permission():
     w = not_injected(world(None))
     for_an_hour(w)
     assert (w.rolls, w.condition("Stalled")) == ([], ("True", "NotInjected"))
+
+
+def test_pod_without_a_launcher_fails_no_pipeline_if_all_releases_roll():
+    w = image_world(FOLLOWS, **REPLACE)
+    w.seen = dataclasses.replace(
+        w.seen, workload=dataclasses.replace(w.seen.workload, is_unreadable=True)
+    )
+    miss_the_webhook(w)
+    w.settle()
+    assert (w.rolls, w.condition("Ready")) == ([], ("True", "Upgraded"))
 
 
 def test_each_outage_of_the_webhook_gets_one_rolling_update():

@@ -334,3 +334,23 @@ def test_only_a_lasting_error_says_that_an_image_cannot_start(reason, message, c
     (found,) = image_containers([raw["name"]], [msgspec.convert(raw, EphemeralStatus)])
     assert found.cannot_start is cannot_start
     assert message in found.problem
+
+
+@pytest.mark.parametrize("artifact", [FOLLOWS, WHOLE])
+@pytest.mark.parametrize(
+    ("waiting", "rolls"), [({}, True), ({"reason": "ContainerCreating"}, False)]
+)
+def test_container_that_a_restarted_kubelet_never_starts_ends_the_wait(artifact, waiting, rolls):
+    w = twin_world() if artifact is WHOLE else image_world(FOLLOWS)
+    w.set_image("app:2")
+    w.reconcile()
+    pod = next(each for each in w.seen.pods if each.image_containers)
+    raw = {
+        "name": pod.image_containers[-1].name,
+        "imageID": "app@sha256:2",
+        "state": {"waiting": waiting},
+    }
+    found = image_containers([raw["name"]], [msgspec.convert(raw, EphemeralStatus)])
+    w.put(msgspec.structs.replace(pod, image_containers=found))
+    w.reconcile()
+    assert ("has not started container" in w.seen.status.image.refused) is rolls
