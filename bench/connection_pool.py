@@ -1,6 +1,7 @@
 """Queries PostgreSQL through the pool of SQLAlchemy, as an app does. No query is repeated."""
 
 import importlib
+import logging
 import sys
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -22,6 +23,7 @@ def queries(host: str, failed: Callable[[Exception], None], *, pre_ping: bool) -
         connect_args={"timeout": TIMEOUT_SECONDS, "ssl_context": False},
         pool_pre_ping=pre_ping,
     )
+    logging.getLogger("sqlalchemy").addHandler(logging.NullHandler())  # it logs each failed close
     stop = Event()
 
     def repeat() -> None:

@@ -346,7 +346,7 @@ def test_container_that_a_restarted_kubelet_never_starts_ends_the_wait(artifact,
     w.reconcile()
     pod = next(each for each in w.seen.pods if each.image_containers)
     raw = {
-        "name": pod.image_containers[-1].name,
+        "name": w.added[-1].name,
         "imageID": "app@sha256:2",
         "state": {"waiting": waiting},
     }
