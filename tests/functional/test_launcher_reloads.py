@@ -31,6 +31,7 @@ def test_closed_port_refuses_connections_and_is_not_required_of_the_next_version
         until("both listen", lambda: listens("127.0.0.1", port) and listens("127.0.0.1", port + 1))
         file.touch()
         until("it refuses", lambda: not listens("127.0.0.1", port + 1))
+        launcher.status()  # waits for the lock under which the socket is shut down, and then closed
         file.touch()
         assert read(tmp_path / "events") == []
         launcher.must("upgrade", "--env", "VERSION=v2", "--env", "DROPPED=1")
