@@ -18,8 +18,8 @@ LOOKS = re.compile(
 )
 LIST_PROCESSES = ("pgrep", "pidof", "ps")
 ONLY_PROCESSES = re.compile(
-    rf"(?:\S*sh(?: -[a-z]+)+ )?\s*\S*(?:{'|'.join(LIST_PROCESSES)})\b"
-    r"(?:[^;&|(`\n]|(?<=>)&|\| ?grep )*(?:\|\| exit 1)?\s*"
+    rf"(?:[\w/]{{0,40}}sh(?: -[a-z]+)+ )?\s*(?:[\w/]{{0,40}}/)?(?:{'|'.join(LIST_PROCESSES)})\b"
+    r"(?:[^;&|(`\n]|(?<=>)&|\| ?grep )*(?:\|\| exit 1)?"
 )
 # Images read a password from the file in NAME_FILE, if there is one.
 READS_SECRET = re.compile(
@@ -45,10 +45,10 @@ def shared_state(words: Sequence[str], pod_folders: Collection[str]) -> SharedSt
     if not (looks := [*LOOKS.finditer(text)]):
         return None
     paths = [_real(each) for each in PATH.findall(text)]
-    folders = [_real(each) for each in (*pod_folders, "/dev/shm")]  # noqa: S108
+    folders = [_real(each) for each in (*pod_folders, "/dev/shm")]  # noqa: S108  (only compared)
     if any(path.startswith(folder) for path in paths for folder in folders):
         return SharedState.POD_FILES
-    if ONLY_PROCESSES.fullmatch(text):
+    if ONLY_PROCESSES.fullmatch(text.rstrip()):
         return SharedState.PROCESSES
     of_files = (each for each in looks if each[1] not in LIST_PROCESSES)
     is_known = "$" not in text and all(LITERAL_PATH.match(text, each.end()) for each in of_files)

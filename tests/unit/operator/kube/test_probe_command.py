@@ -19,6 +19,7 @@ from hotupgrade_operator.kube.probe_command import shared_state
         ("pgrep web && grep -q ok $FOLDER/state", "files", "podFiles"),
         ("pgrep web && /usr/bin/check", "files", "files"),
         ("test -f /tmp/a -a -f $FOLDER/b", "files", "podFiles"),
+        ("/check&&pgrep web", "files", "files"),
         ("cat /tmp/ready", "files", "files"),
         ("cat /scratch-not/ready", "files", "files"),
         ("cat /tmp/../scratch/ready", "files", "podFiles"),
