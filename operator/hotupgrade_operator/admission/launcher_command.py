@@ -13,13 +13,13 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.store_records import LAUNCHER
 from hotupgrade_operator.kube.env_expansion import literal
 from hotupgrade_operator.kube.pod_spec import GATE
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.validation.handoff import activation_problem, restart_epoch
 
 RUN, END = (f"{layout.STORE_PATH}/{LAUNCHER}", "run"), "--"  # the launcher's options are between
 # Before the command of a hook. A launcher that does not respond must not make it fail.
 EXEC = [RUN[0], "exec", "--or-image", END]
-PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 HOOKS = ("postStart", "preStop")
 APP_ENV = (layout.ENV_SOCKET, layout.ENV_STORE, layout.ENV_IMAGE, layout.ENV_PEER_UIDS)
 

@@ -12,11 +12,12 @@ import msgspec
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.admission.launcher_command import END, PROBES, gate_of
+from hotupgrade_operator.admission.launcher_command import END, gate_of
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
 from hotupgrade_operator.admission.twin_probes import ACTIONS, MAX_INT32, READINESS
 from hotupgrade_operator.kube.default_probes import PROTOCOLS, port_number
 from hotupgrade_operator.kube.pod_spec import GATE
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 
 TIMEOUT, PORT, REQUEST = "--timeout=", "--port=", "--request="

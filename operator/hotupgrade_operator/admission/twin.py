@@ -22,12 +22,12 @@ from hotupgrade_api.twin import (
     twin_name,
 )
 from hotupgrade_operator.admission import keeper, probe_gate, twin_probes, twin_resources
-from hotupgrade_operator.admission.launcher_command import PROBES
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
 from hotupgrade_operator.admission.twin_resources import TwinResources
 from hotupgrade_operator.delivery import workload
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.kube.limit_range import Range
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.workload_reader import read_spec
 from hotupgrade_operator.model.observation import UNREAD

@@ -9,9 +9,10 @@ container that is idle.
 from urllib.parse import quote
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_operator.admission.launcher_command import END, EXEC, PROBES, RUN, gate_of
+from hotupgrade_operator.admission.launcher_command import END, EXEC, RUN, gate_of
 from hotupgrade_operator.kube.default_probes import expanded, http_get, port_number
 from hotupgrade_operator.kube.env_expansion import literal
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.termination import SLEEP as ONLY_SLEEPS
 

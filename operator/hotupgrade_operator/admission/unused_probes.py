@@ -7,9 +7,10 @@ container, and an upgrade with scope Image restarts the app's container and its 
 from collections.abc import Callable
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.admission.launcher_command import END, PROBES, RUN, gate_of
+from hotupgrade_operator.admission.launcher_command import END, RUN, gate_of
 from hotupgrade_operator.admission.record import record_of
 from hotupgrade_operator.admission.twin_probes import DELAY, LIVENESS, MAX_INT32
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 
 # With the gate, so that the operator knows that it would not notice a gap.

@@ -15,11 +15,10 @@ from hotupgrade_api.resource import Health, HttpGet, TcpSocket
 from hotupgrade_api.scalars import Scheme
 from hotupgrade_operator.kube import probe_command
 from hotupgrade_operator.kube.env_expansion import Environment
-from hotupgrade_operator.kube.pod_template import SCRATCH_VOLUMES
+from hotupgrade_operator.kube.pod_template import PROBES, SCRATCH_VOLUMES
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.service_mesh import original_probe
 
-FIELDS = ("readinessProbe", "livenessProbe", "startupProbe")
 NO_PROBE = "the container has no readiness probe"  # every release begins its note with this
 PORTS_INSTEAD = "instead, each port must accept a connection. Set spec.health of the HotUpgrade"
 # The fields that choose a protocol, and the only value that the agent speaks.
@@ -41,8 +40,8 @@ class DarkProbe:
 
 def unusable(ready: str, alive: str, started: str) -> dict[str, str]:
     """From the notes of a container's probes: those that it has and the agent cannot send."""
-    notes = zip(FIELDS, (ready, alive, started), strict=True)
-    return {name: note for name, note in notes if note and not note.startswith(NO_PROBE)}
+    notes = {"readinessProbe": ready, "livenessProbe": alive, "startupProbe": started}
+    return {name: note for name, note in notes.items() if note and not note.startswith(NO_PROBE)}
 
 
 def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
@@ -60,15 +59,9 @@ def shared_state(container: Object, pod_spec: Object) -> dict[str, SharedState]:
     volumes = pod_spec.get("volumes") or []
     of_pod = {v.get("name") for v in volumes if not v.keys().isdisjoint((*SCRATCH_VOLUMES, "csi"))}
     folders = [m["mountPath"] for m in container.get("volumeMounts") or [] if m["name"] in of_pod]
-    return {
-        field: state
-        for field in FIELDS
-        if (
-            state := probe_command.shared_state(
-                _words(container.get(field) or {}, container), folders
-            )
-        )
-    }
+    commands = {field: _words(container.get(field) or {}, container) for field in PROBES}
+    states = {k: probe_command.shared_state(words, folders) for k, words in commands.items()}
+    return {field: state for field, state in states.items() if state}
 
 
 def readiness(

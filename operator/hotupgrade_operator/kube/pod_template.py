@@ -14,6 +14,7 @@ POD_SPEC = "spec.template.spec"
 CLAIM_TEMPLATE = "volumeClaimTemplate"  # as a VolumeSource.kind
 READ_ONLY_VOLUMES = ("configMap", "secret", "projected", "downwardAPI", "image")
 SCRATCH_VOLUMES = ("emptyDir", "ephemeral", "gitRepo")  # they end with the pod
+PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 GRACE_SECONDS = 30  # the default of terminationGracePeriodSeconds
 
 

@@ -8,6 +8,7 @@ import msgspec
 
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.kube.env_expansion import references
+from hotupgrade_operator.kube.pod_template import PROBES
 from hotupgrade_operator.kube.resource import Object
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
@@ -101,7 +102,7 @@ def _replaceable(app: Object) -> dict[str, str]:
     values = _values(app)
     texts = [*values.values(), *(app.get("command") or []), *(app.get("args") or [])]
     texts += [mount.get("subPathExpr") or "" for mount in app.get("volumeMounts") or []]
-    for probe in ("startupProbe", "readinessProbe", "livenessProbe"):
+    for probe in PROBES:
         texts += ((app.get(probe) or {}).get("exec") or {}).get("command") or []
     used = {name for text in texts for name in references(text)}
     return {
