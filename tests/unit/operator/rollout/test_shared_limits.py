@@ -103,3 +103,14 @@ def test_limits_are_read_from_the_container_and_the_pod(own, of_pod, limits):
     app = {"name": "web", "resources": {"limits": own}}
     raw = {"containers": [app], "resources": {"limits": of_pod}}
     assert msgspec.convert(raw, PodSpec).limits("web") == limits
+
+
+@pytest.mark.parametrize(("limit", "first"), [(400, 1), (4000, 4)])
+def test_one_pod_starts_alone_first_if_the_room_is_thin(limit, first):
+    early = msgspec.convert({"earlyStart": {}}, Strategy)
+    w = released(launcher(limit, 140, 140, 228), Limits(memory_bytes=limit * MIB), strategy=early)
+    assert len(w.started) == first
+    for _ in range(10):
+        w.wait(1)
+        w.reconcile()
+    assert (len(w.started), w.rolls) == (4, [])
