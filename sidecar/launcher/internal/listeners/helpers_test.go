@@ -29,6 +29,7 @@ type testSet struct {
 	*Set
 	mu        sync.Mutex
 	serving   *Owner
+	starting  *Owner
 	ready     map[*Owner]bool   // no address was missing at its last event Listens
 	obstacles map[*Owner]string // from the event CannotHandOver
 }
@@ -54,6 +55,10 @@ func newTestSet(t *testing.T, groups ...*group) *testSet {
 func (set *testSet) ServingLocked() *Owner { return set.serving }
 func (*testSet) StoppingLocked() bool      { return false }
 func (*testSet) AwaitsRestartLocked() bool { return false }
+
+func (set *testSet) OtherIsStartingLocked(o *Owner) bool {
+	return set.starting != nil && set.starting != o
+}
 
 // PossibleHoldersLocked returns the descendants of the test. The test itself is the launcher, so its descriptors do not count.
 func (*testSet) PossibleHoldersLocked(_ *Owner, all []procfs.Stat) []int {

@@ -10,6 +10,9 @@ import (
 // The processes of an app call each other: a web server calls its application server, or a program calls its own port to see
 // whether it is already running. During an upgrade such a connection must reach the caller's own process generation, but the
 // kernel steers it by weight. Where that would be wrong, the launcher makes the connection.
+//
+// It does so from the start of the new process on. A connect that is left to the kernel runs when its thread next gets a
+// processor. On a busy node, that can be after both the new process's listen and the switch.
 
 // A Route says how an owner reaches its own listener. The zero Route leaves the connection to the kernel.
 type Route struct {
@@ -47,7 +50,7 @@ func (b Borrower) IsAlone() bool {
 			return false
 		}
 	}
-	return true
+	return !b.set.Owners.OtherIsStartingLocked(b.owner)
 }
 
 // RouteTo implements intercept.Sockets.
@@ -65,7 +68,8 @@ func (b Borrower) FindListener(to sockaddr.Address) (route Route, accepts bool) 
 	if g == nil || !b.owner.Alive() || b.set.Owners.StoppingLocked() || g.overflows || g.wasRenamed() || !to.IsUnix() && !netfd.IsLocal(to) {
 		return Route{}, false
 	}
-	return g.routeFor(b.owner, to), g.listenerOf(b.owner) != nil && !to.Kind.Datagrams()
+	route = g.routeFor(b.owner, to, b.set.Owners.OtherIsStartingLocked(b.owner))
+	return route, g.listenerOf(b.owner) != nil && !to.Kind.Datagrams()
 }
 
 // groupForLocked returns the group that the kernel would select: the exact address before a wildcard.
@@ -85,7 +89,7 @@ func (set *Set) groupForLocked(to sockaddr.Address) (found *group) {
 	return found
 }
 
-func (g *group) routeFor(caller *Owner, to sockaddr.Address) Route {
+func (g *group) routeFor(caller *Owner, to sockaddr.Address, otherIsStarting bool) Route {
 	own := g.listenerOf(caller)
 	otherSlots, otherOwners, steeredAway := false, false, caller.Weight == 0 || isLeftParked(g.order)
 	for _, s := range g.order {
@@ -97,13 +101,13 @@ func (g *group) routeFor(caller *Owner, to sockaddr.Address) Route {
 		steeredAway = p.files[own.number].inode != p.current
 	}
 	switch {
-	case !otherSlots:
+	case !otherSlots && (own == nil || !otherIsStarting):
 		return Route{}
 	case own == nil:
 		return Route{Refused: true}
 	case g.sharesOneQueue():
 		return Route{Shared: otherOwners}
-	case !otherOwners && !steeredAway:
+	case !otherOwners && !otherIsStarting && !steeredAway:
 		return Route{}
 	case to.Kind.Datagrams(): // a replacement socket would not have the name that answers are sent to
 		return Route{}

@@ -36,3 +36,14 @@ func TestRouteToOwnListener(t *testing.T) {
 		t.Error("only owner with weight: want IsAlone and the zero Route")
 	}
 }
+
+func TestConnectIsNotLeftToTheKernelOnceAnotherOwnerStarts(t *testing.T) {
+	serving := &Owner{Number: 1, State: protocol.ProcessServing, Weight: 100}
+	g := tcpGroup(t, "127.0.0.1")
+	set := newTestSet(t, g)
+	addListener(t, g, serving)
+	set.starting = &Owner{Number: 2, State: protocol.ProcessStarting}
+	if r := set.Borrower(serving).RouteTo(g.address); set.Borrower(serving).IsAlone() || r.Mark == nil || !r.Optional {
+		t.Errorf("unexpected route %+v", r)
+	}
+}

@@ -67,6 +67,8 @@ type Owners interface {
 	ServingLocked() *Owner
 	// StoppingLocked reports whether the launcher is shutting down.
 	StoppingLocked() bool
+	// OtherIsStartingLocked reports whether another one has started, and does not listen on all addresses yet.
+	OtherIsStartingLocked(owner *Owner) bool
 	// AwaitsRestartLocked reports whether the serving one has crashed, and its restart is delayed.
 	AwaitsRestartLocked() bool
 	// PossibleHoldersLocked returns those of the processes that may hold a socket of the owner.

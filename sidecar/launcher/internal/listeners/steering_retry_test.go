@@ -32,6 +32,7 @@ func (f *retryFixture) After(_ time.Duration, run func()) (stop func()) {
 }
 
 func (f *retryFixture) ServingLocked() *Owner                           { return &f.owner }
+func (*retryFixture) OtherIsStartingLocked(*Owner) bool                 { return false }
 func (*retryFixture) StoppingLocked() bool                              { return false }
 func (*retryFixture) AwaitsRestartLocked() bool                         { return false }
 func (*retryFixture) PossibleHoldersLocked(*Owner, []procfs.Stat) []int { return nil }

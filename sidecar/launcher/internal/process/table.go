@@ -10,6 +10,7 @@ import (
 	"hotupgrade.io/launcher/internal/connections"
 	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/sched"
 )
@@ -108,6 +109,11 @@ func (t *Table) ServingLocked() *listeners.Owner {
 
 // StoppingLocked implements listeners.Owners.
 func (t *Table) StoppingLocked() bool { return t.Stopping }
+
+// OtherIsStartingLocked implements listeners.Owners.
+func (t *Table) OtherIsStartingLocked(owner *listeners.Owner) bool {
+	return slices.ContainsFunc(t.All, func(g *Generation) bool { return &g.Owner != owner && g.State == protocol.ProcessStarting })
+}
 
 // AwaitsRestartLocked implements listeners.Owners.
 func (t *Table) AwaitsRestartLocked() bool {
