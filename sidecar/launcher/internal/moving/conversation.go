@@ -25,8 +25,10 @@ const (
 // A conversation reads both directions of a connection from some point on, and adds one request to reconnect to what the server
 // sends. It does so only after a request that it has seen. It never changes a request.
 type conversation struct {
-	outcome      outcome
-	unknownSince time.Time
+	outcome        outcome
+	unknownSince   time.Time
+	unknownRequest bool // the client's last piece was not recognized
+	otherProtocol  bool // neither was the answer to it, or the connection has TLS
 
 	requested bool   // an HTTP/1 request has no final response yet
 	head      []byte // the part of a response's head that is held back
@@ -56,9 +58,10 @@ func (c *conversation) recognize(piece []byte, now time.Time) {
 	case method != "":
 		c.requested, c.unknownSince = true, time.Time{}
 	case c.unknownSince.IsZero() && bytes.HasPrefix(piece, []byte{0x17, 3, 3}): // a TLS record
-		c.outcome = unmovable
+		c.outcome, c.otherProtocol = unmovable, true
 	default:
 		_, known := c.http2.fromClient(bytes.TrimPrefix(piece, []byte(preface)), now)
+		c.unknownRequest = !known
 		c.note(known, now)
 	}
 }
@@ -75,7 +78,10 @@ func (c *conversation) fromServer(piece []byte, now time.Time) []byte {
 		return c.response(piece, now)
 	}
 	var known bool
+	_, _, isResponse := responseHead(piece) // to a request that began before the connection was taken
 	piece, known, c.outcome = c.http2.fromServer(piece, now)
+	c.otherProtocol = c.otherProtocol || c.unknownRequest && !known && !isResponse
+	c.unknownRequest = false
 	c.note(known, now)
 	return piece
 }

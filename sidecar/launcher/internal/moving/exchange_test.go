@@ -178,7 +178,7 @@ func TestConnectionSurvivesAFailureAtEachStep(t *testing.T) {
 				if taking != (a.relay() == nil) {
 					continue
 				}
-				s, at := a.round.taking(a.inode), 1000
+				s, at := a.round.taking(candidate{inode: a.inode}), 1000
 				if !taking {
 					s = a.round.returning(a.relay())
 				}
@@ -206,7 +206,7 @@ func TestEachOfSeveralConnectionsIsTakenOrLeftAfterAFailureAtEachStep(t *testing
 		a := startApp(t, idle...)
 		inodes := []uint64{a.inode, must(procfs.OwnInode(int(idle[0].Fd()))), must(procfs.OwnInode(int(idle[1].Fd())))}
 		before, r := a.state(), a.round
-		reached, _ = a.exchangeWithFault(r.taking(inodes[0]), step, func() error { return unix.ENOMEM }, r.taking(inodes[1]), r.taking(inodes[2]))
+		reached, _ = a.exchangeWithFault(r.taking(candidate{inode: inodes[0]}), step, func() error { return unix.ENOMEM }, r.taking(candidate{inode: inodes[1]}), r.taking(candidate{inode: inodes[2]}))
 		for c := range r.relays {
 			inodes[slices.Index(inodes, c.inode)] = c.standIn
 		}
@@ -225,7 +225,7 @@ func TestEachOfSeveralConnectionsIsTakenOrLeftAfterAFailureAtEachStep(t *testing
 func TestKilledProcessEndsTheExchangeAtEachStep(t *testing.T) {
 	for step, reached := 1, true; reached; step++ {
 		a := startApp(t)
-		reached, _ = a.exchangeWithFault(a.round.taking(a.inode), step, func() error { return unix.Kill(a.pid, unix.SIGKILL) })
+		reached, _ = a.exchangeWithFault(a.round.taking(candidate{inode: a.inode}), step, func() error { return unix.Kill(a.pid, unix.SIGKILL) })
 		_ = unix.Kill(a.pid, unix.SIGKILL)
 		var err error
 		for range forAMinute {
@@ -244,7 +244,7 @@ func TestKilledProcessEndsTheExchangeAtEachStep(t *testing.T) {
 
 func TestStandInHasTheAddressOfTheConnection(t *testing.T) {
 	a := startApp(t)
-	must(a.exchangeWithFault(a.round.taking(a.inode), 1000, nil))
+	must(a.exchangeWithFault(a.round.taking(candidate{inode: a.inode}), 1000, nil))
 	if got, want := must(unix.Getpeername(a.relay().ours)), must(unix.Getsockname(a.relay().client)); addressOf(got) != addressOf(want) {
 		t.Errorf("got %v, want %v", addressOf(got), addressOf(want))
 	}

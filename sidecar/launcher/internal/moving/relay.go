@@ -18,7 +18,7 @@ type relay struct {
 	toServer, toClient direction
 	reset              bool // one side has reset the connection
 
-	takenAt   time.Time
+	usedAt    time.Time // when it was last used, before it was taken
 	settledAt time.Time // when its outcome was noticed
 	returnAt  time.Time // when to give it back
 	tries     int       // to give it back

@@ -16,7 +16,7 @@ import (
 const (
 	roundTime   = 75 * time.Second // longer than the usual idle timeouts of pools, and than intervals of scrapes
 	closeTime   = time.Second      // for a client to close after it was asked to
-	reuseTime   = time.Second      // for a client to send a request on a connection that was just taken
+	reuseTime   = time.Second      // for a client to send its next request
 	tick        = 10 * time.Millisecond
 	shortTick   = 2 * time.Millisecond // while a relay waits for its moment
 	bufferBytes = 16 << 10
@@ -38,6 +38,8 @@ type round struct {
 	file   *os.File // of epoll
 	raw    syscall.RawConn
 	buffer []byte
+
+	seenMovable, seenOther bool // a connection has carried HTTP in plain text, or another protocol
 
 	moved   *atomic.Int64
 	stops   stops
@@ -100,9 +102,10 @@ func (r *round) cancel(now time.Time) {
 func (r *round) idle() bool { return !r.mustAsk && len(r.waiting)+len(r.relays) == 0 }
 
 func (r *round) pending(now time.Time) bool {
+	mayBeMovable := r.seenMovable || !r.seenOther // the silent connections of a database are not worth a wait
 	for c := range r.relays {
 		if c.awaitsResponse(now) || c.outcome == asked && now.Sub(c.settledAt) < closeTime ||
-			c.outcome == undecided && now.Sub(c.takenAt) < reuseTime {
+			mayBeMovable && c.outcome == undecided && now.Sub(c.usedAt) < reuseTime {
 			return true
 		}
 	}
@@ -165,6 +168,8 @@ func (r *round) review(c *relay, now time.Time) {
 			c.returnAt = now.Add(closeTime)
 		}
 	}
+	r.seenMovable = r.seenMovable || c.outcome == asked || c.awaitsResponse(now)
+	r.seenOther = r.seenOther || c.otherProtocol
 	r.harmed = r.harmed || c.toServer.ended && c.losesRequestsAtClose()
 	if c.finished() {
 		c.prepareClose()
@@ -173,7 +178,7 @@ func (r *round) review(c *relay, now time.Time) {
 }
 
 func (r *round) add(c *relay) (err error) {
-	r.relays[c], c.takenAt = true, time.Now()
+	r.relays[c] = true
 	for _, fd := range []int{c.client, c.ours} {
 		r.byFD[int32(fd)] = c
 		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLET, Fd: int32(fd)}

@@ -15,7 +15,7 @@ func TestStopSignalWaitsForTheNextRequestOnAConnectionThatWasJustTaken(t *testin
 	r := must(newRound(new(atomic.Int64)))
 	defer r.close(1)
 	pair := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
-	c, before := &relay{client: pair[0], ours: pair[1]}, time.Now()
+	c, before := &relay{client: pair[0], ours: pair[1], usedAt: time.Now()}, time.Now()
 	if err := r.add(c); err != nil {
 		t.Fatal(err)
 	}
@@ -28,6 +28,37 @@ func TestStopSignalWaitsForTheNextRequestOnAConnectionThatWasJustTaken(t *testin
 	}
 	if c.outcome = unmovable; r.pending(before) {
 		t.Error("it waits for a connection that cannot be moved")
+	}
+}
+
+func TestStopSignalWaitsForSilentConnectionsUnlessTheOthersCannotBeMoved(t *testing.T) {
+	type exchange struct{ request, response string }
+	query := exchange{"Q\x00\x00\x00\x0dSELECT 1\x00", "T\x00\x00\x00\x21\x00\x01?column?\x00"}
+	const ok = "HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"
+	for name, test := range map[string]struct {
+		seen  []exchange
+		waits bool
+	}{
+		"PostgreSQL":             {[]exchange{query}, false},
+		"Redis":                  {[]exchange{{"*1\r\n$4\r\nPING\r\n", "+PONG\r\n"}}, false},
+		"TLS":                    {[]exchange{{"\x17\x03\x03\x00\x01a", "\x17\x03\x03\x00\x01b"}}, false},
+		"the rest of an upload":  {[]exchange{{`"name": "value"}`, ok}}, true},
+		"the rest of a download": {[]exchange{{"", "</body></html>"}}, true},
+		"HTTP and another one":   {[]exchange{query, {"GET / HTTP/1.1\r\n\r\n", ok}}, true},
+	} {
+		now := time.Now()
+		r := round{moved: new(atomic.Int64), relays: map[*relay]bool{{usedAt: now}: false}}
+		for _, e := range test.seen {
+			c := new(relay)
+			if e.request != "" {
+				c.fromClient([]byte(e.request), now)
+			}
+			c.fromServer([]byte(e.response), now)
+			r.review(c, now)
+		}
+		if r.pending(now) != test.waits {
+			t.Errorf("%s: want waits = %v", name, test.waits)
+		}
 	}
 }
 

@@ -116,7 +116,7 @@ func (r *round) takeSome() bool {
 		if pid = cmp.Or(pid, holders[c.inode][0]); pid != holders[c.inode][0] || len(batch) == room {
 			return false
 		}
-		s := r.taking(c.inode)
+		s := r.taking(c)
 		s.postpone = func() { postponed = append(postponed, c) }
 		batch, swaps = append(batch, c), append(swaps, s)
 		return true
@@ -156,8 +156,8 @@ func (r *round) makeRoom(more int) {
 }
 
 // taking returns the swap that puts a stand-in in the place of a client's socket. All that can fail is done before.
-func (r *round) taking(inode uint64) swap {
-	c, standIn := &relay{inode: inode, returnAt: r.endAt}, netfd.None
+func (r *round) taking(from candidate) swap {
+	c, standIn := &relay{inode: from.inode, usedAt: time.Now().Add(-from.idle), returnAt: r.endAt}, netfd.None
 	done := func(replaced bool) {
 		_ = unix.Close(standIn)
 		if replaced {
@@ -184,7 +184,7 @@ func (r *round) taking(inode uint64) swap {
 		}
 		return standIn, err == nil
 	}
-	return swap{inode: inode, choose: choose, done: done}
+	return swap{inode: from.inode, choose: choose, done: done}
 }
 
 // returnSome gives the due connections of one process back. A connection that cannot be given back is relayed further.
