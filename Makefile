@@ -264,6 +264,10 @@ bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with 
 	$(BIN)/python -m bench.stop_first
 	$(IN_CLUSTER) -m bench.stop_first
 
+bench-model-server: cluster-build  ## releases a real model on a node without a spare device, with and without hotupgrade; needs root
+	$(BIN)/python -m bench.model_server
+	$(IN_CLUSTER) -m bench.model_server
+
 bench-windows: packages-windows $(VENV)/stamp  ## measures what the modes pass and relay cost, under Wine
 	$(BIN)/python -m bench.windows
 

@@ -3,39 +3,34 @@
 It also draws the picture of the README. Outside of the cluster it only fetches PostgreSQL.
 """
 
+import itertools
 import os
-import statistics
-import tempfile
 import time
-from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from collections.abc import Callable
+from contextlib import closing
 from dataclasses import dataclass, field, replace
+from functools import partial
 from pathlib import Path
-from threading import Event
 
 from bench.connection_pool import SQLALCHEMY, queries
-from bench.release_picture import Connection, longest_gap, median_release, picture
+from bench.new_connections import REST_SECONDS, TIMEOUT_SECONDS, connections, failures, gaps
+from bench.release_picture import Connection, median_release, picture
 from bench.report import machine
-from tests.cluster.layout import DATA_VARIABLE, Layout
+from tests.cluster.layout import DATA_VARIABLE
 from tests.e2e.cluster import Cluster
-from tests.e2e.namespace import OPERATOR_NAMESPACE
-from tests.e2e.registry import Registry, registry
-from tests.e2e.release import install
+from tests.e2e.registry import Registry
 from tests.programs import clients
 from tests.programs.catalogue import PROGRAMS, Program, Release
-from tests.programs.trial import Shop, open_shop
+from tests.programs.trial import Shop, installed, open_shop
 from tests.reports import write_report
 
 POSTGRESQL = replace(PROGRAMS[0], scope="Path", next_base=None)
-PAUSE_SECONDS, MOST_CONNECTIONS, MOST_WAITING = 0.025, 8000, 90  # max_connections is 100
-REST_SECONDS, TIMEOUT_SECONDS = 2.0, 30
-RELEASES = (Release.GOOD, Release.FIRST, Release.GOOD)
+PER_SECOND, RELEASES = 40, 3  # with the pools, and as many without
 PICTURE = Path(__file__).resolve().parents[1] / "docs/images/release.svg"
 HEAD = (
-    "| way | longest gap, s: median (range) | refused | other failures | connections "
-    "| errors of a pool | with pre-ping |\n"
-    "|---|---|---|---|---|---|---|\n"
+    "| way | longest gap, s: median (range) | beside pools | refused | other failures "
+    "| connections | errors of a pool | with pre-ping |\n"
+    "|---|---|---|---|---|---|---|---|\n"
 )
 
 
@@ -50,9 +45,10 @@ class Way:
 
 @dataclass(frozen=True)
 class Measured:
-    """releases: the new connections of each."""
+    """releases: the new connections of each one beside the pools."""
 
     releases: list[list[Connection]] = field(default_factory=list)
+    without_pools: list[list[Connection]] = field(default_factory=list)
     pool_errors: list[Exception] = field(default_factory=list)
     pre_ping_errors: list[Exception] = field(default_factory=list)
 
@@ -92,61 +88,39 @@ WAYS = (
 )
 
 
-@contextmanager
-def connections(shop: Shop) -> Iterator[list[Connection]]:
-    """Opens them at a fixed rate, also while others wait."""
-    results, stop = list[Connection](), Event()
-
-    def ask(began: float) -> None:
-        failure = ""
-        try:
-            with closing(clients.connect_postgresql(shop.address, 5432, TIMEOUT_SECONDS)) as made:
-                made.run("SELECT 1")
-        except Exception as error:  # noqa: BLE001  (the library has several)
-            failure = repr(error.__cause__ or error)
-        results.append(Connection(began, time.monotonic(), failure))
-
-    def repeat() -> None:
-        for _ in range(MOST_CONNECTIONS):
-            pool.submit(ask, time.monotonic())
-            if stop.wait(PAUSE_SECONDS):
-                return
-
-    with ThreadPoolExecutor(MOST_WAITING) as pool:
-        running = pool.submit(repeat)
-        try:
-            time.sleep(REST_SECONDS)
-            yield results
-            time.sleep(REST_SECONDS)
-        finally:
-            stop.set()
-            running.result()
+def query(host: str) -> None:
+    with closing(clients.connect_postgresql(host, 5432, TIMEOUT_SECONDS)) as made:
+        made.run("SELECT 1")
 
 
 def measure(way: Way, cluster: Cluster, images: Registry) -> Measured:
-    found = Measured()
+    found, versions = Measured(), itertools.cycle((Release.GOOD, Release.FIRST))
+
+    def release() -> list[Connection]:
+        with connections(partial(query, shop.address), PER_SECOND) as results:
+            way.change(shop, next(versions))
+        return results
+
     with open_shop(way.program, cluster, images, way.enabled) as shop:
         shop.deploy()
-        for release in RELEASES:
+        for _ in range(RELEASES):
+            found.without_pools.append(release())
             with (
                 queries(shop.address, found.pool_errors.append, pre_ping=False),
                 queries(shop.address, found.pre_ping_errors.append, pre_ping=True),
-                connections(shop) as results,
             ):
-                way.change(shop, release)
-            found.releases.append(results)
+                found.releases.append(release())
     return found
 
 
 def row(way: Way, found: Measured) -> str:
-    releases = found.releases
-    gaps, count = [longest_gap(each).seconds for each in releases], sum(map(len, releases))
-    failures = [each.failure for release in releases for each in release if each.failure]
-    refused = sum("Refused" in each for each in failures)
-    spread = f"{statistics.median(gaps):.2f} ({min(gaps):.2f} to {max(gaps):.2f})"
-    text = f"| {way.name} | {spread} | {refused} | {len(failures) - refused} | {count} "
+    releases = [*found.without_pools, *found.releases]
+    failed = failures(releases)
+    refused = sum("Refused" in each for each in failed)
+    text = f"| {way.name} | {gaps(found.without_pools)} | {gaps(found.releases)} "
+    text += f"| {refused} | {len(failed) - refused} | {sum(map(len, releases))} "
     text += f"| {len(found.pool_errors)} | {len(found.pre_ping_errors)} |\n"
-    print(text, *sorted(set(failures))[:3], *found.pre_ping_errors[:2], flush=True)
+    print(text, *sorted(set(failed))[:3], *found.pre_ping_errors[:2], flush=True)
     return text
 
 
@@ -155,13 +129,7 @@ def main() -> None:
         SQLALCHEMY.get()
         POSTGRESQL.base(Release.FIRST)
         return
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    cluster.create_namespace(OPERATOR_NAMESPACE, {})
-    install(cluster)
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        registry(Path(folder), Path(folder, "registry.log")) as images,
-    ):
+    with installed() as (cluster, images):
         rows, drawn = "", {}
         for way in WAYS:
             found = measure(way, cluster, images)

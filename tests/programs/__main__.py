@@ -6,22 +6,16 @@ Exit status: 0 if results.py finds no problem, else 1.
 
 import os
 import sys
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, Layout
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS
 from tests.conformance.pins import libraries
-from tests.e2e.cluster import Cluster
 from tests.e2e.daemon import running
-from tests.e2e.namespace import OPERATOR_NAMESPACE
-from tests.e2e.registry import registry
-from tests.e2e.release import install, is_ready
 from tests.functional.launcher_process import listens
 from tests.programs.catalogue import PROGRAMS, REDIS, Release
 from tests.programs.clients import QUEUE_PORT
 from tests.programs.results import HEAD, problems, row
-from tests.programs.trial import compare
+from tests.programs.trial import compare, installed
 from tests.reports import write_report
 
 AT_ONCE = 3  # a comparison mostly waits
@@ -39,14 +33,9 @@ def main(names):
             for release in Release:
                 program.base(release)
         return 0
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    if not is_ready(cluster):
-        cluster.create_namespace(OPERATOR_NAMESPACE, {})
-        install(cluster)
     with (
-        tempfile.TemporaryDirectory() as folder,
-        registry(Path(folder), Path(folder, "registry.log")) as images,
-        _queue(Path(folder, "queue.log")),
+        installed() as (cluster, images),
+        _queue(images.folder / "queue.log"),
         ThreadPoolExecutor(AT_ONCE) as pool,
     ):
         # The failed requests of a single pod measure a time, so it has the machine to itself.

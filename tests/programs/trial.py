@@ -10,15 +10,18 @@ import tempfile
 import threading
 import time
 import uuid
+from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, nullcontext
 from pathlib import Path
 
 from tests.cluster.images.image import ENVIRONMENT, Image
 from tests.cluster.images.layer import layer_of, write_layer
-from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS
-from tests.e2e.namespace import Namespace
-from tests.e2e.registry import ADDRESS, LOGIN, PULL_SECRET, pull_secret
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, Layout
+from tests.e2e.cluster import Cluster
+from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.registry import ADDRESS, LOGIN, PULL_SECRET, Registry, pull_secret, registry
+from tests.e2e.release import install, is_ready
 from tests.programs import clients
 from tests.programs.catalogue import Release
 from tests.programs.pgbench import Pgbench
@@ -31,6 +34,20 @@ SHORT_WAITS = {"handoff": {"rollbackWindowSeconds": 5, "readyTimeoutSeconds": 20
 PAUSE_SECONDS, MOST_ORDERS = 0.2, 3000  # of each client in each release
 PLUGIN = str(Path(sys.executable).with_name("kubectl-hotupgrade"))
 PUSHING = threading.Lock()  # a Registry packs one image at a time
+
+
+@contextmanager
+def installed() -> Iterator[tuple[Cluster, Registry]]:
+    """The cluster in which this runs, with the operator and a registry."""
+    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
+    if not is_ready(cluster):
+        cluster.create_namespace(OPERATOR_NAMESPACE, {})
+        install(cluster)
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        registry(Path(folder), Path(folder, "registry.log")) as images,
+    ):
+        yield cluster, images
 
 
 def compare(program, cluster, registry, releases=RELEASES):
