@@ -49,6 +49,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
     image: str = ""  # pods with this image have the revision's program without an artifact
     begun: Sequence[str] = ()  # UIDs of pods whose upgrade has not ended yet
     is_stable: bool = False  # the revision is the stable one
+    is_started: bool = False  # pods commit it before its start, so a commit proves nothing
 
     @cached_property
     def in_flight(self) -> frozenset[str]:
@@ -103,13 +104,14 @@ def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
     is_kept = _keeps_failed(pod, revision)
     if progress and is_kept and not attempt.is_stable and attempt.has_failed(pod, progress):
         return Standing.FAILED
+    is_proven = pod.ready and pod.recovery is None
     if attempt.image and runs_its_image(pod, attempt.image) and has_restart(pod, revision):
-        return Standing.DONE if pod.ready else Standing.BOOTED
+        return Standing.DONE if is_proven else Standing.BOOTED
     if base_image and agent.base.image and agent.base.image != base_image:
         return Standing.SUPERSEDED
     if pod.revision == revision and pod.committed_revision == revision:
         upgraded_hot = progress is not None and progress.revision == revision and not pod.stop
-        return Standing.DONE if pod.ready or upgraded_hot else Standing.BOOTED
+        return Standing.DONE if is_proven or upgraded_hot else Standing.BOOTED
     if agent.superseded and pod.committed_revision == revision:
         return Standing.SUPERSEDED  # the launcher found another base than the revision's
     if not pod.hot_capable:
@@ -126,7 +128,8 @@ def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
     if is_new and pod.stops_first and not pod.node_is_lost:
         return Standing.BOOTED  # another new pod would do no better
     has_it = pod.committed_revision == attempt.revision and pod.uid not in attempt.in_flight
-    return Standing.DONE if has_it and pod.ready else Standing.UNREACHABLE
+    is_proven = pod.ready and not attempt.is_started  # a pod is also ready while its clients wait
+    return Standing.DONE if has_it and is_proven else Standing.UNREACHABLE
 
 
 def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:

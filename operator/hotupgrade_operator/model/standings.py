@@ -65,9 +65,15 @@ def attempt(seen: Observation, status: HotUpgradeStatus, target: Target) -> Atte
     """The present attempt at the target."""
     # The revision `image` fits any image.
     image = target.base_image if target.artifact else ""
-    is_stable = target.revision == status.stable_revision
     return Attempt(
-        target.revision, seen.uid, status.attempt, image, target.image, status.in_flight, is_stable
+        target.revision,
+        seen.uid,
+        status.attempt,
+        image,
+        target.image,
+        status.in_flight,
+        is_stable=target.revision == status.stable_revision,
+        is_started=target.revision == status.started.revision,
     )
 
 

@@ -236,7 +236,8 @@ def _is_available(
     wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime
 ) -> bool:
     """As for the workload: ready for minReadySeconds. A new process begins that time again."""
-    is_lost = not pod.responds and pod.uid in status.in_flight
+    may_be_down = pod.uid in status.in_flight or status.started.includes(pod.name)
+    is_lost = may_be_down and not pod.responds
     if not pod.ready or pod.is_ending or is_lost:
         return False
     if pod.is_stopping_first and _has(pod, Permit.WITHDRAW):

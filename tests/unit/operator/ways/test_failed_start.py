@@ -204,3 +204,23 @@ def test_halt_at_the_deadline_does_not_interrupt_a_slow_start():
     w.wait(700)
     w.reconcile()
     assert (w.condition("Halted")[0], w.find("web-1").progress.state) == ("True", PodState.PROBING)
+
+
+def test_failed_version_does_not_become_stable_when_its_agent_is_killed():
+    w = failing(1, pods=1)
+    run(w, 2)
+    pod = w.find("web-0")
+    w.put(replace(pod, agent=None, ready=True, revision_label=pod.progress.revision))
+    run(w, 5)
+    assert (w.seen.status.stable_revision, w.releases) == ("image", [])
+    assert w.condition("Ready")[0] == "False"
+
+
+def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
+    w = failing(1, pods=1)
+    pod = w.find("web-0")
+    w.change(pod, revision=pod.progress.revision)
+    w.put(replace(w.find("web-0"), ready=True))
+    w.seen = dataclasses.replace(w.seen, generation=w.seen.generation + 1)
+    run(w, 5)
+    assert (w.seen.status.stable_revision, w.releases) == ("image", [])
