@@ -130,7 +130,11 @@ class Player:
         namespace.create(workload(shape, self._stage.images.get(1), self._enabled))
 
         def serves() -> bool:
-            has_agents = not self._enabled or all(pod.revision for pod in namespace.pods(NAME))
+            # A pod has no agent if another story has just killed the operator.
+            injected = (
+                p for p in self._pods() if AGENT_CONTAINER in accidents.running_containers(p)
+            )
+            has_agents = all(Pod.of(each).revision for each in injected)
             has_writes = bool(self._ledger.acknowledged) or not shape.has_data
             return has_agents and has_writes and bool(self._final_answers())
 

@@ -45,7 +45,7 @@ class Result:
 def results(
     stage: Stage, stories: Mapping[str, Story], enabled: bool = True, at_once: int = AT_ONCE
 ) -> Iterator[Result]:
-    """As they end. Stories that kill the kubelet or the operator come last, and meet no others."""
+    """As they end. Those that kill the kubelet or the operator come first, and meet no others."""
 
     def result(name: str) -> Result:
         story, began = stories[name], time.monotonic()
@@ -56,7 +56,7 @@ def results(
 
     pool = ThreadPoolExecutor(at_once)
     try:
-        for disturbs in (False, True):
+        for disturbs in (True, False):
             names = [name for name, story in stories.items() if story.disturbs_others == disturbs]
             for ended in as_completed([pool.submit(result, name) for name in names]):
                 yield ended.result()

@@ -134,7 +134,7 @@ def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
 
 def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
     """A release has arrived in a pod that has its image, and lacks the launcher only because the
-    image's command was not known, or injection was suspended. Or no release would use one."""
+    image's command was not known, or injection was suspended. Or it stays without one."""
     is_own = pod.first_image == attempt.image or program_of(attempt.revision) == IMAGE_REVISION
     is_expected = pod.command_of_image or pod.record.suspended or pod.needs_no_launcher
     if is_expected and is_own and has_restart(pod, attempt.revision):

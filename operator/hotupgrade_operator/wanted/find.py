@@ -29,6 +29,7 @@ from hotupgrade_operator.wanted import image, pods, restart
 from hotupgrade_operator.wanted.injection import next_injection
 from hotupgrade_operator.wanted.inspections import inspected
 from hotupgrade_operator.wanted.spec import accepted_spec, checked_spec
+from hotupgrade_operator.ways import missed_injection
 
 SAME_APPLY_SECONDS = 30.0  # one `kubectl apply` writes HotUpgrade and workload within this time
 MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
@@ -66,7 +67,10 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
         of_next = delivery(replace(known, scope=scope, changes_image=True))
     # 5. The pods.
     all_roll = bool(scope and of_next.way) and any(each.check for each in of_next.obstacles)
-    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, all_roll=all_roll)
+    stay = all_roll or (
+        scope is not None and missed_injection.has_run(seen.workload, status.rollout)
+    )
+    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, missed_stay=stay)
     if status.restart.number:
         goal = status.update_revision if found.refusal else target.revision
         goal = status.stable_revision if is_rejected(status, goal, seen.generation) else goal

@@ -25,9 +25,10 @@ KUBELET_SECONDS = 60  # it resizes a container within a few seconds, or says why
 
 
 def assess(
-    seen: Observation, spec: HotUpgradeSpec, delivery: Delivery, now: datetime, *, all_roll: bool
+    seen: Observation, spec: HotUpgradeSpec, delivery: Delivery, now: datetime, *, missed_stay: bool
 ) -> tuple[AssessedPod, ...]:
-    """all_roll: the workload's image is followed, and none can come hot."""
+    """missed_stay: the workload's image is followed, and pods that missed the webhook stay until
+    the next one."""
     waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
     stops_first, reruns = not delivery.may_overlap, delivery.reruns.names
     pods: list[AssessedPod] = []
@@ -44,7 +45,7 @@ def assess(
                 outdated_settings=drift.settings,
                 lacks=drift.missing or drift.for_handover or drift.settings,
                 incapable=_incapable(pod, spec, drift) or no_init_run(pod, reruns),
-                needs_no_launcher=all_roll and not (pod.injected or pod.refused),
+                needs_no_launcher=missed_stay and not (pod.injected or pod.refused),
                 booted=pod.boot_revision if waits else "",
                 not_enlarged=pod.resize_refused or _late_resize(pod, now),
             )

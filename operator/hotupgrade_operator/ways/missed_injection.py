@@ -9,11 +9,12 @@ import hashlib
 from datetime import datetime
 
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_operator.delivery.pods import missing_twin
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.kube.timestamps import seconds_since
+from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.standing import Standing
@@ -36,7 +37,7 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
     """While no upgrade is under way. None: the pods stay."""
     workload, last = wanted.seen.workload, status.rollout
     is_ours = last.token.startswith(TOKEN)
-    if is_ours and not had_no_effect(workload, last):
+    if has_run(workload, last):
         is_under_way = workload.token == last.token and workload.rolling and not last.ended
         text = "some missed their injection"
         running = Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, text, last.token)
@@ -56,6 +57,11 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
     waits = waits or not (pod.injected or pod.refused or _webhook_had_time(status, now))
     state = Replacement.BACKING_OFF if waits else Replacement.DUE
     return Fallback(state, Cause.NOT_INJECTED.value, f"{pod.name}: {why}", token)
+
+
+def has_run(workload: Workload, last: Rollout) -> bool:
+    """Whether the one rolling update has begun. Pods that miss the webhook again then stay."""
+    return last.token.startswith(TOKEN) and not had_no_effect(workload, last)
 
 
 def has_helped(wanted: Wanted) -> bool:

@@ -90,6 +90,18 @@ def test_pod_without_a_launcher_fails_no_pipeline_if_all_releases_roll():
     assert (w.rolls, w.condition("Ready")) == ([], ("True", "Upgraded"))
 
 
+def test_pod_that_misses_the_webhook_again_fails_no_pipeline():
+    w = image_world(FOLLOWS, **REPLACE)
+    for _ in range(20):
+        miss_the_webhook(w)
+        w.reconcile()
+        w.wait(60)
+        w.roll_one()
+    assert (len(w.rolls), w.condition("Ready")) == (1, ("True", "Upgraded"))
+    assert "webhook did not respond" in w.message("Ready")
+    assert w.condition("Degraded") == ("True", "NotInjected")
+
+
 def test_each_outage_of_the_webhook_gets_one_rolling_update():
     w = world(None, **REPLACE)
     for outages in (1, 2):
