@@ -30,10 +30,12 @@ from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.status.render import render
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.wanted.inspections import command_is_due
 from hotupgrade_operator.ways.keeper import unused_checks
 from hotupgrade_operator.ways.side_by_side import inspection_waits
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
+COMMAND_SECONDS = 0.1  # the same while a release waits for the image's command
 LABELS_SECONDS = 2.0  # the same while only labels are written; the last one may have failed
 # While all agents report their changes, a HotUpgrade waits longer: so long for each of its pods,
 # and for each other HotUpgrade that is changing.
@@ -118,7 +120,10 @@ class Reconciler:
             if not inspection_waits(wanted, plan.actions):
                 await self._observer.inspector.act(wanted)
             self._idle.reset(resource.key)
-            return _changing_seconds(wanted, status)  # no watch reports those pods
+            pause = _changing_seconds(wanted, status)  # no watch reports those pods
+            if command_is_due(wanted.seen.inspection_pods, now):
+                pause = min(pause, COMMAND_SECONDS + len(wanted.pods) * POD_SECONDS)
+            return pause
         if nothing_to_do(wanted.seen, plan, status):
             self._idle.record(wanted, plan)
             return self._idle.next_seconds(resource.key)

@@ -10,6 +10,7 @@ import msgspec
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.kube.inspection import InspectionPod, Program, Question, outcome
+from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.image_process import (
     ImageFacts,
     image_command,
@@ -21,6 +22,7 @@ from hotupgrade_operator.model.observation import Observation
 
 MOST_UNUSED = 5  # results for images that no pod has; `undo` may need them
 MOST_AT_ONCE = 3  # images
+USUAL_SECONDS = 5.0  # for a pod whose image needs no long pull
 
 
 def inspected(
@@ -90,6 +92,12 @@ def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime
             create.append((group[0].question, found))
     create += [(each, None) for each in waiting.values()][: max(MOST_AT_ONCE - len(groups), 0)]
     return replace(view, to_create=tuple(create), to_delete=tuple(delete))
+
+
+def command_is_due(pods: Sequence[InspectionPod], now: datetime) -> bool:
+    """Whether a pod may report a part of an image's command at any moment."""
+    last = (group[-1] for group in _by_image(pods).values() if group[-1].question.of_command)
+    return any(seconds_since(pod.metadata.creation_timestamp, now) < USUAL_SECONDS for pod in last)
 
 
 def _by_image(pods: Sequence[InspectionPod]) -> dict[str, list[InspectionPod]]:

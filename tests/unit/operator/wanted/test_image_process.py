@@ -24,7 +24,7 @@ from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.actions import StartUpgrade
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.wanted.find import find_wanted
-from hotupgrade_operator.wanted.inspections import MOST_UNUSED
+from hotupgrade_operator.wanted.inspections import MOST_UNUSED, command_is_due
 from hotupgrade_operator.ways.side_by_side import inspection_waits
 from tests.worlds.examples import template_of
 from tests.worlds.image_world import ImageWorld, digest, image_world
@@ -216,6 +216,18 @@ def test_a_new_pod_never_gets_the_command_of_another_image(config, waits):
     with pytest.raises(CommandUnknown) as refused:
         injected(config)
     assert refused.value.is_awaited is waits
+
+
+@pytest.mark.parametrize(
+    ("name", "age", "is_due"),
+    [("program", 1, True), ("entrypoint", 1, True), ("program", 30, False), ("signal", 1, False)],
+)
+def test_only_a_young_pod_that_a_release_waits_for_is_polled_often(name, age, is_due):
+    metadata = {"name": "p", "creationTimestamp": format_time(NOW)}
+    pod = msgspec.convert(
+        {"metadata": metadata, "spec": {"containers": [{"name": name}]}}, InspectionPod
+    )
+    assert command_is_due([pod], NOW + timedelta(seconds=age)) is is_due
 
 
 def reported(name, state, seconds=0):
