@@ -35,7 +35,7 @@ from hotupgrade_api.twin import Part, Role
 BEFORE_THE_MOVE = frozenset({PodState.FETCHING, PodState.STAGED, PodState.STARTING})
 NOBODY_STEERS = "cannot reach the launcher that runs the app"
 STATUS_SECONDS = 0.25  # between two looks at the launcher that is not waited for
-RESTART_SECONDS = 0.04  # between two tries to reach a launcher that restarts
+RESTART_SECONDS = 0.02  # between two tries to reach a launcher that restarts
 
 
 @dataclass(frozen=True)

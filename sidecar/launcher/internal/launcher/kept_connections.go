@@ -57,5 +57,5 @@ func isTraceable(g *process.Generation) bool {
 
 // awaitResponses waits while a response that moves a connection is due. It reports whether g has exited.
 func awaitResponses(timers clock.Clock, g *process.Generation, timeout time.Duration) (exited bool) {
-	return timeout > 0 && g.Mover.Pending() && timers.Poll(g.Gone, connectionInterval, timeout, func() bool { return !g.Mover.Pending() })
+	return timeout > 0 && g.Mover.Pending() && timers.Poll(g.Gone, queueInterval, timeout, func() bool { return !g.Mover.Pending() })
 }

@@ -114,7 +114,8 @@ func (r *round) pending(now time.Time) bool {
 
 // step stops a process if that is due, and relays what is ready.
 func (r *round) step() {
-	if r.mustAsk {
+	lists := r.mustAsk
+	if lists {
 		if r.waiting, r.mustAsk = r.list(), false; r.few {
 			r.waiting = r.waiting[:min(len(r.waiting), perRepeat)]
 		}
@@ -127,6 +128,9 @@ func (r *round) step() {
 	}
 	if len(r.waiting) == 0 {
 		r.spares.close()
+	}
+	if lists && r.idle() { // the app has no connection, and clients may wait for its stop
+		return
 	}
 	r.await()
 	now := time.Now()
