@@ -55,9 +55,8 @@ def assessed(wanted: HotUpgradeSpec, **changes: object) -> AssessedPod:
     """changes: of the observed pod."""
     pods = (msgspec.structs.replace(pod("web-1"), **changes),)
     seen = Observation("d", "web", "u", 1, wanted, HotUpgradeStatus(), pods)
-    return assess(seen, wanted, delivery(facts_of(wanted, seen.workload)), NOW, missed_stay=False)[
-        0
-    ]
+    decided = delivery(facts_of(wanted, seen.workload))
+    return assess(seen, wanted, decided, NOW, missed_stay=False)[0]
 
 
 def template_of(*containers, init=(), within=None):

@@ -23,6 +23,8 @@ from tests.functional.launcher_process import (
 
 QUICK = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 0, "drainSeconds": 5}
 
+PATIENT = ("-timeout", "60s")  # clients wait through a gap, and through a restart of the agent
+
 
 @contextmanager
 def started_pod(folder, startup, **app_env):
@@ -77,7 +79,7 @@ def test_agent_goes_only_as_far_as_it_may_and_clients_wait(pod, artifacts):
         assert (gap(pod), versions(pod)) == (expected, {"v1"})
     permit(pod, "v2", "stop")
     reaches(pod, "stopped")
-    waiting = Load(pod.url, "-requests", "1")
+    waiting = Load(pod.url, "-requests", "1", *PATIENT)
     pod.kill_python()
     reaches(pod, "stopped")
     assert gap(pod)["readyUntil"] > 0
@@ -97,7 +99,7 @@ def test_agent_goes_only_as_far_as_it_may_and_clients_wait(pod, artifacts):
 @pytest.mark.long_cases("down")
 def test_previous_version_comes_back_and_no_request_fails(fault, pod, artifacts):
     stage(pod, artifacts, fault, go_back=True, readyTimeoutSeconds=4, rollbackWindowSeconds=30)
-    load = Load(pod.url) if fault != "crash" else None
+    load = Load(pod.url, *PATIENT) if fault != "crash" else None
     permit(pod, fault, "start")
     assert pod.finished(f"u-{fault}")["state"] == "failed"
     until("the recovery ends", lambda: "recovery" not in pod.status())
@@ -116,7 +118,7 @@ def test_failed_version_stays_until_the_operator_goes_back(fault, pod, artifacts
     assert (progress["state"], progress["stopFirst"]["started"]) == ("failed", True)
     status = pod.status()
     assert status["committedRevision"] == status["recovery"]["revision"] == revision(file)
-    waiting = Load(pod.url, "-requests", "1")
+    waiting = Load(pod.url, "-requests", "1", *PATIENT)
     undo(pod)
     assert (waiting.finish()["versions"], gap(pod)) == ({"v1": 1}, None)
 
