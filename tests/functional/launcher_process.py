@@ -61,7 +61,9 @@ def go_build(
         env={**os.environ, "CGO_ENABLED": str(int(race)), "GOOS": system},
         check=True,
     )
-    partial.rename(target)
+    with suppress(FileExistsError):  # another test has built it too, and may run it already
+        target.hardlink_to(partial)
+    partial.unlink()
     return target
 
 

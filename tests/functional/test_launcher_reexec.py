@@ -60,8 +60,9 @@ def test_no_request_fails_when_launcher_and_app_are_replaced_at_the_same_time(
             ) as upgrading:
                 while upgrading.poll() is None:
                     replaced_times += launcher.call("reexec", file).returncode == 0
-            # The command may have lost its connection; then the upgrade waits for the next one.
-            if launcher.status()["upgrade"]["state"] not in ("promoted", "rolledBack"):
+            # The command may have lost its connection, before or after the upgrade began.
+            upgrade = launcher.status().get("upgrade")
+            if upgrade and upgrade["state"] not in ("promoted", "rolledBack"):
                 until("it can be ended", lambda: launcher.call("promote").returncode == 0)
         report = load.stop()
         print(f"replaced {replaced_times} times meanwhile: {report}")
