@@ -15,11 +15,13 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.pods import Planned, plan
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.delivery.overlap import ALLOW, lasting_mounts
+from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.kube import service_mesh
 from hotupgrade_operator.kube.default_probes import NO_PROBE
 from hotupgrade_operator.kube.pod_template import Container, Probe, Template
 from hotupgrade_operator.model.condition import PreflightCheck
 from hotupgrade_operator.model.delivery import Cause, Delivery, Finding, Obstacle, Way
+from hotupgrade_operator.model.identity import KUBERNETES
 from hotupgrade_operator.model.image_source import TAG, follows_workload, image_source
 
 Object = dict[str, Any]
@@ -40,6 +42,7 @@ TWO_PROCESSES = (
     "work. If the app uses these as its ID (an ID generator, an election), or must not run "
     "twice (a scheduler), add --overlap Never."
 )
+NEW_BASE = "Public images often have a new base image. For those, add --scope Image."
 ADDS_CONTAINERS = (
     "adds ephemeral containers. To restore such a pod from a backup, install hotupgrade first, or "
     "use the patch in docs/backup.md."
@@ -188,6 +191,7 @@ def what_goes_hot(found: Planned) -> list[str]:
             f"Gets a rolling update: a new base image or runtime{containers}, and other changes of "
             "the pod template.",
             "So does code that names its own files by an absolute path. The status then says why.",
+            *[NEW_BASE] * _goes_hot_with_scope_image(found, spec.handoff.overlap),
         ]
     if names := facts.reruns.names:
         lines.append(
@@ -197,8 +201,19 @@ def what_goes_hot(found: Planned) -> list[str]:
     if planned.stops_first:
         lines += _about_the_stop(facts, planned)
     elif spec.handoff.checks_overlap:
-        lines.append(TWO_PROCESSES)
+        lines += [TWO_PROCESSES, _about_signs(facts)]
     return lines + _about_backups(facts, planned)
+
+
+def _about_signs(facts: Facts) -> str:
+    """What depends on the running app."""
+    planned = delivery(replace(facts, identity_sign=KUBERNETES))
+    then = "the old process stops first" if planned.stops_first else _not_hot(facts, planned)
+    allow = " If it only reads from such a service, and locks nothing, add --overlap Allow."
+    return (
+        f"If the app connects to {KUBERNETES} or a service registry, or locks a file in a volume, "
+        f"{then}.{'' if lasting_mounts(facts) else allow}"
+    )
 
 
 def _about_backups(facts: Facts, planned: Delivery) -> list[str]:
@@ -229,7 +244,7 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
         f"The old process stops first, because {why.fact}. "
         f"Clients wait for the new one, at most {handoff.max_wait_seconds} s."
     ]
-    lines += _about_two_processes(facts, planned)
+    lines += _about_the_time(facts) + _about_two_processes(facts, planned)
     if planned.goes_back:
         return [*lines, "If the new version fails, the previous one starts again."]
     paths = ", ".join(mount.mount_path for mount, _ in lasting_mounts(facts))
@@ -241,34 +256,52 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
     ]
 
 
+def _about_the_time(facts: Facts) -> list[str]:
+    """What the probes add to a release that stops first."""
+    ready, lines = facts.app.readiness_probe, []
+    if delay := max(ready.initial_delay_seconds, facts.app.startup_probe.initial_delay_seconds):
+        lines.append(f"The new one is not ready before a probe's initialDelaySeconds, {delay} s.")
+    if facts.replicas > 1 and ready != Probe() and not facts.rules.recreates:
+        seconds = (ready.failure_threshold or 3) * (ready.period_seconds or 10)
+        lines.append(
+            f"Before its stop, each pod takes up to {seconds} s to leave its Services. Allow for "
+            "that and for the rollback window in your pipeline's timeout."
+        )
+    return lines
+
+
 def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:
     facts, changed = found.facts, msgspec.structs.replace
     spec = changed(facts.spec, handoff=changed(facts.spec.handoff, overlap=overlap))
     return plan(spec, facts.workload, whole_images=facts.can_change_images).delivery
 
 
+def _not_hot(facts: Facts, planned: Delivery) -> str:
+    if facts.workload.unrollable:
+        return "no image goes hot"
+    return "every image gets a rolling update" if planned.way else "no release reaches the pods"
+
+
 def _why_not_hot(found: Planned) -> list[str]:
     planned = found.delivery
-    result = "every image gets a rolling update" if planned.way else "no release reaches the pods"
-    if found.facts.workload.unrollable:
-        result = "no image goes hot"
+    result = _not_hot(found.facts, planned)
     lines = [f"Warn: {result}: {each.message}" for each in planned.obstacles]
     if any(each.check is PreflightCheck.ADMISSION for each in planned.obstacles):
         return lines
-    if _stops_first_with_scope_image(found):
+    if _goes_hot_with_scope_image(found, Overlap.NEVER):
         lines.append(STOP_INSTEAD.format(scope=" --scope Image"))
     elif with_other_overlap(found, Overlap.NEVER).stops_first:
         lines.append(STOP_INSTEAD.format(scope=""))
     return lines + _about_two_processes(found.facts, planned)
 
 
-def _stops_first_with_scope_image(found: Planned) -> bool:
+def _goes_hot_with_scope_image(found: Planned, overlap: Overlap) -> bool:
     facts = found.facts
     if not (facts.can_change_images and follows_workload(facts.spec.artifact)):
         return False
     artifact = msgspec.convert({"source": {"oci": {"scope": OciScope.IMAGE}}}, Artifact)
     whole = replace(facts, spec=msgspec.structs.replace(facts.spec, artifact=artifact))
-    return with_other_overlap(replace(found, facts=whole), Overlap.NEVER).stops_first
+    return not with_other_overlap(replace(found, facts=whole), overlap).obstacles
 
 
 def _about_two_processes(facts: Facts, planned: Delivery) -> list[str]:

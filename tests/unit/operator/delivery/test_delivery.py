@@ -57,6 +57,11 @@ class Case:
         wanted = msgspec.convert(self.written_spec(), HotUpgradeSpec)
         return facts_of(wanted, replace(workload, claims={"web": (self.mode,)}))
 
+    def told(self, *, whole_images=True):
+        facts = self.facts()
+        found = pods.plan(facts.spec, facts.workload, whole_images=whole_images)
+        return enabling.what_goes_hot(found)
+
     def world(self, artifact=None):
         facts = self.facts()
         w = image_world(facts.spec.artifact)
@@ -220,12 +225,35 @@ def test_lint_and_enable_say_the_same(case):
         kubernetes_object("v1", "PersistentVolumeClaim", {"accessModes": [case.mode]}),
     ]
     linted = [each.message for each in of_text(yaml.safe_dump_all(json.loads(json.dumps(objects))))]
-    facts = case.facts()
-    told = enabling.what_goes_hot(pods.plan(facts.spec, facts.workload, whole_images=True))
-    for lines, words in ((linted, "no release goes hot"), (told, "every image gets a rolling")):
+    told = case.told()
+    for lines, words in ((linted, "no release goes hot"), (told, "Warn: every image gets a")):
         found = [case.obstacle in line for line in lines if words in line]
         assert found == ([True] if case.obstacle else [])
     assert any("Goes hot" in line for line in told) == (not case.obstacle)
+
+
+@pytest.mark.parametrize(
+    ("replicas", "then"), [(1, "gets a rolling update"), (4, "the old process stops first")]
+)
+def test_enable_says_what_follows_if_the_app_calls_kubernetes(replicas, then):
+    case = Case("", top={"replicas": replicas})
+    [line] = [each for each in case.told() if "Kubernetes API" in each]
+    assert then in line
+    assert "Kubernetes API" not in str(replace(case, handoff={"overlap": "Allow"}).told())
+
+
+@pytest.mark.parametrize("is_allowed", [True, False])
+def test_enable_names_the_option_for_a_new_base_image(is_allowed):
+    assert (enabling.NEW_BASE in Case("").told(whole_images=is_allowed)) == is_allowed
+
+
+@pytest.mark.parametrize("replicas", [1, 3])
+def test_enable_says_what_the_probes_add_to_a_stop(replicas):
+    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 17, "periodSeconds": 7}
+    case = Case("", {"readinessProbe": probe}, top={"replicas": replicas}, kind="StatefulSet")
+    told = " ".join(case.told())
+    assert "initialDelaySeconds, 17 s" in told
+    assert ("up to 21 s to leave" in told) == (replicas > 1)
 
 
 @pytest.mark.parametrize(
