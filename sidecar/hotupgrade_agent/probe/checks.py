@@ -10,6 +10,9 @@ from hotupgrade_api.agent_messages import FailureReason, HealthDefault
 from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
 
+REST_FACTOR = 9  # a command then runs for about a tenth of the time
+MOST_REST_SECONDS = 10.0  # the default of a probe's periodSeconds
+
 
 @dataclass(frozen=True)
 class Check:
@@ -21,6 +24,13 @@ class Check:
     def suffix(self) -> str:
         """Of its messages: tells which check failed."""
         return f" (the container's {self.probe} probe)" if self.probe else ""
+
+    def periods_to_skip(self, seconds: float, *, stops_first: bool) -> int:
+        """After a probe that took so long. A command takes its CPU time from the app. Beside an
+        old process none is skipped: the kubelet must not be the first to see a failure."""
+        if not (stops_first and self.probe and self.health.exec):
+            return 0
+        return int(min(REST_FACTOR * seconds, MOST_REST_SECONDS) / self.health.period_seconds)
 
     def cannot_ask(self, why: str) -> Failed:
         """That says nothing about the version, so the operator replaces the pod."""

@@ -60,13 +60,18 @@ class HealthChecker:
             raise failed.exceptions[0] from failed
 
     async def _repeat(self, journal: Journal, check: Check, record: Callable[[str], None]) -> None:
-        failures = 0
+        failures, clock = 0, asyncio.get_running_loop().time
+        stops_first = journal.command.stop_first is not None
         while True:
+            began = clock()
             result = await self._probe(journal, check, await self._launcher.status())
             record(result.problem)
             failures = failures + 1 if result.problem else 0
             if failures >= check.health.failure_threshold:
                 raise _unhealthy(check, result)
+            for _ in range(check.periods_to_skip(clock() - began, stops_first=stops_first)):
+                await asyncio.sleep(check.health.period_seconds)
+                next_action(journal, await self._launcher.status())  # raises Failed at an exit
             await asyncio.sleep(check.health.period_seconds)
 
     async def _failure(

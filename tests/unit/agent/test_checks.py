@@ -1,19 +1,28 @@
 """What is asked of the new process."""
 
+import asyncio
+
 import pytest
 
-from hotupgrade_agent.probe.checks import checks, resolved
+from hotupgrade_agent.probe.checks import Check, checks, resolved
+from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_api.agent_messages import HealthDefault
-from hotupgrade_api.health import Grpc
+from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_api.agent_messages import HealthDefault, PodState, Progress, UpgradeCommand
+from hotupgrade_api.health import Exec, Grpc
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
     Mode,
     ProcessGeneration,
     ProcessState,
     SocketStatus,
+    UpgradeState,
+    UpgradeStatus,
 )
 from hotupgrade_api.resource import Expect, Health, HttpGet, TcpSocket
+from hotupgrade_api.stop_first import StopFirst
+from tests.unit.agent.model_history import SimulatedLoop
+from tests.unit.agent.model_pod import now
 
 GET, TCP = HttpGet(port=80), TcpSocket(port=81)
 
@@ -93,3 +102,49 @@ def test_readiness_probe_of_a_port_that_no_version_has_is_not_blamed_on_the_new_
         checks(Health(), default, status)
     assert len(checks(ALIVE, default, status)) == 1
     assert len(checks(Health(), default, listening())) == 1  # the old process may have crashed
+
+
+@pytest.mark.parametrize(
+    ("probe", "seconds", "stops_first", "skipped"),
+    [
+        ("readiness", 0.05, True, 0),
+        ("readiness", 0.5, True, 4),
+        ("liveness", 20, True, 10),
+        ("liveness", 20, False, 0),
+        ("", 20, True, 0),
+    ],
+)
+def test_slow_command_of_the_container_runs_less_often(probe, seconds, stops_first, skipped):
+    check = Check(Health(exec=Exec(command=["check"])), probe)
+    assert check.periods_to_skip(seconds, stops_first=stops_first) == skipped
+    assert Check(Health(), probe).periods_to_skip(seconds, stops_first=stops_first) == 0
+
+
+def test_exit_is_noticed_in_the_pause_after_a_slow_command():
+    health, runs = Health(exec=Exec(command=["check"])), []
+    ids = {"pod_uid": "p", "hot_upgrade_uid": "h", "id": "u", "revision": "new"}
+    command = UpgradeCommand(**ids, stop_first=StopFirst())
+    progress = Progress(id="u", revision="new", previous_revision="old", state=PodState.WATCHING)
+
+    class SlowLauncher:
+        async def call(self, _):
+            await asyncio.sleep(2)
+            runs.append(now())
+            return await self.status()
+
+        async def status(self):
+            has_exited = len(runs) == 2 and now() > runs[1]
+            state = UpgradeState.ROLLED_BACK if has_exited else UpgradeState.FLIPPED
+            return LauncherStatus(
+                sequence=0,
+                mode=Mode.TRANSPARENT,
+                generations=[ProcessGeneration(number=1, state=ProcessState.SERVING)],
+                upgrade=UpgradeStatus(id="u", state=state, generation=1),
+            )
+
+    checker = HealthChecker(SlowLauncher(), HealthDefault(health=health))
+    journal = Journal(command=command, progress=progress)
+    with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
+        with pytest.raises(Failed):
+            runner.run(checker.keep_probing(journal, asyncio.Event()))
+        assert (runs[1] - runs[0], runner.get_loop().time() - runs[1]) == (13, 1)
