@@ -66,6 +66,12 @@ def checks(wanted: Health, default: HealthDefault, status: LauncherStatus) -> tu
     return tuple(filter(None, found))
 
 
+def without_repeated_commands(found: tuple[Check, ...]) -> list[Check]:
+    """Readiness and liveness often have the same command. Two at once slow each other down."""
+    keys = [(each.health.exec, each.health.timeout_seconds) for each in found]
+    return [c for n, c in enumerate(found) if not (c.health.exec and keys[n] in keys[:n])]
+
+
 def startup_check(wanted: Health, startup: Startup, status: LauncherStatus) -> Check | None:
     """Raises Failed as `checks` does."""
     return _of_container("startup", startup.probe, wanted, status)

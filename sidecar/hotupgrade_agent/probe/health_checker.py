@@ -5,7 +5,7 @@ from collections.abc import Callable
 from functools import partial
 
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused
-from hotupgrade_agent.probe.checks import Check, checks, startup_check
+from hotupgrade_agent.probe.checks import Check, checks, startup_check, without_repeated_commands
 from hotupgrade_agent.probe.probe import ProbeResult, generation_of, probe
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
@@ -32,7 +32,7 @@ class HealthChecker:
 
     async def probe_once(self, journal: Journal, status: LauncherStatus) -> Failed | None:
         """Runs every check once, in parallel. Returns the first failure, to raise if it lasts."""
-        checks = self.checks(journal, status)
+        checks = without_repeated_commands(self.checks(journal, status))
         failures = await asyncio.gather(*(self._failure(journal, c, status) for c in checks))
         return next(filter(None, failures), None)
 

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from hotupgrade_agent.probe.checks import Check, checks, resolved
+from hotupgrade_agent.probe.checks import Check, checks, resolved, without_repeated_commands
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
@@ -118,6 +118,18 @@ def test_slow_command_of_the_container_runs_less_often(probe, seconds, stops_fir
     check = Check(Health(exec=Exec(command=["check"])), probe)
     assert check.periods_to_skip(seconds, stops_first=stops_first) == skipped
     assert Check(Health(), probe).periods_to_skip(seconds, stops_first=stops_first) == 0
+
+
+def test_command_of_two_probes_runs_once_for_both():
+    ready = Check(Health(exec=Exec(command=["check"]), timeout_seconds=5), "readiness")
+    others = [
+        Check(Health(exec=ready.health.exec, timeout_seconds=1)),
+        Check(Health(exec=Exec(command=["other"]), timeout_seconds=5)),
+        Check(Health(http_get=GET)),
+        Check(Health(tcp_socket=TCP)),
+    ]
+    found = (ready, Check(ready.health, "liveness"), *others)
+    assert without_repeated_commands(found) == [ready, *others]
 
 
 def test_exit_is_noticed_in_the_pause_after_a_slow_command():
