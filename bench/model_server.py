@@ -33,6 +33,7 @@ EXAMPLE = Path(__file__).resolve().parents[1] / "examples/model-server/model-ser
 MODEL = "https://huggingface.co/Xenova/all-MiniLM-L6-v2/resolve/751bff37182d3f1213fa05d7196b954e230abad9"
 LIBRARIES = Pip("onnxruntime", ("onnxruntime==1.32.0", "tokenizers==1.0.1"))
 WORKLOAD, VERSIONS = "deployment/model", ("v1", "v2", "v3", "v4")
+COMMAND = ("python3", "/app/server.py")
 PER_SECOND, PIPELINE_SECONDS, DIMENSIONS = 10, 60, 384
 HEAD = (
     "| way | releases that arrive | longest gap, s: median (range) | failed requests | pod |\n"
@@ -69,7 +70,7 @@ def push(images: Registry, version: str) -> str:
     code = (APPS / "embeddings.py").read_text().replace("@VERSION@", version)
     write_layer(file := images.folder / "app.tar", [Entry("app/server.py", code.encode(), 0o644)])
     layers = (debian.base(), model_layer(), layer_of(file))
-    return images.push_image(version, Image("web", layers, ("python3", "/app/server.py")))
+    return images.push_image(version, Image("web", layers, COMMAND))
 
 
 def embed(host: str) -> str:
@@ -97,7 +98,8 @@ def deploy(way: Way, namespace: Namespace, image: str) -> None:
     namespace.apply(pull_secret(), workload, service)
     namespace.kubectl("rollout", "status", WORKLOAD)
     if way.enabled:
-        for words in (("enable", WORKLOAD, "--rollback-window=5"), ("status", "model", "--wait")):
+        enable = ("enable", WORKLOAD, "--rollback-window=5", "--command", " ".join(COMMAND))
+        for words in (enable, ("status", "model", "--wait")):
             subprocess.run([PLUGIN, *words, "--namespace", namespace.name], check=True)
             namespace.kubectl("rollout", "status", WORKLOAD)
 
