@@ -22,6 +22,9 @@ WINE, SERVER = "/usr/lib/wine/wine64", "/usr/lib/wine/wineserver64"
 MAX_TASKS = 1000
 CGROUPS = Path("/sys/fs/cgroup")
 COMMAND_SECONDS = 120
+# Debian's Wine has no preloader. In one start of 2,000, Linux puts the heap at an address that
+# Windows reserves, and Wine exits: "failed to map the shared user data".
+FIXED_ADDRESSES = ("setarch", "--addr-no-randomize")
 
 
 def windows_path(path: Path) -> str:
@@ -84,7 +87,7 @@ class Wine:
             most = min(resource.getrlimit(resource.RLIMIT_NPROC)[0] % 2**63, 4 * MAX_TASKS)
             limit = ["prlimit", f"--nproc={most}"]
         return subprocess.Popen(
-            [*limit, *command],
+            [*limit, *FIXED_ADDRESSES, *command],
             stdin=subprocess.DEVNULL,
             stdout=output,
             stderr=output,
