@@ -22,6 +22,8 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
     """
     if plan.goal is Goal.HALT or misses_pods(wanted, after) or _left_behind(wanted):
         return False
+    if _awaits_replica(wanted, after):
+        return False
     if not plan.standings:
         boots = after.fallback_revision or after.stable_revision
         return is_scaled_to_zero(wanted) and boots == plan.target.revision
@@ -86,6 +88,14 @@ def is_scaled_to_zero(wanted: Wanted) -> bool:
 def boots_new_revision(wanted: Wanted) -> bool:
     """Steps and an analysis need pods of the stable revision to compare with."""
     return is_scaled_to_zero(wanted) and not is_gated(wanted.spec)
+
+
+def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
+    """Each pod of a StatefulSet has its own data, so the others do not show that it will start."""
+    before = wanted.seen.status
+    is_open = bool(before.started.revision or (before.upgrades and not before.upgrades[-1].result))
+    has_own_data = wanted.delivery.keeps_data and wanted.delivery.rules.is_ordered
+    return is_open and has_own_data and after.ready_pods < (wanted.seen.workload.replicas or 0)
 
 
 def _left_behind(wanted: Wanted) -> int:

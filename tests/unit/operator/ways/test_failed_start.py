@@ -125,6 +125,23 @@ def test_undo_or_another_image_replaces_the_broken_pod(image, pods):
     assert (w.condition("Ready")[0], w.releases) == ("True", [True])
 
 
+def test_undo_is_no_success_until_the_replaced_pod_serves():
+    w, _ = halted(3)
+    w.set_image("app:1")
+    for _ in range(40):
+        w.reconcile()
+        if w.created_pods == 2:
+            break
+        w.run_pods()
+    fresh = w.seen.pods[-1]
+    w.put(replace(fresh, started=False, ready=False, agent=None))
+    run(w, 20)
+    assert (fresh.first_image, w.condition("Ready")[0]) == ("app:1", "False")
+    w.put(fresh)
+    run(w, 5)
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
 def test_hot_only_keeps_the_pod_and_goes_on_when_a_try_succeeds():
     w = failing(2, strategy=Strategy(type=StrategyType.HOT_ONLY))
     run(w, 10)
