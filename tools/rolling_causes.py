@@ -132,6 +132,9 @@ CURES: dict[Find, Cures] = {
         "without the hook, set `handoff.podTermination: Ignore`."
     },
     lifecycle.hook: {"A `preStop` hook is neither a sleep nor a command.": WHOLE},
+    lifecycle.hook_of_replica: {
+        "A StatefulSet of several pods has a `preStop` command that does more than sleep.": WHOLE
+    },
     stop_first.mode: {"The mode is Activation or Signal.": "Use the default mode."},
     stop_first.no_unavailable_pod: {
         "The workload's `maxUnavailable` rounds down to 0. That is so by default in a Deployment "

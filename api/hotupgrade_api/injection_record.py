@@ -40,6 +40,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     Image.
 
     stop_first: all its probes honour the gap file of stop_first.py, and it has a readiness probe.
+    has_peers: it stops first, and other pods of its workload can serve meanwhile.
 
     pod_resources, pull_secrets, probes: what a removal of the injection must restore: the pod's
     `resources` before it (empty: it had none), the names that it added to `imagePullSecrets`, and
@@ -71,4 +72,5 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     stop_first: bool = False
     without_spec: bool = False
     suspended: bool = False
+    has_peers: bool = False
     v: int = 1

@@ -27,7 +27,7 @@ func mainHook(args []string) int {
 	cli.SocketFlag(flags, &socket, os.Getenv)
 	sleep := flags.Uint("sleep", 0, "`SECONDS`: sleep, unless the container is idle")
 	port := flags.Uint("ready", 0, "`PORT`: after a crash, wait until the app passes its readiness probe; 0 for a command after --")
-	park := flags.Bool("park", false, "run the command after -- as a preStop hook; new clients wait meanwhile if the twin keeps the sockets")
+	park := flags.Bool("park", false, "run the command after -- as a preStop hook; new clients wait meanwhile if the twin keeps the sockets, and no other pod serves")
 	flags.StringVar(&probe.Path, "path", "", "`PATH`: of the probe's HTTP request; without it, the probe only connects")
 	flags.Func("header", "`HEADER`: of that request, as NAME: VALUE; may be repeated", func(header string) error {
 		probe.Headers = append(probe.Headers, header)
@@ -77,6 +77,10 @@ func isRestart(socket string) bool {
 
 // parkAndRun runs the command itself unless the launcher's sockets are kept for another image.
 func parkAndRun(hook gate) int {
+	// The hook of a replica may hand its role to a peer. Peers and direct clients must reach it until then.
+	if found := currentGap(); found != nil && found.IsWithdrawn() {
+		return mainExec(hook.execArgs())
+	}
 	outcome, _ := runByLauncher(hook.socket, protocol.Command{Command: "park", Exec: hook.words}, time.Time{})
 	if outcome == nil {
 		return mainExec(hook.execArgs())

@@ -3,6 +3,7 @@
 import os
 import signal
 import socket
+import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
@@ -12,7 +13,7 @@ from typing import Any
 import pytest
 
 from tests.functional.launcher_pair import Container, pod
-from tests.functional.launcher_process import free_pair, odd_server_for_all, until
+from tests.functional.launcher_process import free_pair, launcher_binary, odd_server_for_all, until
 from tests.functional.stop_first import Agent, Database, answer
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make the namespaces")
@@ -121,6 +122,20 @@ def test_hook_reaches_the_app_while_clients_wait(folder: Path) -> None:
         p.take("v2")
         p.finish("v2")
         assert answer(waiting) == f"v2 {CLIENT}"
+
+
+@pytest.mark.parametrize(("gap", "version"), [("{}", "v1"), ('{"readyUntil": 1}', "v2")])
+def test_hook_makes_clients_wait_only_if_no_other_pod_serves(folder, gap, version) -> None:
+    (folder / "gap.json").write_text(gap)
+    with started(folder) as p:
+        p.keep("v2")
+        hook = [launcher_binary(), "hook", "--socket", p.app.socket, "--park", "--", "/bin/true"]
+        subprocess.run(hook, env={"HOTUPGRADE_STORE": str(folder)}, check=True, timeout=60)
+        client = p.db.ask()
+        p.stop()
+        p.take("v2")
+        p.finish("v2")
+        assert answer(client) == f"{version} {CLIENT}"
 
 
 @pytest.mark.parametrize("victim", ["app", "container", "next container"])

@@ -258,16 +258,10 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
 
 def _about_the_time(facts: Facts) -> list[str]:
     """What the probes add to a release that stops first."""
-    ready, lines = facts.app.readiness_probe, []
-    if delay := max(ready.initial_delay_seconds, facts.app.startup_probe.initial_delay_seconds):
-        lines.append(f"The new one is not ready before a probe's initialDelaySeconds, {delay} s.")
-    if facts.replicas > 1 and ready != Probe() and not facts.rules.recreates:
-        seconds = (ready.failure_threshold or 3) * (ready.period_seconds or 10)
-        lines.append(
-            f"Before its stop, each pod takes up to {seconds} s to leave its Services. Allow for "
-            "that and for the rollback window in your pipeline's timeout."
-        )
-    return lines
+    probes = (facts.app.readiness_probe, facts.app.startup_probe)
+    delay = max(each.initial_delay_seconds for each in probes)
+    line = f"The new one is not ready before a probe's initialDelaySeconds, {delay} s."
+    return [line] if delay else []
 
 
 def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:

@@ -8,6 +8,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.admission.boot_config import boot_config, started_in
 from hotupgrade_operator.admission.eligibility import app_image, replica_set_to_look_up
@@ -24,6 +25,7 @@ from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_spec
+from hotupgrade_operator.model.delivery import Delivery
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.settings import Settings
@@ -60,11 +62,13 @@ class InjectionReader:
             whole_images=support.enabled,
             kubernetes=support.kubernetes,
         )
-        adopted, stop_first = await asyncio.gather(
+        adopted, planned = await asyncio.gather(
             self._adopted(namespace, found.spec.workload_ref, pod),
-            self._stops_first(key, found, pod),
+            self._delivery(key, found, pod),
         )
-        return replace(found, adopted=adopted, stop_first=stop_first)
+        return replace(
+            found, adopted=adopted, stop_first=not planned.may_overlap, has_peers=planned.has_peers
+        )
 
     async def _adopted(
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]
@@ -74,7 +78,7 @@ class InjectionReader:
         call = partial(self._cluster.adopted_replica_sets, namespace, ref, [replica_set])
         return await self._read(("ReplicaSet", namespace, replica_set), call) or frozenset()
 
-    async def _stops_first(self, key: ObjectKey, known: Injection, pod: dict[str, Any]) -> bool:
+    async def _delivery(self, key: ObjectKey, known: Injection, pod: dict[str, Any]) -> Delivery:
         """The pod stands in for a workload that is not known, or cannot be read."""
         spec = known.spec
 
@@ -82,13 +86,14 @@ class InjectionReader:
             found = await self._cluster.workloads.read_uncached(key[0], spec.workload_ref)
             return await self._cluster.claims.added_to(found, key[0], spec)
 
-        is_needed = spec.handoff.checks_overlap and spec.workload_ref.api_version == APPS
+        may_stop = spec.handoff.overlap is not Overlap.ALLOW
+        is_needed = may_stop and spec.workload_ref.api_version == APPS
         workload = await self._read(("workload", *key), read) if is_needed else None
         if workload is None or not workload.containers:
             workload = read_spec({"template": pod})
         may = self._settings.whole_images
         facts = Facts.of_admission(spec, workload, frozenset(), can_change_images=may)
-        return not delivery(replace(facts, identity_sign=known.identity_sign)).may_overlap
+        return delivery(replace(facts, identity_sign=known.identity_sign))
 
     async def twin_support(self, namespace: str) -> TwinSupport:
         ranges, version = await asyncio.gather(self._limit_ranges(namespace), self._kubernetes())

@@ -23,7 +23,9 @@ from hotupgrade_operator.kube.resource import Object
 TIMEOUT, PORT, REQUEST = "--timeout=", "--port=", "--request="
 KNOWN_FIELDS = {"port", "path", "scheme", "httpHeaders", "service"}
 EXTRA_SECONDS = 5  # of the kubelet's timeout: to start the gate, also at the CPU limit
-# For a pod without a readiness probe. It fails only if the agent says so, and then within 4 s.
+SLOW_SECONDS = 10  # for a readiness probe to fail; each pod adds that time to a release
+# For a pod without a readiness probe, or with peers and a slow one. It fails only if the agent says
+# so, and then within 4 s.
 ADDED = {
     "exec": {"command": gate_of(READINESS)},
     "periodSeconds": 2,
@@ -63,8 +65,10 @@ def with_gate(pod: Object) -> Object:
     if agent.get(READINESS) and READINESS not in record.probes:  # it is the app's startup probe
         agent[READINESS] |= {key: ADDED[key] for key in ("periodSeconds", "failureThreshold")}
         _command(agent[READINESS]).insert(len(GATE) + 2, ONCE)
-    if not (app.get(READINESS) or agent.get(READINESS)):
+    if not (own := app.get(READINESS) or agent.get(READINESS)):
         (agent if record.twin else app)[READINESS] = copy.deepcopy(ADDED)
+    elif record.has_peers and _seconds_to_fail(own) > SLOW_SECONDS:
+        named.get(record.twin, agent).setdefault(READINESS, copy.deepcopy(ADDED))
     record = msgspec.structs.replace(record, stop_first=True)
     return with_record({**pod, "spec": spec}, record, annotations_of(pod))
 
@@ -124,6 +128,11 @@ def _original(probe: Object) -> Object:
         return probe
     own = words[at + 1 + (words[at + 1] == ONCE) :]
     return rest | {"exec": {"command": [*words[:at], *own]}}
+
+
+def _seconds_to_fail(probe: Object) -> int:
+    """If the gate fails it, which takes no time."""
+    return int((probe.get("failureThreshold") or 3) * (probe.get("periodSeconds") or 10))
 
 
 def _timeout(probe: Object) -> int:

@@ -67,7 +67,7 @@ def app_with_moved_probes(app: Object) -> Object:
 
 def with_parking(app: Object) -> Object:
     """In a pod with a keeper, new clients wait from the start of the preStop hook: it may end the
-    app. They need not wait for a sleep."""
+    app. They need not wait for a sleep, nor while other pods serve."""
     words = _command((app.get("lifecycle") or {}).get("preStop"))
     if words[: len(EXEC)] != EXEC or ONLY_SLEEPS.fullmatch(" ".join(words)):
         return {**app}

@@ -70,6 +70,15 @@ def hook(facts: Facts) -> Iterator[Finding]:
     return termination(facts, is_alone=True)
 
 
+def hook_of_replica(facts: Facts) -> Iterator[Finding]:
+    """With scope Path, new connections wait from before the hook. A failover needs them."""
+    has_command = Termination(facts.app.lifecycle.pre_stop).command(facts.spec.handoff)
+    if has_command and facts.rules.is_ordered and facts.replicas > 1 and not facts.begun:
+        why = "may start a failover, and the other replicas could not connect while it runs"
+        remedy = f"use scope Image: {scope_image_command(facts.spec.workload_ref)}"
+        yield Finding(f"{facts.app.path}.lifecycle.preStop.exec", why, remedy)
+
+
 def termination(facts: Facts, is_alone: bool = False) -> Iterator[Finding]:
     grace = facts.pod.termination_grace_period_seconds
     asked = Termination(facts.app.lifecycle.pre_stop, grace)

@@ -60,6 +60,7 @@ class Check:
     excludes: frozenset[Way] = HOT
 
 
+STOP_WITH_PATH = frozenset({Way.STOP_FIRST})
 # One of these makes the old process stop first.
 ALONE = (
     Check(overlap.recreate, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
@@ -83,7 +84,7 @@ CHECKS = (
     Check(stop_first.mode, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
     Check(stop_first.no_unavailable_pod, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
     Check(stop_first.steps, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(stop_first.migration, PreflightCheck.POD_START, excludes=frozenset({Way.STOP_FIRST})),
+    Check(stop_first.migration, PreflightCheck.POD_START, excludes=STOP_WITH_PATH),
     Check(stop_first.named_version, PreflightCheck.POD_START, excludes=STOPPING),
     Check(workload.edited_template),
     Check(workload.required_restart),
@@ -104,7 +105,8 @@ CHECKS = (
     Check(lifecycle.probes_of_files, PreflightCheck.PROBES, excludes=HOT - {Way.KEEPER}),
     Check(lifecycle.exec_probes, PreflightCheck.PROBES, excludes=OVERLAPPING),
     Check(lifecycle.termination, PreflightCheck.PRE_STOP_HOOKS, excludes=OVERLAPPING),
-    Check(lifecycle.hook, PreflightCheck.PRE_STOP_HOOKS, excludes=frozenset({Way.STOP_FIRST})),
+    Check(lifecycle.hook, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
+    Check(lifecycle.hook_of_replica, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
     Check(workload.twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),
     Check(workload.second_container, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN})),
     Check(workload.no_twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),

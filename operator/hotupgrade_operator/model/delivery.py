@@ -103,6 +103,11 @@ class Delivery:
         return self.way in STOPPING
 
     @property
+    def has_peers(self) -> bool:
+        """Whether other pods serve while one stops first."""
+        return self.stops_first and self.rules.replicas > 1 and not self.rules.recreates
+
+    @property
     def why_not_hot(self) -> str:
         """Empty if it goes hot."""
         return self.obstacles[0].message if self.obstacles else ""

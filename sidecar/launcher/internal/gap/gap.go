@@ -33,6 +33,9 @@ func Read(store string) *Gap {
 // IsReady reports whether the pod stays in its Services.
 func (g Gap) IsReady(now time.Time) bool { return float64(now.UnixMilli())/1000 < g.ReadyUntil }
 
+// IsWithdrawn reports whether the pod has left its Services before the stop, because other pods serve.
+func (g Gap) IsWithdrawn() bool { return g.ReadyUntil == 0 }
+
 // AwaitsAgent reports whether a container that starts in a gap must leave the start to the agent: its program is not the
 // committed one, or init containers have begun to write the pod's volumes, and have not all succeeded.
 func AwaitsAgent(store string, committed bool) bool {

@@ -6,8 +6,9 @@ from dataclasses import replace
 import pytest
 
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.artifact import Artifact, OciSource, Source
+from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
 from hotupgrade_operator.admission.inject import inject, inject_again, without_injection
+from hotupgrade_operator.admission.probe_gate import ADDED
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what, without_empty
 
 ALONE = replace(what(), stop_first=True)
@@ -81,6 +82,27 @@ def test_pod_without_a_readiness_probe_gets_one_that_only_the_agent_can_fail():
     assert probe["periodSeconds"] * probe["failureThreshold"] <= 5
     assert "initialDelaySeconds" not in probe
     assert layout.ENV_INSTALL_PROBE not in variables(after, layout.BOOT_CONTAINER)
+
+
+@pytest.mark.parametrize(
+    ("scope", "has_peers", "period", "containers"),
+    [
+        (OciScope.PATH, True, 10, [layout.AGENT_CONTAINER]),
+        (OciScope.IMAGE, True, 10, ["web-twin"]),
+        (OciScope.IMAGE, True, 2, []),
+        (OciScope.IMAGE, False, 10, []),
+    ],
+)
+def test_replica_with_a_slow_probe_gets_a_quick_one_too(scope, has_peers, period, containers):
+    followed = what(artifact=Artifact(source=Source(oci=OciSource(scope=scope))))
+    before = pod(readinessProbe={**ACTIONS[1], "timeoutSeconds": 1, "periodSeconds": period})
+    after = inject(before, replace(followed, stop_first=True, has_peers=has_peers))
+    every = [*after["spec"]["containers"], *after["spec"]["initContainers"]]
+    probes = {each["name"]: each["readinessProbe"] for each in every if "readinessProbe" in each}
+    assert [name for name in probes if probes[name] == ADDED] == containers
+    assert [each["periodSeconds"] for each in probes.values() if each != ADDED] == [period]
+    assert inject_again(after) == after
+    assert without_empty(without_injection(after)["spec"]) == before["spec"]
 
 
 def test_probe_that_a_later_webhook_adds_is_gated_too():

@@ -247,13 +247,11 @@ def test_enable_names_the_option_for_a_new_base_image(is_allowed):
     assert (enabling.NEW_BASE in Case("").told(whole_images=is_allowed)) == is_allowed
 
 
-@pytest.mark.parametrize("replicas", [1, 3])
-def test_enable_says_what_the_probes_add_to_a_stop(replicas):
-    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 17, "periodSeconds": 7}
-    case = Case("", {"readinessProbe": probe}, top={"replicas": replicas}, kind="StatefulSet")
+def test_enable_says_what_the_probes_add_to_a_stop():
+    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 17}
+    case = Case("", {"readinessProbe": probe}, kind="StatefulSet")
     told = " ".join(case.told())
     assert "initialDelaySeconds, 17 s" in told
-    assert ("up to 21 s to leave" in told) == (replicas > 1)
 
 
 @pytest.mark.parametrize(

@@ -14,7 +14,7 @@ from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.admission.boot_config import boot_config, started_in
 from hotupgrade_operator.controller.agent_commands import upgrade_command
-from hotupgrade_operator.kube.pod_template import Hook, WorkloadSpec
+from hotupgrade_operator.kube.pod_template import Hook, Lifecycle, WorkloadSpec
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.model.actions import SetPermit
 from hotupgrade_operator.reporting.notice import Notice
@@ -254,6 +254,18 @@ def test_agent_gets_the_command_of_a_pre_stop_hook():
     w.put(msgspec.structs.replace(w.find("web-0"), termination=Termination(hook)))
     w.reconcile()
     assert upgrade_command(w.commands["web-0"], w.wanted).stop_first.pre_stop == ["quit", "--"]
+
+
+@pytest.mark.parametrize(
+    ("pods", "command", "is_hot"),
+    [(3, ["./failover"], False), (1, ["./failover"], True), (3, ["sleep", "5"], True)],
+)
+def test_hook_that_may_need_the_other_replicas_asks_for_scope_image(pods, command, is_hot):
+    w = stopping(FOLLOWS, pods)
+    w.change_app(lifecycle=msgspec.convert({"preStop": {"exec": {"command": command}}}, Lifecycle))
+    w.reconcile()
+    assert w.wanted.delivery.stops_first is is_hot
+    assert is_hot or "--scope Image" in w.wanted.delivery.why_not_hot
 
 
 @pytest.mark.parametrize("seed", range(30))
