@@ -18,9 +18,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   podSelector:
     matchLabels:
@@ -62,9 +62,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   maxUnavailable: 1  # not minAvailable, which would block the drain of a node if there is one replica
   unhealthyPodEvictionPolicy: AlwaysAllow
@@ -86,9 +86,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 automountServiceAccountToken: false  # the pods of the Deployment enable it
 
 ---
@@ -2625,9 +2625,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 rules:
 - apiGroups: [hotupgrade.io]
   resources: [hotupgrades]
@@ -2708,9 +2708,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -2734,9 +2734,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
     rbac.authorization.k8s.io/aggregate-to-view: "true"
@@ -2759,9 +2759,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: ClusterRole
@@ -2783,9 +2783,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 rules:
 - apiGroups: [""]
   resources: [secrets]
@@ -2822,9 +2822,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -2846,9 +2846,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: "hotupgrade"
@@ -2876,9 +2876,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   replicas: 2
   revisionHistoryLimit: 3
@@ -2900,9 +2900,9 @@ spec:
         app.kubernetes.io/instance: "hotupgrade"
         app.kubernetes.io/component: operator
         app.kubernetes.io/part-of: hotupgrade
-        app.kubernetes.io/version: "0.2.0"
+        app.kubernetes.io/version: "0.3.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: hotupgrade-0.2.0
+        helm.sh/chart: hotupgrade-0.3.0
       annotations:
         consul.hashicorp.com/connect-inject: "false"
         linkerd.io/inject: disabled
@@ -2928,7 +2928,7 @@ spec:
         matchLabelKeys: [pod-template-hash]
       containers:
       - name: operator
-        image: "registry.example.com/hotupgrade/operator:0.2.0"
+        image: "registry.example.com/hotupgrade/operator:0.3.0"
         env:
         - name: HOTUPGRADE_OPERATOR_NAMESPACE
           valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
@@ -2937,7 +2937,7 @@ spec:
         - name: HOTUPGRADE_OPERATOR_POD_LABELS
           value: app.kubernetes.io/name=hotupgrade,app.kubernetes.io/instance=hotupgrade,app.kubernetes.io/component=operator
         - name: HOTUPGRADE_OPERATOR_AGENT_IMAGE
-          value: "registry.example.com/hotupgrade/agent:0.2.0"
+          value: "registry.example.com/hotupgrade/agent:0.3.0"
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_POLICY
           value: IfNotPresent
         - name: HOTUPGRADE_OPERATOR_AGENT_PULL_SECRETS
@@ -3040,9 +3040,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 webhooks:
 - name: inject.hotupgrade.io
   admissionReviewVersions: [v1]
@@ -3087,9 +3087,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3146,9 +3146,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3304,9 +3304,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3373,9 +3373,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3421,9 +3421,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3548,9 +3548,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3690,9 +3690,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3746,9 +3746,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3818,9 +3818,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3911,9 +3911,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -3990,9 +3990,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4045,9 +4045,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4110,9 +4110,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4186,9 +4186,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4251,9 +4251,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4318,9 +4318,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4360,9 +4360,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -4416,9 +4416,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-analysis-authors
   validationActions: [Deny, Audit]
@@ -4434,9 +4434,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-authors
   validationActions: [Deny, Audit]
@@ -4452,9 +4452,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-horizontal-pod-autoscalers
   validationActions: [Deny, Audit]
@@ -4470,9 +4470,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-scaled-objects
   validationActions: [Deny, Audit]
@@ -4488,9 +4488,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-images
   validationActions: [Deny, Audit]
@@ -4506,9 +4506,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-inspections
   validationActions: [Deny, Audit]
@@ -4524,9 +4524,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-network-policies
   validationActions: [Deny, Audit]
@@ -4542,9 +4542,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-pods
   validationActions: [Deny, Audit]
@@ -4560,9 +4560,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-workloads
   validationActions: [Deny, Audit]
@@ -4578,9 +4578,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-replica-sets
   validationActions: [Deny, Audit]
@@ -4596,9 +4596,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-resize
   validationActions: [Deny, Audit]
@@ -4614,9 +4614,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-virtual-services
   validationActions: [Deny, Audit]
@@ -4632,9 +4632,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-destination-rules
   validationActions: [Deny, Audit]
@@ -4650,9 +4650,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-http-routes
   validationActions: [Deny, Audit]
@@ -4668,9 +4668,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-services
   validationActions: [Deny, Audit]
@@ -4686,9 +4686,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-secrets
   validationActions: [Deny, Audit]
@@ -4704,9 +4704,9 @@ metadata:
     app.kubernetes.io/instance: "hotupgrade"
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.2.0"
+    app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.2.0
+    helm.sh/chart: hotupgrade-0.3.0
 spec:
   policyName: hotupgrade-operator-webhook
   validationActions: [Deny, Audit]
