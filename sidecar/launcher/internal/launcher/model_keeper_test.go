@@ -22,6 +22,7 @@ import (
 type keeperPod struct {
 	*pod
 	commands keeperBudget
+	early    bool // a keep came while no process served, so there may be no socket to keep
 }
 
 // A keeperBudget says how often each of these can still succeed.
@@ -38,7 +39,7 @@ func newKeeperPod(a sockaddr.Address, store string, b budget, commands keeperBud
 	p.settle()
 	p.do("app: process 1 binds and listens")
 	p.left = b
-	return &keeperPod{p, commands}
+	return &keeperPod{pod: p, commands: commands}
 }
 
 func (p *keeperPod) events() map[string]func() {
@@ -71,6 +72,7 @@ func (p *keeperPod) events() map[string]func() {
 	}
 	if p.commands.keeps > 0 && !twin.killed {
 		events["keep"] = func() {
+			p.early = p.early || !p.serves()
 			p.link(app, twin, &p.commands.keeps, func(c protocol.Command) { twin.l.pair.Keep(c) })
 		}
 	}
@@ -144,7 +146,7 @@ func (p *keeperPod) checkClients() error {
 	if app := p.app; app.hasApp() && !app.l.generations.Stopping {
 		return cmp.Or(app.checkWeights(), app.checkUnproven(), app.checkGap(), app.checkKernel())
 	}
-	if files := p.twin.l.pair.KeptFilesLocked(); p.keeps() {
+	if files := p.twin.l.pair.KeptFilesLocked(); p.keeps() && (len(files) > 0 || !p.early) {
 		if _, err := p.twin.connect([]*slot{{fd: files[0]}}, nil); err != nil {
 			return fmt.Errorf("15: a client does not wait at the keeper: %w", err)
 		}
