@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_agent.store import JOURNAL
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.pod_layout import STORE_VOLUME
+from hotupgrade_api.pod_layout import AGENT_PORT, STORE_VOLUME
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import WAIT_SECONDS, Cluster
@@ -18,6 +18,7 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.node import processes_of
 from tests.e2e.pod import Pod
 from tests.e2e.workload import Workload, response
+from tests.functional.launcher_process import listens
 
 PROGRAM = "/usr/local/bin/hotupgrade-agent"
 STEPS = (
@@ -90,6 +91,8 @@ def test_upgrade_succeeds_if_the_agent_is_killed_in_any_state(
             missing.remove(state)
         workload.until_ready("Upgraded")
         assert response(pod) == version[:2]
+        # A late kill comes after the agent has reported its success.
+        namespace.until("the agent listens again", lambda: listens(pod.address, AGENT_PORT))
         assert max(g.number for g in generations(pod, cluster)) == 1 + upgrades
     report = load.stop()
     assert missing == []
