@@ -120,7 +120,9 @@ def measure(way: Way, namespace: Namespace, images: dict[str, str]) -> str:
             namespace.until("it serves", partial(serves, host, version))
         arrived += 1
     pod = "kept" if first.uid in {each.uid for each in namespace.pods("model")} else "replaced"
-    namespace.kubectl("delete", WORKLOAD, "--cascade=foreground")  # the next way needs the device
+    # The next way needs the device, and an address without conntrack entries for deleted pods.
+    namespace.kubectl("delete", WORKLOAD, "service/model", "--cascade=foreground")
+    print(way.name, *sorted(set(failures(releases))), flush=True)
     failed = f"{len(failures(releases))} of {sum(map(len, releases))}"
     return f"| {way.name} | {arrived} of {len(releases)} | {gaps(releases)} | {failed} | {pod} |\n"
 
