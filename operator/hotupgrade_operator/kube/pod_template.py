@@ -53,7 +53,9 @@ class Probe(_Fields, frozen=True):
     tcp_socket: _Request | None = None
     grpc: _Request | None = None
     initial_delay_seconds: int = 0
+    period_seconds: int = 0
     timeout_seconds: int = 0
+    failure_threshold: int = 0
 
 
 class _Sleep(_Fields, frozen=True):
