@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"hotupgrade.io/launcher/internal/cli"
@@ -78,7 +79,7 @@ func isRestart(socket string) bool {
 // parkAndRun runs the command itself unless the launcher's sockets are kept for another image.
 func parkAndRun(hook gate) int {
 	// The hook of a replica may hand its role to a peer. Peers and direct clients must reach it until then.
-	if found := currentGap(); found != nil && found.IsWithdrawn() {
+	if found := currentGap(); found != nil && found.IsWithdrawn() && stillServes(hook.socket) {
 		return mainExec(hook.execArgs())
 	}
 	outcome, _ := runByLauncher(hook.socket, protocol.Command{Command: "park", Exec: hook.words}, time.Time{})
@@ -89,6 +90,12 @@ func parkAndRun(hook gate) int {
 		return cli.Fail(err)
 	}
 	return 0
+}
+
+// stillServes is false once clients wait. A connection from this process would then wait with them.
+func stillServes(socket string) bool {
+	s := askStatus(socket, time.Now().Add(describeTimeout))
+	return s != nil && slices.ContainsFunc(s.Generations, func(p protocol.ProcessGeneration) bool { return p.Weight > 0 })
 }
 
 // awaitReady returns at once during a gap, or if the other container has the app: then an upgrade has restarted this one.

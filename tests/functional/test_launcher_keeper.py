@@ -124,13 +124,27 @@ def test_hook_reaches_the_app_while_clients_wait(folder: Path) -> None:
         assert answer(waiting) == f"v2 {CLIENT}"
 
 
-@pytest.mark.parametrize(("gap", "version"), [("{}", "v1"), ('{"readyUntil": 1}', "v2")])
-def test_hook_makes_clients_wait_only_if_no_other_pod_serves(folder, gap, version) -> None:
-    (folder / "gap.json").write_text(gap)
+def run_hook(p: Pod, store: Path, gap: str) -> None:
+    """As the kubelet does. The hook fails unless the old version answers it."""
+    (store / "gap.json").write_text(gap)
+    call = f"c = socket.create_connection(('127.0.0.1', {p.db.port}), 30); c.send(b'?')"
+    own = ["/usr/bin/python3", "-c", f"import socket; {call}; assert c.recv(2) == b'v1'"]
+    hook = [launcher_binary(), "hook", "--socket", p.app.socket, "--park", "--", *own]
+    subprocess.run(hook, env={"HOTUPGRADE_STORE": str(store)}, check=True, timeout=60)
+
+
+def test_hook_of_a_replica_reaches_the_app_if_clients_wait_already(folder: Path) -> None:
     with started(folder) as p:
         p.keep("v2")
-        hook = [launcher_binary(), "hook", "--socket", p.app.socket, "--park", "--", "/bin/true"]
-        subprocess.run(hook, env={"HOTUPGRADE_STORE": str(folder)}, check=True, timeout=60)
+        assert "probed" in p.app.say("park")
+        run_hook(p, folder, "{}")
+
+
+@pytest.mark.parametrize(("gap", "version"), [("{}", "v1"), ('{"readyUntil": 1}', "v2")])
+def test_hook_makes_clients_wait_only_if_no_other_pod_serves(folder, gap, version) -> None:
+    with started(folder) as p:
+        p.keep("v2")
+        run_hook(p, folder, gap)
         client = p.db.ask()
         p.stop()
         p.take("v2")
