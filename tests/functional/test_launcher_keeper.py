@@ -140,16 +140,17 @@ def test_hook_of_a_replica_reaches_the_app_if_clients_wait_already(folder: Path)
         run_hook(p, folder, "{}")
 
 
-@pytest.mark.parametrize(("gap", "version"), [("{}", "v1"), ('{"readyUntil": 1}', "v2")])
-def test_hook_makes_clients_wait_only_if_no_other_pod_serves(folder, gap, version) -> None:
+def test_hook_makes_clients_wait_only_if_no_other_pod_serves(folder: Path) -> None:
     with started(folder) as p:
         p.keep("v2")
-        run_hook(p, folder, gap)
-        client = p.db.ask()
+        run_hook(p, folder, "{}")
+        assert answer(p.db.ask()) == f"v1 {CLIENT}"
+        run_hook(p, folder, '{"readyUntil": 1}')
+        waiting = p.db.ask()
         p.stop()
         p.take("v2")
         p.finish("v2")
-        assert answer(client) == f"{version} {CLIENT}"
+        assert answer(waiting) == f"v2 {CLIENT}"
 
 
 @pytest.mark.parametrize("victim", ["app", "container", "next container"])
