@@ -46,7 +46,7 @@ class StopBehaviour(StrEnum):
 
     FINISHES = "finishes"  # sends the whole response
     CUTS = "cuts"
-    CLOSES = "closes"  # closes idle keep-alive connections before the process ends
+    CLOSES = "closes"  # closes keep-alive connections, while idle or at their next request
     HOLDS = "holds"  # keeps them until it is killed
 
 

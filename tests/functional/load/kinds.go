@@ -26,6 +26,7 @@ const (
 const (
 	newPause       = 5 * time.Millisecond // between two connections of one worker
 	keepAlivePause = 20 * time.Millisecond
+	idlePause      = 3 * time.Second // not for ever: a stopping Tomcat closes only at the next request
 	sessionPause   = 200 * time.Millisecond
 	retryPause     = 50 * time.Millisecond // after a failure: a server that is down is not hammered
 	quietStep      = 50 * time.Millisecond
@@ -58,7 +59,7 @@ type mixed struct {
 	speak   dialect
 	timeout time.Duration
 	age     time.Duration // the client ends what is kept open for so long; 0: never
-	once    bool          // one connection a worker; keepalive asks once, then waits for the close
+	once    bool          // one connection a worker; keepalive is idle for most of the time
 	notes   notes
 }
 
@@ -150,7 +151,7 @@ func (m *mixed) keepAlive(ctx context.Context, w *wire, began time.Time) string 
 		}
 		rest := keepAlivePause
 		if m.once {
-			rest = m.timeout
+			rest = idlePause
 		}
 		if w.closedWithin(ctx, rest) {
 			m.notes.event(kindKeepAlive, "idle closed", began)

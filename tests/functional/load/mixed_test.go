@@ -94,6 +94,20 @@ func TestIdleConnectionThatTheServerClosesIsNoFailure(t *testing.T) {
 	}
 }
 
+func TestServerThatClosesAtTheNextRequestIsNoticed(t *testing.T) {
+	target := lineServer(t, func(conn net.Conn) {
+		_, _ = conn.Read(make([]byte, 16))
+		fmt.Fprint(conn, "pong\n")
+		_, _ = conn.Read(make([]byte, 16))
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	r := mixedLoad(t, target, "").run(ctx, map[kind]int{kindKeepAlive: 1})
+	if r.Kinds[kindKeepAlive].Failed["raced"] != 1 {
+		t.Fatalf("got %+v", r)
+	}
+}
+
 func TestKindsAreReadOrRefused(t *testing.T) {
 	if got, err := parseKinds("new=2,session=1"); err != nil || got[kindNew] != 2 || got[kindSession] != 1 {
 		t.Fatalf("got %v, %v", got, err)
