@@ -2,7 +2,14 @@
 
 from tests.conformance import measure, page, pool_clients, pools
 from tests.conformance.catalogue import GRPCIO
-from tests.conformance.pool_results import GOAL_PERCENT, SETTLE_SECONDS, PoolResult, Route, Setting
+from tests.conformance.pool_results import (
+    GOAL_PERCENT,
+    HTTP2_SEARCH_SECONDS,
+    SETTLE_SECONDS,
+    PoolResult,
+    Route,
+    Setting,
+)
 
 TEXT = f"""\
 # Conformance: pools
@@ -22,6 +29,7 @@ The cells show failed / all requests. "On the new version" counts the requests t
 {SETTLE_SECONDS:.0f} s after a flip and the promotion or rollback. The goal of `Move` is that no
 request fails, and that this share is at least {GOAL_PERCENT} %. "Load" is the machine's load
 average at the end of the run, with all other work on it.
+For `grpc`, both times are {HTTP2_SEARCH_SECONDS:.0f} s later, because GOAWAY waits for a pause.
 
 Two things remain with `Move`:
 

@@ -7,6 +7,8 @@ from enum import StrEnum
 import msgspec
 
 SETTLE_SECONDS = 1.0  # after a flip, until requests count for the new version's share
+# For HTTP/2, the launcher first looks for a pause, and then for the end of all streams.
+HTTP2_SEARCH_SECONDS = 1.0  # twice searchTime of moving/session.go
 GOAL_PERCENT = 99
 
 
@@ -34,7 +36,10 @@ class Order(msgspec.Struct, frozen=True):
 
 
 class Window(msgspec.Struct, frozen=True):
-    """From the flip to a version until its promotion or rollback, in Unix time."""
+    """From the flip to a version until its promotion or rollback, in Unix time.
+
+    For HTTP/2, it begins HTTP2_SEARCH_SECONDS after the flip.
+    """
 
     version: str
     begin: float

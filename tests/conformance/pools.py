@@ -12,7 +12,7 @@ from pathlib import Path
 from tests.conformance.measure import READY, UPGRADES, keep_logs, launched, wait_for_old_processes
 from tests.conformance.pins import Unavailable
 from tests.conformance.pool_clients import ordering
-from tests.conformance.pool_results import PoolResult, Route, Setting, Window
+from tests.conformance.pool_results import HTTP2_SEARCH_SECONDS, PoolResult, Route, Setting, Window
 from tests.conformance.server import Place, Server
 from tests.functional.launcher_process import (
     LauncherProcess,
@@ -66,7 +66,7 @@ def _measure(
                 version = f"v{number}"
                 backend = backends.enter_context(_backend(version))
                 server.command(folder, replace(place, backend=backend))  # writes its configuration
-                windows.append(_flip(launcher, version, server.probe(place)))
+                windows.append(_flip(launcher, version, server, place))
                 launcher.must(ending)
                 if ending == "rollback":
                     wait_for_old_processes(launcher)
@@ -83,12 +83,15 @@ def _backend(version: str) -> Iterator[int]:
         yield port
 
 
-def _flip(launcher: LauncherProcess, version: str, probe: list[str]) -> Window:
+def _flip(launcher: LauncherProcess, version: str, server: Server, place: Place) -> Window:
     """Starts the version, gives it all the weight, and waits for the end of its window."""
+    probe = server.probe(place)
     launcher.must(
         "upgrade", "--hold", "--env", f"VERSION={version}", "--ready-timeout", READY, *probe
     )
     launcher.must("weight", "100")
+    if server.scheme == "grpc":
+        time.sleep(HTTP2_SEARCH_SECONDS)
     begin = time.time()
     time.sleep(WINDOW_SECONDS)
     return Window(version, begin, time.time())
