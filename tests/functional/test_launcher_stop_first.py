@@ -7,8 +7,11 @@ import socket
 import stat
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
@@ -276,6 +279,30 @@ def test_no_request_fails_under_load(tmp_path: Path, kept: str) -> None:
             Agent(launcher.socket).reaches("promoted")
             assert versions(url) == {version}
         assert load.stop()["failed"] == 0
+
+
+def test_pool_uses_up_its_idle_connections_before_the_stop(tmp_path: Path) -> None:
+    """Like Envoy, it uses one connection until that is closed, and then the next."""
+
+    def is_kept(connection: HTTPConnection) -> bool:
+        connection.request("GET", "/")
+        response = connection.getresponse()
+        assert response.read().startswith(b"v1")
+        time.sleep(0.05)
+        return not response.will_close
+
+    port = free_port()
+    with LauncherProcess(tmp_path, [str(go_server("v1")), f"127.0.0.1:{port}"]) as launcher:
+        until("the start", lambda: launcher.states() == ["serving"])
+        pool = [HTTPConnection("127.0.0.1", port, timeout=30) for _ in range(8)]
+        assert all(map(is_kept, pool))
+        assert all(is_kept(pool[0]) for _ in range(25))  # the others become silent
+        options = ("--stop-first", "--kept-connections", "move", str(go_server("v2")))
+        with ThreadPoolExecutor() as background:
+            upgrade = background.submit(launcher.must, "upgrade", *options)
+            for connection in pool:
+                assert not all(is_kept(connection) for _ in range(600))
+            assert "after a gap of" in upgrade.result()
 
 
 def test_every_worker_of_nginx_gets_the_socket(tmp_path: Path) -> None:

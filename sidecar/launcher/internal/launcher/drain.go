@@ -136,7 +136,7 @@ func (l *Launcher) awaitClients(g *process.Generation, timeout, queueTime, respo
 			idle = pids
 		}
 		return done
-	}) || awaitResponses(l.clock, g, responseTime) {
+	}) || l.awaitResponses(g, responseTime) {
 		return true
 	}
 	if len(udpQueues) > 0 {

@@ -144,7 +144,7 @@ func (l *Launcher) awaitQuiet(p *gap, g *process.Generation, h protocol.Handoff)
 		l.mu.Unlock()
 		return !clients.HasClients(pids, time.Now())
 	})
-	awaitResponses(l.clock, g, time.Until(until))
+	l.awaitResponses(g, time.Until(until))
 }
 
 // runHook runs a preStop command, whose connections reach g. Its failure does not prevent the stop, as with the kubelet. It

@@ -3,7 +3,6 @@ package launcher
 import (
 	"time"
 
-	"hotupgrade.io/launcher/internal/clock"
 	"hotupgrade.io/launcher/internal/connections"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/process"
@@ -14,6 +13,8 @@ import (
 const (
 	// relayTimeout is how long the launcher outlives the app, to pass on the responses that it still has.
 	relayTimeout = 2 * time.Second
+	// poolTimeout is how long a pool may delay a stop while other clients wait for the next process.
+	poolTimeout = 2 * time.Second
 
 	errMoving = savedstate.Busy("kept connections are being moved, and would be lost")
 )
@@ -55,7 +56,17 @@ func isTraceable(g *process.Generation) bool {
 	}
 }
 
-// awaitResponses waits while a response that moves a connection is due. It reports whether g has exited.
-func awaitResponses(timers clock.Clock, g *process.Generation, timeout time.Duration) (exited bool) {
-	return timeout > 0 && g.Mover.Pending() && timers.Poll(g.Gone, queueInterval, timeout, func() bool { return !g.Mover.Pending() })
+// awaitResponses waits while a response that moves a connection is due, or a pool uses up its connections. It reports whether g
+// has exited.
+func (l *Launcher) awaitResponses(g *process.Generation, timeout time.Duration) (exited bool) {
+	nobodyWaitedAt := time.Now()
+	done := func() bool {
+		l.mu.Lock()
+		if !l.sockets.HasWaitingLocked() {
+			nobodyWaitedAt = time.Now()
+		}
+		l.mu.Unlock()
+		return !g.Mover.Pending() && (!g.Mover.PoolInUse() || time.Since(nobodyWaitedAt) > poolTimeout)
+	}
+	return timeout > 0 && !done() && l.clock.Poll(g.Gone, queueInterval, timeout, done)
 }

@@ -139,6 +139,16 @@ func (set *Set) WaitUntilLocked(limit time.Time) {
 // IsParkedLocked reports whether clients wait.
 func (set *Set) IsParkedLocked() bool { return set.parked }
 
+// HasWaitingLocked reports whether a client is in the queue of a parking slot.
+func (set *Set) HasWaitingLocked() bool {
+	for _, g := range set.groups {
+		if p := g.parkingSlot(); p != nil && p.parking != parkingSink && g.hasQueued(p) {
+			return true
+		}
+	}
+	return false
+}
+
 // parkAddedLocked keeps clients away from a listener of an unproven owner, on an address that the old one did not have.
 func (set *Set) parkAddedLocked(g *group, s *slot) error {
 	if !set.IsParkedLocked() || !g.canPark() || g.isForOneProcess(s) || g.parkingSlot() != nil {

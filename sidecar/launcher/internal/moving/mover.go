@@ -29,13 +29,14 @@ type Target func() connections.Server
 type Mover struct {
 	Moved atomic.Int64 // connections whose client was asked to reconnect
 
-	mu       sync.Mutex
-	running  bool
-	order    order // not yet taken by the goroutine
-	pending  bool
-	harmed   bool // a client has given up requests when it was asked to reconnect
-	orders   int  // how often Begin and Cancel were called
-	balanced int  // the same for Balance, since its goroutine began; 0 without one
+	mu        sync.Mutex
+	running   bool
+	order     order // not yet taken by the goroutine
+	pending   bool
+	poolInUse bool
+	harmed    bool // a client has given up requests when it was asked to reconnect
+	orders    int  // how often Begin and Cancel were called
+	balanced  int  // the same for Balance, since its goroutine began; 0 without one
 }
 
 type order struct {
@@ -96,6 +97,13 @@ func (m *Mover) Pending() bool {
 	return m.pending
 }
 
+// PoolInUse reports whether a client's next request may come on a silent connection, which a stopping server would close.
+func (m *Mover) PoolInUse() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.poolInUse
+}
+
 func (m *Mover) run(generation int) {
 	r, err := newRound(&m.Moved)
 	if err != nil {
@@ -132,6 +140,7 @@ func (m *Mover) takeOrder(generation int, r *round) bool {
 		m.order = order{}
 	}
 	m.pending = m.order.target != nil || r.pending(time.Now())
+	m.poolInUse = r.poolInUse(time.Now())
 	if m.order.target == nil && r.idle() {
 		m.endLocked()
 	}

@@ -2,6 +2,7 @@ package moving
 
 import (
 	"errors"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -13,8 +14,9 @@ const piecesPerTurn = 16 // so that one fast connection does not delay the other
 // A relay carries one connection while the app has a stand-in for it. It never changes O_NONBLOCK of the client's socket.
 type relay struct {
 	conversation
-	client, ours       int    // the client's socket, and the peer of the stand-in
-	inode, standIn     uint64 // of the client's socket and of the stand-in
+	client, ours       int        // the client's socket, and the peer of the stand-in
+	inode, standIn     uint64     // of the client's socket and of the stand-in
+	peer               netip.Addr // of the client
 	toServer, toClient direction
 	reset              bool // one side has reset the connection
 

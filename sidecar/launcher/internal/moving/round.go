@@ -2,6 +2,8 @@ package moving
 
 import (
 	"cmp"
+	"maps"
+	"net/netip"
 	"os"
 	"sync/atomic"
 	"syscall"
@@ -39,7 +41,8 @@ type round struct {
 	raw    syscall.RawConn
 	buffer []byte
 
-	seenMovable, seenOther bool // a connection has carried HTTP in plain text, or another protocol
+	seenMovable, seenOther bool                     // a connection has carried HTTP in plain text, or another protocol
+	askedAt                map[netip.Addr]time.Time // the clients that were asked to reconnect within reuseTime
 
 	moved   *atomic.Int64
 	stops   stops
@@ -50,6 +53,7 @@ type round struct {
 
 func newRound(moved *atomic.Int64) (*round, error) {
 	r := &round{moved: moved, settled: map[uint64]bool{}, relays: map[*relay]bool{}, byFD: map[int32]*relay{}, buffer: make([]byte, bufferBytes)}
+	r.askedAt = map[netip.Addr]time.Time{}
 	var err error
 	if r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err == nil {
 		r.file, r.raw, err = netfd.Pollable(r.epoll, "epoll")
@@ -112,6 +116,18 @@ func (r *round) pending(now time.Time) bool {
 	return r.mustAsk || len(r.waiting) > 0 && len(r.relays) < maxRelays
 }
 
+// poolInUse reports whether a client that was just asked to reconnect has silent connections left. A pool such as Envoy's sends
+// its next request on one of those, however long it was silent.
+func (r *round) poolInUse(now time.Time) bool {
+	maps.DeleteFunc(r.askedAt, func(_ netip.Addr, at time.Time) bool { return now.Sub(at) >= reuseTime })
+	for c := range r.relays {
+		if _, found := r.askedAt[c.peer]; found && c.settledAt.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
 // step stops a process if that is due, and relays what is ready.
 func (r *round) step() {
 	lists := r.mustAsk
@@ -167,6 +183,7 @@ func (r *round) review(c *relay, now time.Time) {
 		c.settledAt, c.returnAt = now, now
 		if c.outcome == asked {
 			r.moved.Add(1)
+			r.askedAt[c.peer] = now
 		}
 		if c.outcome == asked || c.toClient.ended { // it will probably end, which saves a stop
 			c.returnAt = now.Add(closeTime)

@@ -1,6 +1,7 @@
 package moving
 
 import (
+	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -47,7 +48,7 @@ func TestStopSignalWaitsForSilentConnectionsUnlessTheOthersCannotBeMoved(t *test
 		"HTTP and another one":   {[]exchange{query, {"GET / HTTP/1.1\r\n\r\n", ok}}, true},
 	} {
 		now := time.Now()
-		r := round{moved: new(atomic.Int64), relays: map[*relay]bool{{usedAt: now}: false}}
+		r := round{moved: new(atomic.Int64), askedAt: map[netip.Addr]time.Time{}, relays: map[*relay]bool{{usedAt: now}: false}}
 		for _, e := range test.seen {
 			c := new(relay)
 			if e.request != "" {
@@ -58,6 +59,27 @@ func TestStopSignalWaitsForSilentConnectionsUnlessTheOthersCannotBeMoved(t *test
 		}
 		if r.pending(now) != test.waits {
 			t.Errorf("%s: want waits = %v", name, test.waits)
+		}
+	}
+}
+
+func TestPoolIsInUseWhileItsClientIsAskedAndHasSilentConnections(t *testing.T) {
+	r := must(newRound(new(atomic.Int64)))
+	defer r.close(1)
+	envoy, now := netip.MustParseAddr("127.0.0.6"), time.Now()
+	pool := []*relay{{peer: envoy}, {peer: envoy}, {peer: envoy}}
+	for _, c := range append(pool, &relay{peer: netip.MustParseAddr("10.0.0.1")}) {
+		r.relays[c] = false
+	}
+	for i, c := range pool {
+		if now = now.Add(reuseTime); r.poolInUse(now) {
+			t.Errorf("before request %d: a silent client counts", i)
+		}
+		c.fromClient([]byte("GET / HTTP/1.1\r\n\r\n"), now)
+		c.fromServer([]byte("HTTP/1.1 200 OK\r\nContent-Length: 0\r\n\r\n"), now)
+		r.review(c, now)
+		if want := i < len(pool)-1; r.poolInUse(now) != want {
+			t.Errorf("after request %d: want in use = %v", i, want)
 		}
 	}
 }

@@ -171,6 +171,9 @@ func (r *round) taking(from candidate) swap {
 		if !replaceable(current) {
 			return netfd.None, false
 		}
+		if remote, err := unix.Getpeername(current); err == nil {
+			c.peer = addressOf(remote).Addr()
+		}
 		s, err := r.spares.take(current)
 		if err == nil {
 			standIn, c.ours, c.standIn = s.app, s.ours, s.inode
