@@ -99,7 +99,8 @@ def test_upgrade_is_refused_when_the_old_process_leaves_too_little_memory(app: L
 
 
 def test_start_of_the_old_process_is_measured_and_its_peak_must_fit(cgroup, tmp_path):
-    command = [sys.executable, "-Sc", HAS_COSTLY_START, str(free_port()), str(free_port())]
+    port = free_port()
+    command = [sys.executable, "-Sc", HAS_COSTLY_START, str(free_port()), str(port)]
     with LauncherProcess(tmp_path, command) as launcher:
 
         def cost():
@@ -107,6 +108,8 @@ def test_start_of_the_old_process_is_measured_and_its_peak_must_fit(cgroup, tmp_
                 g.get("startCpuSeconds", 0) for g in launcher.status().get("generations", [])
             )
 
+        # Under emulation, the first listener alone costs that much.
+        until("the second listener", lambda: listens("127.0.0.1", port))
         until("the second listener has counted", lambda: cost() >= 0.5)
         move_into(cgroup, launcher)
         (old,) = launcher.status()["generations"]

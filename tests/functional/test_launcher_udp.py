@@ -102,7 +102,7 @@ def test_port_for_each_query_takes_little_memory_and_the_servers_flows_stay(tmp_
             held.append(bpf_bytes(launcher.process.pid))
             return done.exists()
 
-        until("the last query", has_ended)
+        until("the last query", has_ended, 240)  # the race detector makes each bind slow
         assert FULL_TABLE_BYTES < max(held) < 16 << 20
         until("only the server's addresses are left", lambda: len(sockets(launcher)) == 4)
         quiet = Flow(port, host="127.0.0.3")
