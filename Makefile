@@ -149,11 +149,10 @@ cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with K
 ##@ Long tests, which CI does not run
 
 LONG := test-release test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
-# test-release reads the output of `make -s tag`, which must not name a directory.
 test-long: FUZZTIME := 20s
 test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
-	  if $(MAKE) --no-print-directory $$target FUZZTIME=$(FUZZTIME); then result=passed; else result=FAILED; code=1; fi; \
+	  if $(MAKE) $$target FUZZTIME=$(FUZZTIME); then result=passed; else result=FAILED; code=1; fi; \
 	  results="$$results $$target $$result $$(($$(date +%s) - began))"; done; \
 	  printf '%-21s %s in %s s\n' $$results; exit $$code
 

@@ -62,8 +62,10 @@ def installed(cluster: Cluster, folder: Path) -> Iterator[Namespace]:
     text = (ROOT / "README.md").read_text().replace("\\\n", "")
     (command,) = re.findall(r"^\$ (helm install .*)", text, re.MULTILINE)
     command = f"{command.replace('registry.example.com', ADDRESS)} --plain-http"
+    # As in a user's shell: a nested make would add its directory to the output of `make -s tag`.
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("MAKE")}
     with _registry(folder):
-        subprocess.run(["bash", "-c", command], cwd=ROOT, check=True, timeout=300)
+        subprocess.run(["bash", "-c", command], cwd=ROOT, env=environment, check=True, timeout=300)
         namespace = await_operator(cluster)
         image = namespace.kubectl("get", DEPLOYMENT, "-o", "jsonpath={..containers[0].image}")
         assert image in (ROOT / "dist/images.txt").read_text().split()
