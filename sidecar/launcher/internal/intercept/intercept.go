@@ -83,13 +83,12 @@ type Process struct {
 	PID        int         // of the first process
 	Image      spawn.Image // that it executes
 	WhyNoTrace string      // why its threads cannot be traced; "" if they can
-	// Listener receives the trapped calls. It is netfd.None if there is none. Read it only between Pause and its resume.
-	Listener int
 	// Options has what the app has set on sockets that it has not bound yet.
 	Options sockopt.Recorder
 	// Peers has where the app has connected.
 	Peers connections.Peers
 
+	listener atomic.Int64
 	serving  atomic.Bool
 	holders  procfs.Holders
 	hasUDP   bool // it got a UDP slot from this launcher
@@ -109,6 +108,13 @@ func Pause() (resume func()) {
 // TryPause is like Pause, but fails if a call is being handled.
 func TryPause() (resume func(), ok bool) { return inFlight.Unlock, inFlight.TryLock() }
 
+// Listener returns the descriptor that receives the trapped calls, or netfd.None. Any goroutine may call it, but Serve may
+// close the descriptor at any time except between Pause and its resume.
+func (p *Process) Listener() int { return int(p.listener.Load()) }
+
+// SetListener sets what Listener returns.
+func (p *Process) SetListener(fd int) { p.listener.Store(int64(fd)) }
+
 // IsServing reports whether Serve runs. It may do so after the main process has exited, for processes that it left.
 func (p *Process) IsServing() bool { return p.serving.Load() }
 
@@ -124,7 +130,7 @@ func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 	defer func() {
 		inFlight.RLock()
 		defer inFlight.RUnlock()
-		p.Listener = netfd.None
+		p.SetListener(netfd.None)
 		_ = file.Close()
 	}()
 	var background sync.WaitGroup

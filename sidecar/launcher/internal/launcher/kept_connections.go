@@ -50,7 +50,7 @@ func (l *Launcher) weightOf(g *process.Generation) int {
 func isTraceable(g *process.Generation) bool {
 	select {
 	case <-g.ExecDone:
-		return g.Calls.Listener != netfd.None && g.Calls.WhyNoTrace == ""
+		return g.Calls.Listener() != netfd.None && g.Calls.WhyNoTrace == ""
 	default:
 		return false
 	}

@@ -188,7 +188,8 @@ func (l *Launcher) spawnProcessLocked(g *process.Generation) error {
 // awaitExec waits until a new process has executed the app, and then handles its trapped calls.
 func (l *Launcher) awaitExec(g *process.Generation, child spawn.Child) {
 	listener, whyUntrapped, err := child.AwaitExec()
-	g.StartError, g.Calls.Listener = err, listener // others read both only after ExecDone
+	g.StartError = err // others read it only after ExecDone
+	g.Calls.SetListener(listener)
 	close(g.ExecDone)
 	if err != nil {
 		return // the process exits, and is reaped as usual

@@ -150,7 +150,7 @@ func (l *Launcher) resumeLocked(s state) error {
 		return err
 	}
 	for _, g := range l.generations.All {
-		if listener := g.Calls.Listener; listener != netfd.None { // also of an exited one, for the processes that it left
+		if listener := g.Calls.Listener(); listener != netfd.None { // also of an exited one, for the processes that it left
 			go l.serveCalls(g, listener)
 		} else if g.State == protocol.ProcessStarting {
 			l.mode.RunsUntrappedLocked(g)

@@ -94,11 +94,13 @@ type Lineage struct {
 
 // New returns a process generation that has no process yet. The caller still has to close the executable.
 func New(number int, spec program.Spec, executable program.Executable, weight int) *Generation {
-	return &Generation{
+	g := &Generation{
 		Owner: listeners.Owner{Number: number, State: protocol.ProcessStarting, Weight: weight, StartedAt: time.Now(), ReadyTimeout: spec.Handoff.Ready},
-		Spec:  spec, Executable: executable, Calls: intercept.Process{Generation: number, Listener: netfd.None},
+		Spec:  spec, Executable: executable, Calls: intercept.Process{Generation: number},
 		ExecDone: make(chan struct{}), Gone: make(chan struct{}),
 	}
+	g.Calls.SetListener(netfd.None)
+	return g
 }
 
 // SetFirstProcess records the first main process and its process group.
