@@ -172,11 +172,17 @@ class Mqtt(Client):
 
 
 class Jobs(Client):
-    """An order fails if its job is cut, or is not done within half a minute."""
+    """An order fails if its job is cut, or is not done within half a minute.
+
+    RQ itself drops a job if its stop signal comes between the dequeue and the job's start. Such a
+    job stays `queued`, with or without hotupgrade.
+    """
 
     def connect(self, _host, _port):
         return redis.Redis(NODE_ADDRESS, QUEUE_PORT, protocol=2, socket_timeout=60)
 
     def order(self, number):
         job = rq.Queue(self.store.address, self.connection).enqueue("jobs.order", number)
-        return int(job.latest_result(timeout=30).return_value)
+        result = job.latest_result(timeout=30)
+        assert result, f"no result after 30 s; the job is {job.get_status().value}"
+        return int(result.return_value)
