@@ -55,7 +55,7 @@ def test_release_with_a_checksum_adds_no_container_and_restores_without_help(nam
     assert "ephemeralContainers" not in pod["spec"]
     assert response(restore_without_webhook(namespace, pod)) == "v4"
     namespace.apply(*others)
-    namespace.until("the operator has seen it", lambda: namespace.status("web").conditions)
+    until_upgraded(namespace, SET)
     assert raw(namespace)[0]["spec"]["containers"] == pod["spec"]["containers"]
 
 

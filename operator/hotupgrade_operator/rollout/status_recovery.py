@@ -63,7 +63,10 @@ def _recover_stable_revision(
     if revision in known or 2 * count <= len(agents):
         return status
     version = next((agent.version for pod, agent in agents if pod.revision == revision), "")
-    found = HistoryEntry(revision=revision, version=version, result=STABLE, time=format_time(now))
+    image = next(pod.running_image for pod, _ in agents if pod.committed_revision == revision)
+    found = HistoryEntry(
+        revision=revision, version=version, image=image, result=STABLE, time=format_time(now)
+    )
     return msgspec.structs.replace(
         status,
         stable_revision=revision,

@@ -1,0 +1,68 @@
+"""A HotUpgrade without a status, as after a restore, finds pods that got their image hot."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from tests.worlds.followed_image import upgraded
+from tests.worlds.image_world import digest
+from tests.worlds.twin_world import twin_world
+
+
+def upgraded_with_twins():
+    w = twin_world()
+    w.settle()
+    w.set_image("app:2")
+    w.settle()
+    return w
+
+
+def starting(pods):
+    return tuple(msgspec.structs.replace(p, agent=None, started=False, ready=False) for p in pods)
+
+
+def restore(w, at_first):
+    """at_first: what the first reconcile sees of the pods."""
+    pods, w.stored = w.seen.pods, {}
+    w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), pods=at_first(pods))
+    w.decide()
+    w.seen = replace(w.seen, pods=pods)
+    w.settle()
+    w.wait(100)
+    w.settle()
+
+
+in_both_scopes = pytest.mark.parametrize("released", [upgraded, upgraded_with_twins])
+
+
+@in_both_scopes
+@pytest.mark.parametrize("at_first", [tuple, starting, lambda _: ()], ids=["run", "start", "none"])
+def test_pods_keep_the_image_of_the_workload(released, at_first):
+    w = released()
+    started, revisions = list(w.started), w.revisions()
+    restore(w, at_first)
+    assert (w.started, w.rolls, w.revisions()) == (started, [], revisions)
+    assert w.condition("Ready") == ("True", "Upgraded")
+    assert {w.seen.status.stable_revision} == revisions
+
+
+@in_both_scopes
+def test_pods_stay_as_they_are_if_the_image_is_gone(released):
+    w = released()
+    started = list(w.started)
+    del w.registry["app:2"]
+    restore(w, starting)
+    assert (w.started, w.rolls) == (started, [])
+    assert w.condition("Ready") == ("False", "ImageUnavailable")
+
+
+@in_both_scopes
+def test_all_pods_get_the_present_image_of_a_moved_tag(released):
+    w = released()
+    former = w.revisions()
+    w.registry["app:2"] = digest(7)
+    restore(w, starting)
+    assert w.condition("Ready") == ("True", "Upgraded")
+    assert w.revisions() == {w.seen.status.stable_revision} - former - {"image"}
