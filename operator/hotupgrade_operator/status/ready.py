@@ -142,9 +142,8 @@ def _waits_for_workload(
     workload, before = wanted.seen.workload, wanted.seen.status
     was = next((c.reason for c in before.conditions if c.type == ConditionType.READY), "")
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
-    starts = (is_new or was == Reason.WORKLOAD_ROLLING) and after.ready_pods < (
-        workload.replicas or 0
-    )
+    has_rolled = is_new or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
+    starts = has_rolled and after.ready_pods < (workload.replicas or 0)
     if wanted.follows_workload and (workload.held or starts):
         reason = Reason.WORKLOAD_ROLLING if starts else Reason.UPGRADING
         return false(reason, f"{progress}; the workload's rollout has not ended yet")

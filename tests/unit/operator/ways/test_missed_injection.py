@@ -105,6 +105,24 @@ def test_pod_that_misses_the_webhook_again_fails_no_pipeline():
     assert w.condition("Degraded") == ("True", "NotInjected")
 
 
+def test_rolling_update_ends_when_its_last_pod_is_ready():
+    w = image_world(FOLLOWS, **REPLACE)
+    miss_the_webhook(w)
+    w.reconcile()
+    w.wait(60)
+    w.reconcile()
+    while w.roll_one():
+        w.reconcile()
+    workload, last = dataclasses.replace(w.seen.workload, replicas=3), w.seen.pods[-1]
+    w.seen = dataclasses.replace(w.seen, workload=workload)
+    w.put(replace(last, started=False, ready=False, agent=None))
+    w.settle()
+    assert w.condition("Ready") == ("False", "WorkloadRolling")
+    w.put(last)
+    w.settle()
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
 def test_each_outage_of_the_webhook_gets_one_rolling_update():
     w = world(None, **REPLACE)
     for outages in (1, 2):
