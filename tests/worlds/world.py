@@ -129,6 +129,10 @@ class World(SimulatedAgents, SimulatedWorkload):
     def apply(self, wanted: HotUpgradeSpec) -> None:
         self.seen = replace(self.seen, spec=wanted, generation=self.seen.generation + 1)
 
+    def lose_status(self, **changes: object) -> None:
+        """changes: of the observation, such as the UID of a HotUpgrade that was created again."""
+        self.stored, self.seen = {}, replace(self.seen, status=HotUpgradeStatus(), **changes)
+
     def request(self, text: str) -> None:
         self.seen = replace(self.seen, request=text)
 

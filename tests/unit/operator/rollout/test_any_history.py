@@ -4,8 +4,6 @@ and go), a good spec is carried out in the end, and a bad one taken back.
 hypothesis looks for a history that breaks a rule, and prints the shortest that it finds.
 """
 
-from dataclasses import replace
-
 import msgspec
 from hypothesis import Phase, settings
 from hypothesis import strategies as st
@@ -20,7 +18,6 @@ from hypothesis.stateful import (
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.request import Verb
 from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy, StrategyType
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import EarlyStart
 from hotupgrade_operator.model.actions import StartUpgrade
@@ -83,7 +80,7 @@ class Histories(RuleBasedStateMachine):
         """By the same manifest: all that was known of it is gone."""
         self.count += 1
         w = self.world
-        w.stored, w.seen = {}, replace(w.seen, uid=f"u{self.count}", status=HotUpgradeStatus())
+        w.lose_status(uid=f"u{self.count}")
         self.wanted, self.promoted = None, False
 
     @rule(verb=st.sampled_from(Verb))

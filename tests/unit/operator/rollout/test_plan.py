@@ -135,8 +135,7 @@ def test_new_source_of_the_same_bytes_reaches_new_pods() -> None:
 
 
 def created_again(w: World, artifact: Artifact) -> None:
-    w.stored = {}
-    w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), spec=spec(artifact))
+    w.lose_status(uid="another-uid", spec=spec(artifact))
 
 
 def test_recreated_hot_upgrade_rolls_back_to_the_revision_of_the_pods() -> None:

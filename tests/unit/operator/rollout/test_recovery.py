@@ -1,8 +1,5 @@
 """A status that was lost counts on from what the agents know: they refuse what seems older."""
 
-from dataclasses import replace
-
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from tests.worlds.world import GOOD, World, spec, world
 
 
@@ -18,7 +15,7 @@ def test_lost_status_continues_with_the_next_attempt() -> None:
     found.apply(spec(None))
     settle(found)
     before = len(found.started)
-    found.seen, found.stored = replace(found.seen, status=HotUpgradeStatus()), {}
+    found.lose_status()
     found.apply(spec(GOOD))
     settle(found)  # the simulated agents take no older command
     assert len(found.started) > before > 0

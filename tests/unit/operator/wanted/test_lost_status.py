@@ -5,7 +5,6 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from tests.worlds.followed_image import upgraded
 from tests.worlds.image_world import digest
 from tests.worlds.twin_world import twin_world
@@ -25,8 +24,8 @@ def starting(pods):
 
 def restore(w, at_first):
     """at_first: what the first reconcile sees of the pods."""
-    pods, w.stored = w.seen.pods, {}
-    w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), pods=at_first(pods))
+    pods = w.seen.pods
+    w.lose_status(uid="another-uid", pods=at_first(pods))
     w.decide()
     w.seen = replace(w.seen, pods=pods)
     w.settle()

@@ -8,7 +8,6 @@ import pytest
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import Pause, Step, Strategy
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import RestartOn, Values
 from hotupgrade_api.revision import program_of, restart_of, revision_of
 from hotupgrade_operator.admission.boot_config import boot_config
@@ -134,7 +133,7 @@ def test_an_operator_that_is_killed_after_each_status_restarts_once():
 def test_a_lost_status_restarts_nothing():
     w = restart_world(GOOD)
     change(w, "second")
-    w.seen, w.stored = replace(w.seen, status=HotUpgradeStatus()), {}
+    w.lose_status()
     w.settle()
     assert (len(w.commands), w.condition("Ready")) == (3, READY)
 
