@@ -17,7 +17,9 @@ SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
 # While it waits for one of these reasons, nothing is wrong.
 STARTING = ("", "ContainerCreating", "PodInitializing")
 NOT_CREATED = ("CreateContainerConfigError", "CreateContainerError", "RunContainerError")
-BUSY_RUNTIME = re.compile(r"deadline exceeded|is reserved for|timed out")  # the kubelet tries again
+START_ERROR = "StartError"  # the runtime has created it, and could not start it
+# These errors say nothing about the image. The kubelet cancels its requests when it ends.
+BUSY_RUNTIME = re.compile(r"deadline exceeded|context canceled|is reserved for|timed out")
 PULL_ERROR = "ErrImagePull: "
 MAY_NOT_PULL = "the node may not pull the image"
 # As registries and container runtimes say it.
@@ -33,6 +35,7 @@ class _Waiting(msgspec.Struct, frozen=True):
 
 class _Terminated(msgspec.Struct, frozen=True, rename="camel"):
     exit_code: int = 0
+    reason: str = ""
     message: str = ""
     finished_at: str | None = None  # null if the kubelet has lost the container
 
@@ -49,6 +52,12 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
     image_id: str = msgspec.field(default="", name="imageID")
     state: _State = _State()
 
+    @property
+    def is_interrupted(self) -> bool:
+        """Whether its start has failed because the kubelet ended, or the runtime was too slow."""
+        ended = self.state.terminated or _Terminated()
+        return ended.reason == START_ERROR and bool(BUSY_RUNTIME.search(ended.message))
+
 
 @dataclass(frozen=True)
 class ImageContainer:
@@ -56,7 +65,7 @@ class ImageContainer:
     start, or failed. finished_at: RFC 3339; empty while it runs. outdated: the pod's launcher is of
     an earlier release, and cannot copy. message: its result. cannot_start: the node has the image,
     and the problem is another. abandoned: it was created and not started, because the kubelet
-    restarted in between. The kubelet never starts such an ephemeral container."""
+    restarted or timed out. The kubelet never starts such an ephemeral container."""
 
     name: str
     image: str = ""
@@ -109,7 +118,9 @@ def _read(status: EphemeralStatus) -> ImageContainer:
     elif ended.exit_code:
         problem = ended.message.strip() or f"the copy ended with exit code {ended.exit_code}"
     name, image, at = status.name, status.image_id, ended.finished_at or ""
-    return ImageContainer(name, image, problem, at, outdated, ended.message, bool(problem))
+    return ImageContainer(
+        name, image, problem, at, outdated, ended.message, bool(problem), status.is_interrupted
+    )
 
 
 def pull_problem(reason: str, message: str) -> str:

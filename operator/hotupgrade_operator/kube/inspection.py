@@ -158,6 +158,11 @@ class InspectionPod(msgspec.Struct, frozen=True):
         return self.status.reason == DEADLINE_EXCEEDED and not has_result
 
     @property
+    def is_interrupted(self) -> bool:
+        every = (*self.status.init_container_statuses, *self.statuses)
+        return any(each.is_interrupted for each in every)
+
+    @property
     def finds_program(self) -> bool:
         return self.containers[0].name == PROGRAM
 
@@ -199,6 +204,8 @@ def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
     waits = any(each.type == "Initialized" and each.status == "False" for each in status.conditions)
     if pod.has_expired:
         return ImageContainer(name, problem=f"the node has not pulled it in {DEADLINE_SECONDS} s")
+    if pod.is_interrupted:  # it is created again
+        return ImageContainer(name)
     if waits or not any(each and not each.exit_code for each in copied):
         is_late = seconds_since(pod.metadata.creation_timestamp, now) > START_SECONDS
         return None if is_late or status.phase == "Failed" else ImageContainer(name)

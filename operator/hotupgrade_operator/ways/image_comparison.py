@@ -150,6 +150,8 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
     # An image that cannot be pulled would stop a rolling update, too.
     if compared.problem and not compared.finished_at:
         return replace(result, unavailable=compared.problem)
+    if listed.abandoned or compared.abandoned:
+        return replace(result, obstacle=abandoned_container(seen.spec, pod))
     first = f"{pod.first_image}, the image that {pod.name} was created with"
     if listed.problem:
         return replace(result, obstacle=f"cannot list {first}: {listed.problem}")
@@ -162,7 +164,7 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
             result, obstacle=why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
         )
     if not (listed.finished_at and compared.finished_at):
-        return replace(result, obstacle=abandoned_container(seen.spec, pod))
+        return result
     try:
         brought = decode(compared.message, Brought)
     except msgspec.DecodeError:

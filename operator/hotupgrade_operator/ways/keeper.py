@@ -99,12 +99,14 @@ def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:
 
 def unused_checks(wanted: Wanted) -> list[str]:
     """The names of the pods to delete. One that has ended keeps its result, and keeps its image on
-    the node. One that has expired is created again."""
+    the node. One that has expired or was interrupted is created again."""
     pods = {pod.uid: pod for pod in wanted.pods} if wanted.seen.check_pods else {}
     return [
         each.metadata.name
         for each in wanted.seen.check_pods
-        if each.has_expired or not _needs_check(wanted, pods.get(each.checks_for), each.check_name)
+        if each.has_expired
+        or each.is_interrupted
+        or not _needs_check(wanted, pods.get(each.checks_for), each.check_name)
     ]
 
 

@@ -18,6 +18,8 @@ from tests.worlds.twin_world import twin_world
 
 NAME = check_name("app:2", "first")
 ENDED = {"finishedAt": "2026-01-01T00:00:00Z"}
+NOT_STARTED = {**ENDED, "exitCode": 128, "reason": "StartError"}
+INTERRUPTED = {**NOT_STARTED, "message": "failed to create shim task: context canceled"}
 
 
 def state(**of_check):
@@ -46,6 +48,8 @@ def observed(w, status, age=0):
         (state(terminated=ENDED), True, False),
         ({"reason": "DeadlineExceeded", **state(terminated=ENDED)}, True, False),  # a sidecar ran
         (state(terminated={**ENDED, "exitCode": 1, "message": "has a file"}), False, True),
+        (state(terminated={**NOT_STARTED, "message": "unable to find user app"}), False, True),
+        (state(terminated=INTERRUPTED), False, False),
         (state(waiting={"reason": "ErrImagePull", "message": "not found"}), False, False),
         ({"reason": "DeadlineExceeded", **state(terminated={"exitCode": 137})}, False, False),
     ],
@@ -84,5 +88,8 @@ def test_it_stays_while_its_image_is_wanted():
     w = twin_world(1)
     w.set_image("app:2")
     assert (unused({}), unused({"reason": "DeadlineExceeded"})) == ([], ["check"])
+    assert unused(state(terminated=INTERRUPTED)) == ["check"]
+    copy = {"name": "copy", "state": {"terminated": INTERRUPTED}}
+    assert unused({"phase": "Failed", "initContainerStatuses": [copy]}) == ["check"]
     w.settle(rounds=15)
     assert unused({}) == ["check"]

@@ -323,6 +323,7 @@ def test_program_behind_a_script_needs_a_new_launcher_and_two_processes(is_new, 
         ),
         ("CreateContainerError", "failed to generate spec: no users found", True),
         ("CreateContainerError", "context deadline exceeded", False),
+        ("RunContainerError", "context canceled", False),
         ("ErrImagePull", "connection refused", False),
     ],
 )
@@ -336,11 +337,24 @@ def test_only_a_lasting_error_says_that_an_image_cannot_start(reason, message, c
     assert message in found.problem
 
 
+INTERRUPTED = {
+    "exitCode": 128,
+    "reason": "StartError",
+    "message": "failed to create shim task: context canceled",
+    "finishedAt": "2026-01-01T00:00:00Z",
+}
+
+
 @pytest.mark.parametrize("artifact", [FOLLOWS, WHOLE])
 @pytest.mark.parametrize(
-    ("waiting", "rolls"), [({}, True), ({"reason": "ContainerCreating"}, False)]
+    ("state", "rolls"),
+    [
+        ({"waiting": {}}, True),
+        ({"terminated": INTERRUPTED}, True),
+        ({"waiting": {"reason": "ContainerCreating"}}, False),
+    ],
 )
-def test_container_that_a_restarted_kubelet_never_starts_ends_the_wait(artifact, waiting, rolls):
+def test_container_that_a_restarted_kubelet_never_starts_ends_the_wait(artifact, state, rolls):
     w = twin_world() if artifact is WHOLE else image_world(FOLLOWS)
     w.set_image("app:2")
     w.reconcile()
@@ -348,9 +362,10 @@ def test_container_that_a_restarted_kubelet_never_starts_ends_the_wait(artifact,
     raw = {
         "name": w.added[-1].name,
         "imageID": "app@sha256:2",
-        "state": {"waiting": waiting},
+        "state": state,
     }
     found = image_containers([raw["name"]], [msgspec.convert(raw, EphemeralStatus)])
     w.put(msgspec.structs.replace(pod, image_containers=found))
     w.reconcile()
     assert ("has not started container" in w.seen.status.image.refused) is rolls
+    assert not w.seen.status.rejected_revision
