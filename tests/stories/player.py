@@ -5,7 +5,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import TypeVar
 
@@ -37,16 +37,19 @@ ACTIONS = {
 POLL_SECONDS = 0.15  # for a moment; well below a step of the ledger
 BROKEN_SECONDS = 3  # a pipeline waits so long for a version that cannot arrive
 LAST_CHECK_SECONDS = 20
+KUBELET_START_SECONDS = 20  # within this time, a new kubelet may report a ready pod as unready
 VERY_SLOW_SECONDS = 140  # two starts
 
 
 @dataclass(frozen=True)
 class Stage:
-    """patience: the seconds in which a release must arrive."""
+    """patience: the seconds in which a release must arrive. kubelet_kills: when any story has
+    killed the kubelet, which all of them share."""
 
     cluster: Cluster
     images: LedgerImages
     patience: float = WAIT_SECONDS
+    kubelet_kills: list[float] = field(default_factory=list)
 
 
 @dataclass(frozen=True)
@@ -224,6 +227,7 @@ class Player:
         pods = self._goal.pods
         match event:
             case Event.KILL_KUBELET:
+                self._stage.kubelet_kills.append(time.monotonic())
                 self._cluster.layout.back_off.write_text(f"{SHORT_BACK_OFF}\n")
             case Event.KILL_OPERATOR:
                 if self._enabled:
@@ -299,7 +303,10 @@ class Player:
 
     def _await_end(self, events: frozenset[Event]) -> None:
         deadline = time.monotonic() + self._patience()
-        first = replace(self._check(self._patience()), events=events)
+        first = self._check(self._patience())
+        if any(at > time.monotonic() - KUBELET_START_SECONDS for at in self._stage.kubelet_kills):
+            events |= {Event.KILL_KUBELET}
+        first = replace(first, events=events)
         if first.exit_status == 0 or time.monotonic() < deadline:  # a timeout claims nothing
             self._checks.append(first)
         answers = _wait(self._final_answers, deadline - time.monotonic())
