@@ -140,7 +140,7 @@ def test_each_version_gets_the_files_of_its_own_init_container(namespace, releas
         return response(pod), response(pod, "/config")
 
     before = install(namespace, *filling(releases["one"], source))
-    load = Load(namespace, "web")
+    load = Load(namespace, "web", timeout="90s")  # clients wait while the kubelet restarts the app
     namespace.apply(*filling(releases["two"], source))
     until_upgraded(namespace)
     assert serving() == ("v2", "two")
