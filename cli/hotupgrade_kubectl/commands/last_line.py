@@ -3,6 +3,7 @@
 By default the operator may read no logs, so the plugin reads them with the user's rights.
 """
 
+import asyncio
 from contextlib import suppress
 from datetime import datetime
 
@@ -16,6 +17,8 @@ from hotupgrade_operator.reporting.failure_log import BEFORE, last_line, read_li
 from hotupgrade_operator.status.ready import LAST_LINE, NOT_STARTED
 
 LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
+# While a container restarts, its new log is empty, and the kubelet may have removed the old one.
+PAUSES_SECONDS = (0, 1, 1)
 
 
 async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
@@ -44,9 +47,12 @@ async def _read(
     # The twin restarts after a rollback.
     places = [{"container": twin}, {"container": twin, "previous": "true"}] if twin else []
     app, is_alone = {"container": pod.record.container}, pod.record.image == rejected.image != ""
-    for place in (app, {**app, "previous": "true"}) if is_alone else (*places, app):
-        with suppress(CannotReach):
-            raw = await cluster.log(pod.name, {**place, **period, **LIMITS})
-            if line := last_line(read_lines(raw), since, is_alone):
-                return line
+    places = [app, {**app, "previous": "true"}] if is_alone else [*places, app]
+    for seconds in PAUSES_SECONDS if is_alone else PAUSES_SECONDS[:1]:
+        await asyncio.sleep(seconds)
+        for place in places:
+            with suppress(CannotReach):
+                raw = await cluster.log(pod.name, {**place, **period, **LIMITS})
+                if line := last_line(read_lines(raw), since, is_alone):
+                    return line
     return ""

@@ -48,12 +48,15 @@ class Front:
     failures: dict[str, int] = field(default_factory=dict)
     refusal: str = ""  # of an admission policy, for each new object
     warning: str = ""  # the same
+    logs: list[str] = field(default_factory=list)  # the next answers to requests for a pod's log
 
     @web.middleware
     async def admit(self, request: web.Request, handler: Handler) -> web.StreamResponse:
         self.requests.append(request)
         if status := self.failures.get(request.match_info.get("plural", "")):
             return failure(status, "", f"failure {status}")
+        if self.logs and request.path.endswith("/log"):
+            return web.Response(text=self.logs.pop(0))
         if self.refusal and request.method == "POST":
             return failure(403, "Forbidden", self.refusal)
         response = await handler(request)

@@ -7,6 +7,7 @@ from urllib.parse import urlsplit
 import pytest
 import yaml
 
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
@@ -80,6 +81,30 @@ async def test_wait_does_not_succeed_while_no_pod_with_the_followed_image_is_rea
     await follow(plugin, "Ready", "web:2", pods=1, readyPods=0)
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
     assert (await plugin.run(*WAIT)).code == 1
+
+
+@pytest.mark.parametrize("empty_logs", [0, 1, 2, 5])
+async def test_wait_gives_the_last_line_of_a_container_that_restarts(plugin, front, empty_logs):
+    failed = {"reason": "ProcessExited", "message": "container web keeps exiting"}
+    await follow(
+        plugin,
+        "Stalled",
+        "web:2",
+        conditions=[
+            {"type": "Stalled", "status": "True", **failed},
+            {"type": "Ready", "status": "False", **failed},
+        ],
+        rejectedRevision="abc",
+        history=[{"revision": "abc", "image": "web:2", "pod": "web-0", **failed}],
+        upgrades=[{"number": 1, "startedAt": "2026-01-01T00:00:00Z"}],
+    )
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:2", held=True))
+    notes = {ANNOTATION_INJECTED: '{"container": "web", "image": "web:2"}'}
+    pod = {"metadata": {"name": "web-0", "labels": {LABEL_NAME: "web"}, "annotations": notes}}
+    await plugin.server.put(kind_of("pods"), "default", pod)
+    front.logs = [*[""] * empty_logs, "2026-01-01T00:00:05Z FATAL: no such port\n"]
+    answer = await plugin.run(*WAIT_LONG)
+    assert "keeps exiting; its last line: FATAL: no such port" in " ".join(answer.error.split())
 
 
 async def test_wait_outlasts_a_restart_of_the_api_server(plugin: Plugin) -> None:
