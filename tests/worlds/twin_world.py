@@ -27,6 +27,13 @@ from tests.worlds.image_world import ImageWorld, digest, image_world
 WHOLE = Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE)))
 FIRST_DIGEST = digest(1)
 NAMES = {Role.APP: "web", Role.TWIN: "web-twin"}
+# A terminated container, if the kubelet was killed during its start.
+INTERRUPTED = {
+    "exitCode": 128,
+    "reason": "StartError",
+    "message": "failed to create shim task: context canceled",
+    "finishedAt": "2026-01-01T00:00:00Z",
+}
 
 
 def raw_pod(name, since, image="app:1", image_digest=FIRST_DIGEST, **app):

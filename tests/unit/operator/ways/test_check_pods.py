@@ -14,12 +14,10 @@ from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.wanted.find import find_wanted
 from hotupgrade_operator.ways.keeper import checks_beside, unused_checks
 from hotupgrade_operator.ways.whole_image import check_name
-from tests.worlds.twin_world import twin_world
+from tests.worlds.twin_world import INTERRUPTED, twin_world
 
 NAME = check_name("app:2", "first")
 ENDED = {"finishedAt": "2026-01-01T00:00:00Z"}
-NOT_STARTED = {**ENDED, "exitCode": 128, "reason": "StartError"}
-INTERRUPTED = {**NOT_STARTED, "message": "failed to create shim task: context canceled"}
 
 
 def state(**of_check):
@@ -48,7 +46,7 @@ def observed(w, status, age=0):
         (state(terminated=ENDED), True, False),
         ({"reason": "DeadlineExceeded", **state(terminated=ENDED)}, True, False),  # a sidecar ran
         (state(terminated={**ENDED, "exitCode": 1, "message": "has a file"}), False, True),
-        (state(terminated={**NOT_STARTED, "message": "unable to find user app"}), False, True),
+        (state(terminated={**INTERRUPTED, "message": "unable to find user app"}), False, True),
         (state(terminated=INTERRUPTED), False, False),
         (state(waiting={"reason": "ErrImagePull", "message": "not found"}), False, False),
         ({"reason": "DeadlineExceeded", **state(terminated={"exitCode": 137})}, False, False),

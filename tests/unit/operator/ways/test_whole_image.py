@@ -15,7 +15,7 @@ from hotupgrade_operator.kube.pod_spec import Limits
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import BEHIND_A_SCRIPT, digest, image_world
 from tests.worlds.stopping_world import with_launcher
-from tests.worlds.twin_world import WHOLE, twin_world
+from tests.worlds.twin_world import INTERRUPTED, WHOLE, twin_world
 
 FIRST, SECOND, THIRD = (f"app:{tag}@{digest(n)}" for tag, n in ((1, 1), (2, 4), (3, 5)))
 AT_ONCE = Strategy(max_concurrent="100%")
@@ -335,14 +335,6 @@ def test_only_a_lasting_error_says_that_an_image_cannot_start(reason, message, c
     (found,) = image_containers([raw["name"]], [msgspec.convert(raw, EphemeralStatus)])
     assert found.cannot_start is cannot_start
     assert message in found.problem
-
-
-INTERRUPTED = {
-    "exitCode": 128,
-    "reason": "StartError",
-    "message": "failed to create shim task: context canceled",
-    "finishedAt": "2026-01-01T00:00:00Z",
-}
 
 
 @pytest.mark.parametrize("artifact", [FOLLOWS, WHOLE])
