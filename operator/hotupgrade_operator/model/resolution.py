@@ -22,6 +22,7 @@ class Refusal:
     temporary: bool = False  # it ends by itself
     unwatched: bool = False  # a change of an object without a watch may end it
     ends_hold: bool = False  # the held image is left to the workload's own rollout
+    obstacle: str = ""  # with ends_hold: why it cannot come hot, unless the template shows that
 
 
 @dataclass(frozen=True)

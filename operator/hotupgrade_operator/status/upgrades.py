@@ -7,6 +7,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.upgrade_records import records_of, running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
@@ -90,6 +91,8 @@ class _Change:
             return records
         revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
+        if wanted.seen.workload.held and not last.method:
+            last = _with_obstacle(last, wanted.refusal.obstacle if wanted.refusal else "")
         if (
             restart_of(revision) == after.restart.number
             and after.restart.cause
@@ -183,6 +186,13 @@ def _ended(record: UpgradeRecord, analysis: list[MetricStatus], time: str) -> Up
 
 def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRecord:
     return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
+
+
+def _with_obstacle(record: UpgradeRecord, why: str) -> UpgradeRecord:
+    """It is recorded before the hold ends. The method follows when the rollout has begun."""
+    if why:
+        return _with_reason(record, Cause.REQUIRES_RESTART.value, why)
+    return _with_reason(record, "", "") if record.reason else record
 
 
 def _numbered(records: Records) -> Records:

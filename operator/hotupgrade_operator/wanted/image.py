@@ -120,8 +120,16 @@ def _rolled_out(seen: Observation, spec: HotUpgradeSpec, expected: Delivery) -> 
         return known
     image = workload.app(spec.container).image
     is_new = bool(stable_images) and stable_images[-1].ref != image and not workload.held
-    why = expected.why_not_hot if is_new else ""
+    why = (expected.why_not_hot if is_new else "") or _recorded_obstacle(seen, image)
     return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
+
+
+def _recorded_obstacle(seen: Observation, image: str) -> str:
+    """From the end of the hold. The old pods that showed it may be gone by now."""
+    last = seen.status.upgrades[-1] if seen.status.upgrades else None
+    if last is None or last.result or last.method or last.image != image:
+        return ""
+    return last.message if last.reason else ""
 
 
 def _of_followed(
@@ -137,7 +145,7 @@ def _of_followed(
     elif seen.workload.held and expected.way is Way.ROLLING:
         if expected.may_overlap or spec.strategy.steps or expected.can_roll_in_steps:
             return rolling.resolve(seen, spec, source, expected.why_not_hot)
-        return _left_to_workload(seen, source)
+        return _left_to_workload(seen, source, expected.why_not_hot)
     found = HOT_WAYS[expected.scope].resolve(seen, spec, source)
     is_new = seen.workload.held and not is_resolved(source, known)
     return _bounded(seen, spec, found) if is_new else found
@@ -151,10 +159,10 @@ def _bounded(seen: Observation, spec: HotUpgradeSpec, found: Resolution) -> Reso
     return replace(found, image=msgspec.structs.replace(found.image, refused=why))
 
 
-def _left_to_workload(seen: Observation, source: OciSource) -> Resolution:
+def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Resolution:
     """The image gets no revision, so nothing rolls it back: it may change the data."""
     waits = pulling(seen, f"{source.ref} and reports its command")
-    return Resolution(refusal=replace(waits, ends_hold=True))
+    return Resolution(refusal=replace(waits, ends_hold=True, obstacle=obstacle))
 
 
 def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:

@@ -12,6 +12,7 @@ from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.admission.image_container import variables_with_values
 from hotupgrade_operator.admission.launcher_command import EXEC, with_launcher
 from hotupgrade_operator.admission.removal import as_written
+from hotupgrade_operator.kube.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.kube.pod_template import Lifecycle
 from hotupgrade_operator.kube.template_image import differ_only_in_image
 from hotupgrade_operator.kube.timestamps import format_time
@@ -23,6 +24,7 @@ from tests.worlds.followed_image import (
     upgraded,
 )
 from tests.worlds.image_world import image_world
+from tests.worlds.stopping_world import stopping
 from tests.worlds.world import pod as other_pod
 from tests.worlds.world import spec
 
@@ -118,6 +120,42 @@ def test_post_start_hook():
     w.change_app(lifecycle=WITH_HOOK)
     assert_rolled(w, "containers[name=web].lifecycle.postStart.exec")
     assert w.added == []
+
+
+def held_with_changed_variable():
+    """An app that stops first, whose new pods another webhook changes."""
+    w = stopping(FOLLOWS, pods=1)
+    w.settle()
+    w.set_image("app:2")
+    w.seen = replace(w.seen, admission=Admission(changed=("env[name=RELEASE].value",)))
+    return w
+
+
+@pytest.mark.parametrize("sees_rollout", [True, False])
+def test_reason_is_kept_if_it_shows_only_during_the_hold(sees_rollout):
+    w = held_with_changed_variable()
+    w.reconcile()
+    assert w.releases == [False]
+    w.seen = replace(w.seen, admission=NOT_ASKED)
+    if sees_rollout:
+        w.reconcile()
+    w.replace_pod(w.seen.pods[0])
+    w.change_workload(rolling=False)
+    w.settle()
+    last = w.seen.status.upgrades[-1]
+    assert (last.result, last.method, last.reason) == ("Stable", "Rolled", "RequiresRestart")
+    assert "env[name=RELEASE]" in last.message
+    assert last.message in w.message("Ready")
+
+
+def test_reason_is_removed_if_the_obstacle_ends_before_the_hold():
+    w = held_with_changed_variable()
+    held = w.seen.workload
+    w.reconcile()
+    w.seen = replace(w.seen, workload=held, admission=NOT_ASKED)  # the write has failed
+    w.settle()
+    last = w.seen.status.upgrades[-1]
+    assert (last.result, last.method, last.reason, last.message) == ("Stable", "Hot", "", "")
 
 
 @pytest.mark.parametrize(
