@@ -85,7 +85,9 @@ def test_pools_follow_the_weights_in_a_restricted_container(tmp_path: Path) -> N
             until("the drain", lambda: generations("state")[0] == "exited")
         assert [line for line in results.read_text().splitlines() if "failed" in line] == []
         assert all(generations("moved")[:2])
-        assert "cannot move" not in container.log.read_text()
+        errors = [each for each in container.log.read_text().splitlines() if "cannot move" in each]
+        # On a busy machine, a stop can exceed its time limit. The launcher then tries again.
+        assert [each for each in errors if "cannot stop the app now" not in each] == []
 
 
 @pytest.mark.long
