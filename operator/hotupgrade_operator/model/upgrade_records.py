@@ -30,6 +30,11 @@ def running(records: Sequence[UpgradeRecord]) -> UpgradeRecord | None:
     return next((each for each in reversed(records) if each.result == Result.STABLE), None)
 
 
+def open_record(records: Sequence[UpgradeRecord]) -> UpgradeRecord | None:
+    """That of the upgrade that is under way."""
+    return records[-1] if records and not records[-1].result else None
+
+
 def numbered(status: HotUpgradeStatus, number: int) -> UpgradeRecord | None:
     return next((each for each in status.upgrades if each.number == number), None)
 

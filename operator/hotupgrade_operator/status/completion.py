@@ -6,6 +6,7 @@ from hotupgrade_operator.model.condition import ConditionContent, Reason, false
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.stability import none_is_ready
 from hotupgrade_operator.model.standing import FINISHED, Standing
+from hotupgrade_operator.model.upgrade_records import open_record
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
@@ -93,7 +94,7 @@ def boots_new_revision(wanted: Wanted) -> bool:
 def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     """Each pod of a StatefulSet has its own data, so the others do not show that it will start."""
     before = wanted.seen.status
-    is_open = bool(before.started.revision or (before.upgrades and not before.upgrades[-1].result))
+    is_open = bool(before.started.revision or open_record(before.upgrades))
     has_own_data = wanted.delivery.keeps_data and wanted.delivery.rules.is_ordered
     return is_open and has_own_data and after.ready_pods < (wanted.seen.workload.replicas or 0)
 

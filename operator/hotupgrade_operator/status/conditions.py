@@ -28,6 +28,7 @@ from hotupgrade_operator.model.standing import (
     failed_hand_over,
     must_stop_first,
 )
+from hotupgrade_operator.model.upgrade_records import open_record
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.rollout.plan import Plan
@@ -109,10 +110,10 @@ def delivery_status(
     fallback, decided = plan.fallback, wanted.next_delivery
     capable, checked = found[ConditionType.HOT_CAPABLE], found[ConditionType.PREFLIGHT]
     unable = DeliveryWay.ROLLING if may_roll(wanted.spec) else DeliveryWay.BLOCKED
-    last = after.upgrades[-1] if after.upgrades else None
+    last = open_record(after.upgrades)
     if fallback and fallback.state in STUCK:
         way, why = DeliveryWay.BLOCKED, fallback.why_stuck
-    elif last and last.method == Method.ROLLED and not last.result:
+    elif last and last.method == Method.ROLLED:
         way, why = DeliveryWay.ROLLING, last.message
     elif fallback or replaces_pods(wanted):
         way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message

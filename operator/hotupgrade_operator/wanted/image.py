@@ -36,6 +36,7 @@ from hotupgrade_operator.model.resolution import (
 )
 from hotupgrade_operator.model.revisions import is_rejected, stable, wanted_revision
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.upgrade_records import open_record
 from hotupgrade_operator.validation.workload import replaced_path
 from hotupgrade_operator.ways import rolling
 from hotupgrade_operator.ways.hot import HOT_WAYS
@@ -126,8 +127,8 @@ def _rolled_out(seen: Observation, spec: HotUpgradeSpec, expected: Delivery) -> 
 
 def _recorded_obstacle(seen: Observation, image: str) -> str:
     """From the end of the hold. The old pods that showed it may be gone by now."""
-    last = seen.status.upgrades[-1] if seen.status.upgrades else None
-    if last is None or last.result or last.method or last.image != image:
+    last = open_record(seen.status.upgrades)
+    if last is None or last.method or last.image != image:
         return ""
     return last.message if last.reason else ""
 
