@@ -1,16 +1,14 @@
 """A metric for real HorizontalPodAutoscalers: a server of the API external.metrics.k8s.io."""
 
-import ssl
 from collections.abc import Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime
 
-from tests.e2e.cluster import TIMEOUT, Cluster, Object
-from tests.e2e.http_endpoint import LOOPBACK, Endpoint
+from tests.e2e.api_service import api_service
+from tests.e2e.cluster import Cluster, Object
 
 GROUP, VERSION = "external.metrics.k8s.io", "v1beta1"
 NAME = "load"
-SERVICE, SERVICE_NAMESPACE = "external-metrics", "default"
 
 
 class ExternalMetric:
@@ -34,37 +32,6 @@ class ExternalMetric:
 @contextmanager
 def external_metric(cluster: Cluster) -> Iterator[ExternalMetric]:
     """The API server forwards requests for the metric until the block ends."""
-    metric, tls = ExternalMetric(), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    pki = cluster.layout.pki
-    tls.load_cert_chain(pki / "apiserver.crt", pki / "apiserver.key")
-    endpoint = Endpoint(metric.answer, tls)
-    name = f"{VERSION}.{GROUP}"
-    reference = {"name": SERVICE, "namespace": SERVICE_NAMESPACE, "port": endpoint.port}
-    cluster.apply(
-        {
-            "apiVersion": "v1",
-            "kind": "Service",
-            "metadata": {"name": SERVICE, "namespace": SERVICE_NAMESPACE},
-            "spec": {"type": "ExternalName", "externalName": LOOPBACK},
-        },
-        {
-            "apiVersion": "apiregistration.k8s.io/v1",
-            "kind": "APIService",
-            "metadata": {"name": name},
-            "spec": {
-                "group": GROUP,
-                "version": VERSION,
-                "service": reference,
-                "insecureSkipTLSVerify": True,
-                "groupPriorityMinimum": 100,
-                "versionPriority": 100,
-            },
-        },
-    )
-    try:
-        cluster.kubectl("wait", "--for=condition=Available", f"apiservice/{name}", TIMEOUT)
+    metric = ExternalMetric()
+    with api_service(cluster, GROUP, VERSION, metric.answer):
         yield metric
-    finally:
-        # Without its server, no namespace could be deleted.
-        cluster.kubectl("delete", "apiservice", name)
-        endpoint.close()

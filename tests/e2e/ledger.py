@@ -154,9 +154,15 @@ class Ledger:
 
 
 def ask(address: str, path: str = "/", seconds: float = PROBE_SECONDS) -> Answer | None:
+    text = fetch(address, path, seconds)
+    return None if text is None else Answer(*map(int, text.split()))
+
+
+def fetch(address: str, path: str, seconds: float = PROBE_SECONDS) -> str | None:
+    """None if the request fails."""
     try:
         with urllib.request.urlopen(f"http://{address}{path}", timeout=seconds) as response:
-            return Answer(*map(int, response.read().split()))
+            return str(response.read().decode())
     except (OSError, http.client.HTTPException):
         return None
 

@@ -3,14 +3,19 @@
 import os
 import random
 from collections import Counter
+from collections.abc import Iterator
+
+import pytest
 
 from tests.e2e.cluster import WAIT_SECONDS
 from tests.e2e.ledger import LedgerImages
+from tests.e2e.resource_metrics import resource_metrics
 from tests.functional.launcher_process import ROOT
+from tests.stories.between import SEED_PREFIX, Between, of_seed, parse
 from tests.stories.judge import Verdict
 from tests.stories.player import Stage
 from tests.stories.search import AT_ONCE, results
-from tests.stories.story import Story, story_of
+from tests.stories.story import Story
 
 LOGS = ROOT / "build/stories"
 
@@ -19,20 +24,27 @@ def number(variable: str, default: float) -> int:
     return int(os.environ.get(variable) or default)
 
 
-def chosen() -> dict[str, Story]:
+def chosen() -> dict[str, Story | Between]:
     if texts := os.environ.get("STORY"):
-        stories = [Story.parse(text) for text in texts.split("|")] * number("COUNT", 1)
+        stories = [parse(text) for text in texts.split("|")] * number("COUNT", 1)
         return {f"story-{place}": story for place, story in enumerate(stories, 1)}
     first = number("FIRST", random.randrange(10**8))
-    seeds = os.environ.get("SEEDS", "").split() or range(first, first + number("COUNT", 100))
-    return {f"seed-{seed}": story_of(int(seed)) for seed in seeds}
+    count = number("COUNT", 100)
+    between = [f"{SEED_PREFIX}{first + place}" for place in range(number("BETWEEN", count // 4))]
+    seeds = os.environ.get("SEEDS", "").split() or [*range(first, first + count), *between]
+    return {f"seed-{seed}": of_seed(str(seed)) for seed in seeds}
 
 
-def test_no_story_ends_worse_than_in_plain_kubernetes(cluster, images, request):
+@pytest.fixture
+def stage(cluster, images) -> Iterator[Stage]:
+    with resource_metrics(cluster) as usage:
+        yield Stage(cluster, LedgerImages(images), number("PATIENCE", WAIT_SECONDS), usage=usage)
+
+
+def test_no_story_ends_worse_than_in_plain_kubernetes(stage, request):
     stories, enabled = chosen(), not number("PLAIN", 0)
     if enabled:
         request.getfixturevalue("operator")
-    stage = Stage(cluster, LedgerImages(images), number("PATIENCE", WAIT_SECONDS))
     LOGS.mkdir(parents=True, exist_ok=True)
     verdicts = Counter[Verdict]()
     for result in results(stage, stories, enabled, number("AT_ONCE", AT_ONCE)):

@@ -3,7 +3,8 @@
 import json
 import shutil
 import subprocess
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 from tests.cluster.layout import CONTAINERD_SOCKET
 from tests.e2e.cluster import Cluster, Object
@@ -64,6 +65,16 @@ def lose_sandbox(cluster: Cluster, pod: Object, with_memory: bool) -> int:
             # The folder itself stays, because it is a mount point.
             shutil.rmtree(cluster.layout.pod_volumes(uid) / volume["name"], ignore_errors=True)
     return kill(processes)
+
+
+@contextmanager
+def lost_route(address: str) -> Iterator[None]:
+    """The node cannot reach this pod. The cluster has a network namespace of its own."""
+    subprocess.run(["ip", "route", "add", "blackhole", address], check=True)
+    try:
+        yield
+    finally:
+        subprocess.run(["ip", "route", "delete", "blackhole", address], check=True)
 
 
 def restore(source: Ledger, target: Ledger) -> None:

@@ -20,6 +20,15 @@ class Rule(StrEnum):
     ENDS_WELL = "it does not end well"
     TRUE_EXIT_STATUS = "the exit status is wrong"
     PLAYS = "it cannot be played to its end"
+    # Between releases: comparison.py.
+    SAME_PODS = "a pod is replaced"
+    SAME_RESTARTS = "the restart counts differ"
+    SAME_EXIT = "the last exits differ"
+    SAME_READINESS = "the readiness differs"
+    SAME_ENDPOINTS = "the endpoints differ"
+    SAME_REQUESTS = "other requests fail"
+    SAME_ANSWERS = "the version or its variables differ"
+    SAME_SCALING = "the autoscalers differ"
 
 
 class Verdict(StrEnum):

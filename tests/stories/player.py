@@ -3,7 +3,7 @@
 import itertools
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -20,6 +20,7 @@ from tests.e2e.ledger import MIGRATION, NAME, Ledger, LedgerImages, hot_upgrade,
 from tests.e2e.namespace import RESTRICTED, Namespace
 from tests.e2e.node import processes_in, processes_of
 from tests.e2e.pod import Pod
+from tests.e2e.resource_metrics import Usages
 from tests.stories import accidents
 from tests.stories.judge import Answer, Answers, Check, Entry, Faults, Goal, Observed, faults
 from tests.stories.story import Event, Flaw, Kind, Moment, Neighbour, Release, Story
@@ -44,12 +45,13 @@ VERY_SLOW_SECONDS = 140  # two starts
 @dataclass(frozen=True)
 class Stage:
     """patience: the seconds in which a release must arrive. kubelet_kills: when any story has
-    killed the kubelet, which all of them share."""
+    killed the kubelet, which all of them share. usage: what autoscalers are told."""
 
     cluster: Cluster
     images: LedgerImages
     patience: float = WAIT_SECONDS
     kubelet_kills: list[float] = field(default_factory=list)
+    usage: Usages = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
@@ -109,9 +111,7 @@ class Player:
         return faults(self._story, Observed(data, tuple(self._checks), error))
 
     def _add_namespace(self) -> None:
-        namespace = Namespace(self._cluster, f"story-{next(NUMBERS)}")
-        self._cluster.create_namespace(namespace.name, RESTRICTED)
-        namespace.at_end.callback(self._cluster.delete_namespace, namespace.name)
+        namespace = new_namespace(self._cluster)
         self._ledgers.append(Ledger(namespace, self._story.shape))
         self._note(f"namespace {namespace.name}")
 
@@ -353,8 +353,21 @@ class Player:
 
     def _timeline(self) -> str:
         own = [(e.at / 1000, f"  {e.pod}: v{e.version} {e.action}") for e in self._read_history()]
-        lines = sorted([*self._notes, *own])
-        return "\n".join(f"{at - lines[0][0]:6.1f} s  {text}" for at, text in lines)
+        return timeline([*self._notes, *own])
+
+
+def new_namespace(cluster: Cluster) -> Namespace:
+    """Closing its `at_end` deletes it."""
+    namespace = Namespace(cluster, f"story-{next(NUMBERS)}")
+    cluster.create_namespace(namespace.name, RESTRICTED)
+    namespace.at_end.callback(cluster.delete_namespace, namespace.name)
+    return namespace
+
+
+def timeline(notes: Iterable[tuple[float, str]]) -> str:
+    """notes: each with its Unix time."""
+    lines = sorted(notes)
+    return "\n".join(f"{at - lines[0][0]:6.1f} s  {text}" for at, text in lines)
 
 
 def _wait(check: Callable[[], T | None], seconds: float) -> T | None:

@@ -1,10 +1,12 @@
-"""Plays many stories at once, and each failing one again without hotupgrade."""
+"""Plays many stories at once, and each failing release again without hotupgrade."""
 
 import time
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 
+from tests.stories.between import Between
+from tests.stories.between_player import BetweenPlayer
 from tests.stories.judge import Verdict, verdict
 from tests.stories.player import Played, Player, Stage
 from tests.stories.story import Story
@@ -17,7 +19,7 @@ class Result:
     """oracle: the same story without hotupgrade, if it has failed with it."""
 
     name: str
-    story: Story
+    story: Story | Between
     seconds: float
     played: Played
     oracle: Played | None
@@ -43,12 +45,18 @@ class Result:
 
 
 def results(
-    stage: Stage, stories: Mapping[str, Story], enabled: bool = True, at_once: int = AT_ONCE
+    stage: Stage,
+    stories: Mapping[str, Story | Between],
+    enabled: bool = True,
+    at_once: int = AT_ONCE,
 ) -> Iterator[Result]:
     """As they end. Those that kill the kubelet or the operator come first, and meet no others."""
 
     def result(name: str) -> Result:
         story, began = stories[name], time.monotonic()
+        if isinstance(story, Between):  # its oracle runs beside it
+            played = BetweenPlayer(stage, story, enabled).play()
+            return Result(name, story, time.monotonic() - began, played, None)
         played = Player(stage, story, enabled).play()
         seconds = time.monotonic() - began
         oracle = Player(stage, story, enabled=False).play() if enabled and played.faults else None

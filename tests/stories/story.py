@@ -1,6 +1,7 @@
 """Pure: what a story is, its text, and the story of a seed."""
 
 import random
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Self, TypeVar
@@ -163,26 +164,26 @@ class Story:
 
 def story_of(seed: int) -> Story:
     dice = random.Random(seed)
-    kind = _draw(dice, {Kind.STATEFUL_SET: 3, Kind.DEPLOYMENT: 2})
+    kind = draw(dice, {Kind.STATEFUL_SET: 3, Kind.DEPLOYMENT: 2})
     stateless = 5 if kind is Kind.DEPLOYMENT else 1
-    app = _draw(dice, {App.DATABASE: 4, App.MIGRATION: 4, App.STATELESS: stateless})
-    shape = Shape(kind, 1, app, _draw(dice, dict.fromkeys(Scope, 1)))
+    app = draw(dice, {App.DATABASE: 4, App.MIGRATION: 4, App.STATELESS: stateless})
+    shape = Shape(kind, 1, app, draw(dice, dict.fromkeys(Scope, 1)))
     if not shape.has_one_claim:
-        shape = Shape(kind, _draw(dice, {1: 2, 3: 1}), app, shape.scope)
-    releases = tuple(_release(dice, shape) for _ in range(_draw(dice, {1: 4, 2: 1})))
+        shape = Shape(kind, draw(dice, {1: 2, 3: 1}), app, shape.scope)
+    releases = tuple(_release(dice, shape) for _ in range(draw(dice, {1: 4, 2: 1})))
     # What is drawn last does not change the rest of a seed's story.
-    neighbours = tuple(each for each in Neighbour if _draw(dice, {False: 2, True: 1}))
+    neighbours = tuple(each for each in Neighbour if draw(dice, {False: 2, True: 1}))
     return Story(replace(shape, neighbours=neighbours), releases)
 
 
 def _release(dice: random.Random, shape: Shape) -> Release:
     may_take_long = shape.has_data and shape.pods == 1
     flaws = {Flaw.GOOD: 10, Flaw.SLOW: 3, Flaw.FAILS_ONCE: 4, Flaw.BROKEN: 3, Flaw.UNCONFIGURED: 2}
-    flaw = _draw(dice, flaws | {Flaw.VERY_SLOW: may_take_long, Flaw.HANGS_ONCE: may_take_long})
-    moment = _draw(dice, _moments(shape, flaw))
+    flaw = draw(dice, flaws | {Flaw.VERY_SLOW: may_take_long, Flaw.HANGS_ONCE: may_take_long})
+    moment = draw(dice, _moments(shape, flaw))
     steps = tuple(
-        (_draw(dice, {0: 4, 0.3: 2, 0.6: 1, 1: 1, 2: 1, 4: 1}), _draw(dice, _events(shape, moment)))
-        for _ in range(_draw(dice, {1: 2, 2: 1}))
+        (draw(dice, {0: 4, 0.3: 2, 0.6: 1, 1: 1, 2: 1, 4: 1}), draw(dice, _events(shape, moment)))
+        for _ in range(draw(dice, {1: 2, 2: 1}))
     )
     return Release(flaw, moment, steps)
 
@@ -212,5 +213,5 @@ def _events(shape: Shape, moment: Moment) -> dict[Event, int]:
     }
 
 
-def _draw(dice: random.Random, weights: dict[T, int]) -> T:
+def draw(dice: random.Random, weights: Mapping[T, float]) -> T:
     return dice.choices(list(weights), list(weights.values()))[0]

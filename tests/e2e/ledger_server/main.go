@@ -2,7 +2,7 @@
 //
 // The last line of its own file has its version and its flaw. It keeps the files `history` and `writes` in the folder
 // DATA. Without that variable it is a stateless server, and keeps its history in /tmp. While the folder has a file
-// `hold`, no start and no migration ends.
+// `hold`, no start and no migration ends. incidents.go has what the stories without a release need.
 package main
 
 import (
@@ -17,6 +17,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -30,17 +31,25 @@ var (
 	hasData       = os.Getenv("DATA") != ""
 	folder        = cmp.Or(os.Getenv("DATA"), "/tmp")
 	version, flaw = release()
+	// It listens on these only when it has started, and on the other ports at once.
+	latePorts = strings.Fields(os.Getenv("LATE_PORTS"))
+	ports     = strings.Fields(cmp.Or(os.Getenv("PORTS"), "8080"))
 	// The second is longer than the default of readyTimeoutSeconds.
 	startTimes = map[string]time.Duration{"slow": 6 * time.Second, "very-slow": 65 * time.Second}
 )
 
 func main() {
+	if len(os.Args) == 3 && os.Args[1] == "get" {
+		get(os.Args[2])
+		return
+	}
 	stopped, cancel := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer cancel()
 	if hasData {
 		lock()
 	}
 	record("opens")
+	awaitDependency()
 	if flaw == "broken" || flaw == "unconfigured" && os.Getenv("KEY_"+version) == "" || flaw == "fails-once" && isFirstTry() {
 		work(step)
 		record("fails")
@@ -70,17 +79,31 @@ func serve(stopped context.Context) {
 		}
 		fmt.Fprintln(w, version, cmp.Or(os.Getenv("SETTING"), "0"))
 	})
-	server, listener := &http.Server{}, must(net.Listen("tcp", ":8080"))
-	go func() { _ = server.Serve(listener) }()
+	handleIncidents()
+	server := &http.Server{Handler: http.HandlerFunc(unlessHung)}
+	listen(server, false)
 	go func() {
 		work(cmp.Or(startTimes[flaw], step))
+		listen(server, true)
 		record("serves")
 		ready.Store(true)
 	}()
 	<-stopped.Done()
+	waitIfHung()
 	record("stops")
 	_ = server.Shutdown(context.Background())
 	time.Sleep(step)
+}
+
+func listen(server *http.Server, late bool) {
+	for _, port := range ports {
+		if slices.Contains(latePorts, port) != late {
+			continue
+		}
+		listener := must(net.Listen("tcp", ":"+port))
+		listeners.Store(listener, nil)
+		go func() { _ = server.Serve(listener) }()
+	}
 }
 
 func release() (version, flaw string) {
@@ -117,6 +140,7 @@ func work(duration time.Duration) {
 
 func record(action string) {
 	appendLine("history", time.Now().UnixMilli(), must(os.Hostname()), version, action)
+	fmt.Printf("ledger: v%s %s\n", version, action)
 }
 
 func appendLine(name string, words ...any) {
