@@ -1,0 +1,1 @@
+exec /tmp/release-ywkgv42j/server-v2 "$1"
