@@ -1,22 +1,39 @@
 """The resources of boot and agent.
 
 They change neither the pod's QoS class nor what the app may use, and fit quotas and LimitRanges.
+An autoscaler divides by the pod's requests, so a small pod gets a small CPU request.
 """
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 
+import msgspec
+
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY
 from hotupgrade_operator.kube import limit_range
 from hotupgrade_operator.kube.limit_range import Range
+from hotupgrade_operator.kube.pod_resources import is_guaranteed, pod_request
 from hotupgrade_operator.kube.qos import COMPUTE, QosClass, qos_class, resource_names
-from hotupgrade_operator.kube.quantity import add_quantities, parse_quantity
+from hotupgrade_operator.kube.quantity import add_quantities, format_quantity, parse_quantity
 from hotupgrade_operator.kube.resource import Object
-from hotupgrade_operator.limits.agent_resources import MIN_MEMORY_BYTES, AgentResources, Amounts
+from hotupgrade_operator.limits.agent_resources import (
+    DEFAULT,
+    MIN_MEMORY_BYTES,
+    AgentResources,
+    Amounts,
+)
 
 CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
 MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
+# The agent's CPU is this part of the pod's at most. A keeper may add as much, and autoscalers
+# ignore a tenth.
+PARTS_OF_POD = 20
+# With less, the probes that run in the agent's container would be slow on a busy node.
+LEAST_CPU_REQUEST = "10m"
+# A Guaranteed agent cannot use more than it requests. It needs 0.3 s of CPU time to start, and the
+# app waits for that.
+LEAST_FIXED_CPU = "100m"
 CAP_OPTION = "--memory-limit"  # of `supervise`
 DISK_REQUEST = "16Mi"
 LOG_BYTES = 64 << 20
@@ -71,19 +88,27 @@ def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) 
     before = spec.get("resources")
     if not before:
         return None
-    guaranteed = qos_class(spec) is QosClass.GUARANTEED
-    more = {
-        "requests": _as_dict(given.limits if guaranteed else given.requests),
-        "limits": _as_dict(given.limits),
+    own = limit_range.fit_resources(_compute(spec, given), spec, ranges)
+    limits = _as_dict(given.limits) | own.get("limits", {})
+    more = {"requests": own.get("requests", {}), "limits": limits}
+    if guaranteed := is_guaranteed(spec):
+        # Without a limit of its own, the agent starts with the CPU that the app does not use yet.
+        limits[CPU] = own.get("limits", {}).get(CPU) or own["requests"][CPU]
+        more["requests"] = limits
+    # Otherwise the API server would make a missing request of the agent's, which changes the class.
+    defaults = {
+        name: format_quantity(request)
+        for name in COMPUTE
+        if (request := pod_request(spec, name))
+        and (guaranteed or not limit_range.sum_of_containers(spec, "requests", name))
     }
-    raised: Object = {**before}
+    raised: Object = {**before, "requests": defaults | (before.get("requests") or {})}
     for kind, amounts in more.items():
-        if before.get(kind):
-            raised[kind] = {
-                name: add_quantities(value, amounts[name]) if name in amounts else value
-                for name, value in before[kind].items()
-            }
-    return limit_range.fit_pod_resources(raised, ranges)
+        raised[kind] = {
+            name: add_quantities(value, amounts[name]) if name in amounts else value
+            for name, value in (raised.get(kind) or {}).items()
+        }
+    return limit_range.fit_pod_resources({k: v for k, v in raised.items() if v}, ranges)
 
 
 def with_reserved_memory(spec: Object, app: str) -> list[Object]:
@@ -125,15 +150,26 @@ def memory_of(owner: Object, kind: str) -> int:
 def _compute(spec: Object, given: AgentResources) -> Object:
     """cpu and memory, which decide the pod's QoS class."""
     found = qos_class(spec)
-    requests, limits = _as_dict(given.requests), _as_dict(given.limits)
+    requests = _as_dict(_for_pod(spec, given.requests, DEFAULT.requests, LEAST_CPU_REQUEST))
+    limits = _as_dict(given.limits)
     if found is QosClass.BEST_EFFORT:
         return {}  # any request would make it Burstable
     if found is QosClass.GUARANTEED and not spec.get("resources"):
-        return {"requests": limits, "limits": limits}
+        fixed = _as_dict(_for_pod(spec, given.limits, DEFAULT.limits, LEAST_FIXED_CPU))
+        return {"requests": fixed, "limits": fixed}
     limits = {
         name: value for name, value in limits.items() if name in resource_names(spec, "limits")
     }
     return {"requests": requests, "limits": limits} if limits else {"requests": requests}
+
+
+def _for_pod(spec: Object, given: Amounts, default: Amounts, least_cpu: str) -> Amounts:
+    """With less CPU in a small pod. An amount that an administrator has chosen stays."""
+    of_pod = pod_request(spec, CPU)
+    share = max(of_pod / PARTS_OF_POD, parse_quantity(least_cpu))
+    if given.cpu != default.cpu or not of_pod or share >= parse_quantity(given.cpu):
+        return given
+    return msgspec.structs.replace(given, cpu=format_quantity(share))
 
 
 def _with_disk(spec: Object, resources: Object, store_limit_bytes: int) -> Object:

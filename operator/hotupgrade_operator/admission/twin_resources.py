@@ -9,6 +9,7 @@ from dataclasses import dataclass
 
 from hotupgrade_operator.admission.container_resources import memory_of, reserved_memory
 from hotupgrade_operator.kube.limit_range import Range, fit_resources, sum_of_containers
+from hotupgrade_operator.kube.pod_resources import has_own_limits, is_guaranteed
 from hotupgrade_operator.kube.qos import COMPUTE, QosClass, qos_class
 from hotupgrade_operator.kube.quantity import format_quantity, parse_quantity
 from hotupgrade_operator.kube.resource import Object
@@ -44,8 +45,14 @@ def allocate(spec: Object, app: Object, ranges: Sequence[Range], given: Object) 
 
 
 def why_too_large(spec: Object, resources: TwinResources, ranges: Sequence[Range]) -> str:
-    """Why the API server would refuse the pod with the twin; empty if it would not."""
+    """Why the API server would refuse the pod with the twin, or give it another QoS class; empty if
+    it would not."""
     both, whole = _with(spec, resources.of_twin), resources.of_pod or spec.get("resources") or {}
+    if is_guaranteed(spec) and not has_own_limits(spec):
+        return (
+            "the pod's limits default to those of its containers, so with the twin it would not be "
+            "Guaranteed: set spec.resources.limits of cpu and memory"
+        )
     for name in (*COMPUTE, "ephemeral-storage"):
         request, limit = (sum_of_containers(both, kind, name) for kind in ("requests", "limits"))
         if (own := (whole.get("requests") or {}).get(name)) is not None:

@@ -4,7 +4,7 @@ The API server refuses a pod that does not fit. It sets defaults later.
 https://kubernetes.io/docs/concepts/policy/limit-range/
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
 from functools import cache, partial
 
@@ -12,10 +12,11 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.kube.quantity import format_quantity, parse_quantity
-from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.kube.resource import Object, Resource
 
 Amounts = dict[str, str | float]  # by the name of the resource
 ZERO = Decimal(0)
+LIMIT_RANGES = Resource("", "v1", "limitranges")
 
 
 class Range(msgspec.Struct, frozen=True, rename="camel"):
@@ -25,6 +26,8 @@ class Range(msgspec.Struct, frozen=True, rename="camel"):
     max: Amounts = {}
     min: Amounts = {}
     max_limit_request_ratio: Amounts = {}
+    default: Amounts = {}  # limits
+    default_request: Amounts = {}
 
 
 class _Spec(msgspec.Struct, frozen=True):
@@ -36,13 +39,34 @@ class _LimitRange(msgspec.Struct, frozen=True):
 
 
 class _List(msgspec.Struct, frozen=True):
-    items: list[_LimitRange]
+    items: list[Object]
 
 
 def read_limit_ranges(raw: bytes) -> tuple[Range, ...]:
     """From a LimitRangeList."""
-    found = decode(raw, _List).items
+    return ranges_of(decode(raw, _List).items)
+
+
+def ranges_of(limit_ranges: Iterable[Object]) -> tuple[Range, ...]:
+    """Raises msgspec.ValidationError."""
+    found = (msgspec.convert(each, _LimitRange) for each in limit_ranges)
     return tuple(limits for each in found for limits in each.spec.limits)
+
+
+def with_defaults(spec: Object, ranges: Sequence[Range]) -> Object:
+    """The spec of a pod, with the resources that the API server gives its containers before it
+    calls a webhook. A container's own limit is the default of its request."""
+
+    def defaulted(container: Object) -> Object:
+        own = container.get("resources") or {}
+        limits = own.get("limits") or {}
+        requests = {**limits, **(own.get("requests") or {})}
+        for found in (each for each in ranges if each.type == "Container"):
+            limits, requests = {**found.default, **limits}, {**found.default_request, **requests}
+        return {**container, "resources": {**own, "limits": limits, "requests": requests}}
+
+    parts = (part for part in ("containers", "initContainers") if spec.get(part))
+    return spec | {part: [defaulted(each) for each in spec[part]] for part in parts}
 
 
 def fit_resources(resources: Object, spec: Object, ranges: Iterable[Range]) -> Object:

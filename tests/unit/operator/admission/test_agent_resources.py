@@ -7,16 +7,20 @@ import msgspec
 import pytest
 
 from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY
+from hotupgrade_api.resource import Artifact
 from hotupgrade_operator.admission.inject import inject, inject_again
 from hotupgrade_operator.admission.injection import Injection
+from hotupgrade_operator.kube.limit_range import Range
+from hotupgrade_operator.kube.pod_resources import is_guaranteed
 from hotupgrade_operator.kube.qos import QosClass, qos_class
 from hotupgrade_operator.limits import agent_resources
 from hotupgrade_operator.limits.agent_resources import AgentResources
-from tests.worlds.admitted_pods import Pod, pod, what
+from tests.worlds.admitted_pods import Pod, pod, record, what
 
 ONE = {"cpu": "1", "memory": "1Gi"}
 REQUESTS = {"cpu": "20m", "memory": "40Mi"}
 LIMITS = {"cpu": "200m", "memory": "96Mi"}
+FIXED = {**LIMITS, "cpu": "100m"}  # in a Guaranteed pod with one CPU
 STORE = str((2 << 30) + (64 << 20))
 
 
@@ -54,11 +58,11 @@ def injected(before: Pod, chosen: Injection | None = None) -> Pod:
             QosClass.BURSTABLE,
             {"requests": REQUESTS, "limits": LIMITS},
         ),
-        (spec({"limits": ONE}), QosClass.GUARANTEED, {"requests": LIMITS, "limits": LIMITS}),
+        (spec({"limits": ONE}), QosClass.GUARANTEED, {"requests": FIXED, "limits": FIXED}),
         (
             spec({"limits": ONE, "requests": {"cpu": "1000m", "memory": "1073741824"}}),
             QosClass.GUARANTEED,
-            {"requests": LIMITS, "limits": LIMITS},
+            {"requests": FIXED, "limits": FIXED},
         ),
         (
             spec({"limits": {"ephemeral-storage": "1Gi", "memory": "1Gi"}}),
@@ -110,8 +114,66 @@ def test_pod_that_has_resources_of_its_own_gets_the_agents_on_top() -> None:
     }
     guaranteed = injected(spec({}, {"limits": ONE, "requests": ONE}))["resources"]
     assert (
-        guaranteed["limits"] == guaranteed["requests"] == {"cpu": "1200m", "memory": "1174405120"}
+        guaranteed["limits"] == guaranteed["requests"] == {"cpu": "1020m", "memory": "1174405120"}
     )
+
+
+@pytest.mark.parametrize(
+    ("kind", "of_app", "of_agent"),
+    [
+        *(("requests", "50m", "10m"), ("requests", "300m", "15m"), ("requests", "4", "20m")),
+        *(("limits", "250m", "100m"), ("limits", "3", "150m"), ("limits", "16", "200m")),
+    ],
+)
+def test_agent_requests_a_twentieth_of_the_pods_cpu_within_bounds(
+    kind: str, of_app: str, of_agent: str
+) -> None:
+    before = spec({kind: {**ONE, "cpu": of_app}})
+    after = injected(before)
+    assert after["initContainers"][-1]["resources"]["requests"]["cpu"] == of_agent
+    assert qos_class(after) is qos_class(before)
+
+
+@pytest.mark.parametrize(("kind", "cpu"), [("requests", "50m"), ("limits", "500m")])
+def test_cpu_that_an_administrator_has_chosen_stays(kind: str, cpu: str) -> None:
+    given = {"requests": {**REQUESTS, "cpu": "50m"}, "limits": {**LIMITS, "cpu": "500m"}}
+    chosen = replace(what(), resources=msgspec.convert(given, AgentResources))
+    after = injected(spec({kind: {**ONE, "cpu": "100m"}}), chosen)
+    assert after["initContainers"][-1]["resources"]["requests"]["cpu"] == cpu
+
+
+@pytest.mark.parametrize(
+    ("before", "guaranteed", "requests"),
+    [
+        (spec({}, {"limits": ONE}), True, {"cpu": "1020m", "memory": "1174405120"}),
+        (spec({"requests": ONE}, {"limits": ONE}), True, {"cpu": "1020m", "memory": "1174405120"}),
+        (spec({"limits": ONE}, {"requests": ONE}), True, {"cpu": "1200m", "memory": "1174405120"}),
+        (spec({}, {"limits": {"cpu": "1"}}), False, {"cpu": "1020m"}),
+        (spec({"requests": {"cpu": "500m"}}, {"limits": ONE}), False, {"memory": "1115684864"}),
+    ],
+)
+def test_defaults_of_the_pods_resources_are_those_of_the_plain_pod(
+    before: Pod, guaranteed: bool, requests: Pod
+) -> None:
+    """Since 1.37, the API server sets them after the webhooks."""
+    after = injected(before)
+    assert is_guaranteed(before) == is_guaranteed(after) == guaranteed
+    assert after["resources"]["requests"] == requests
+
+
+def test_pods_request_has_room_for_what_a_limit_range_demands_of_the_agent() -> None:
+    chosen = replace(what(), limit_ranges=(Range(type="Container", min={"cpu": "150m"}),))
+    after = injected(spec({"requests": ONE}, {"requests": ONE, "limits": ONE}), chosen)
+    assert after["resources"]["requests"]["cpu"] == after["resources"]["limits"]["cpu"] == "1150m"
+
+
+@pytest.mark.parametrize("stop_first", [False, True])
+def test_pod_gets_no_twin_that_would_change_its_class(stop_first: bool) -> None:
+    whole = msgspec.convert({"source": {"oci": {"scope": "Image"}}}, Artifact)
+    chosen = replace(what(artifact=whole), stop_first=stop_first)
+    after = inject({"spec": spec({"limits": ONE}, {"requests": ONE})}, chosen)
+    assert "set spec.resources.limits" in record(after).no_twin
+    assert is_guaranteed(after["spec"])
 
 
 def test_init_container_without_limits_keeps_a_pod_from_being_guaranteed() -> None:

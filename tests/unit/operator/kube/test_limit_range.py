@@ -71,7 +71,8 @@ def test_init_container_that_has_ended_takes_nothing_of_the_pods_maximum() -> No
 def test_resources_of_the_whole_pod_are_raised_as_far_as_the_range_allows() -> None:
     spec = {**pod()["spec"], "resources": {"limits": {"memory": "1000Mi", "cpu": "1"}}}
     raised = pod_resources(spec, DEFAULT, [of("Pod", max={"memory": "1Gi"})])
-    assert raised == {"limits": {"memory": "1Gi", "cpu": "1200m"}}
+    amounts = {"memory": "1Gi", "cpu": "1020m"}
+    assert raised == {"requests": amounts, "limits": amounts}
 
 
 def test_store_is_as_large_as_configured_where_no_range_bounds_it() -> None:
@@ -92,4 +93,6 @@ def test_limit_ranges_are_read_from_the_api() -> None:
     raw = b"""{"kind": "LimitRangeList", "items": [{"metadata": {"name": "a"}, "spec": {"limits": [
         {"type": "Container", "default": {"cpu": "1"}, "max": {"cpu": 2},
          "maxLimitRequestRatio": {"memory": "3"}}]}}]}"""
-    assert read_limit_ranges(raw) == (of(max={"cpu": 2}, max_limit_request_ratio={"memory": "3"}),)
+    ratio = {"memory": "3"}
+    expected = of(max={"cpu": 2}, max_limit_request_ratio=ratio, default={"cpu": "1"})
+    assert read_limit_ranges(raw) == (expected,)
