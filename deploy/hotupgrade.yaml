@@ -2657,6 +2657,10 @@ rules:
   resources: [limitranges]
   verbs:
   - list  # the limits for the containers boot and agent in a new pod
+- apiGroups: [policy]
+  resources: [poddisruptionbudgets]
+  verbs:
+  - list  # whether a pod that missed its injection may be replaced now
 - apiGroups: [""]
   resources: [events]
   verbs:
@@ -2678,6 +2682,16 @@ rules:
   - watch  # new policies start a reconcile, and unused ones of the operator are deleted
   - create  # mode Manage: allows the connections that an upgrade needs; an admission policy refuses others
   - delete  # deletes the operator's policies; an admission policy refuses others
+- apiGroups: [autoscaling]
+  resources: [horizontalpodautoscalers]
+  verbs:
+  - list  # those that scale the workload of a HotUpgrade
+  - watch  # whether the added containers mislead one; held ones are restored even if their HotUpgrade is deleted
+- apiGroups: [keda.sh]
+  resources: [scaledobjects]
+  verbs:
+  - list  # those that scale the workload of a HotUpgrade
+  - watch  # whether the added containers mislead one; held ones are restored even if their HotUpgrade is deleted
 - apiGroups: [""]
   resources: [namespaces]
   verbs:

@@ -55,6 +55,7 @@ def test_the_operator_never_writes_a_spec_and_of_a_workload_what_its_policy_lets
 def test_the_operator_reads_and_makes_but_never_changes_network_policies(
     operators: list[Rule],
 ) -> None:
+    assert verbs(operators, "poddisruptionbudgets") == {"list"}
     assert verbs(operators, "networkpolicies") == {"list", "watch", "create", "delete"}
     assert verbs(operators, "namespaces") == {"get"}
 
@@ -85,9 +86,9 @@ def test_one_value_turns_on_all_three_for_images() -> None:
     assert objects("images.all=true") == objects(three) != objects()
 
 
-def test_autoscalers_are_the_operators_only_where_the_chart_is_told_so() -> None:
+def test_operator_may_change_autoscalers_only_where_the_chart_is_told_so() -> None:
     for kind in ("horizontalpodautoscalers", "scaledobjects"):
-        assert verbs(operators_rules(), kind) == set()
+        assert verbs(operators_rules(), kind) == {"list", "watch"}
         rules = operators_rules("autoscaling.enabled=true")
         assert verbs(rules, kind) == {"list", "watch", "patch"}
 

@@ -73,6 +73,18 @@ groups:
         until that ends. The condition Degraded names the cause.
       runbook_url: docs/monitor.md#hotupgradeinjectionsuspended
 
+  - alert: HotUpgradeAutoscalerMisled
+    expr: |
+      max by (namespace, name) (hotupgrade_misled_autoscalers) > 0
+    for: 5m  # a pipeline may change the autoscaler just after the workload
+    labels: {severity: warning}
+    annotations:
+      summary: "{{ $labels.namespace }}/{{ $labels.name }}: an autoscaler may run too few or too many pods"
+      description: >-
+        It also measures the containers that hotupgrade adds, which change its reading by more than a
+        tenth. The check Autoscalers in status.preflight has the command that keeps its behaviour.
+      runbook_url: docs/monitor.md#hotupgradeautoscalermisled
+
   - alert: HotUpgradeAgentUnreachable
     expr: |
       max by (namespace, name) (hotupgrade_pods{standing="AgentUnreachable"}) > 0

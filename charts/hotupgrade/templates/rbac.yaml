@@ -51,6 +51,10 @@
   resources: [limitranges]
   verbs:
   - list  # the limits for the containers boot and agent in a new pod
+- apiGroups: [policy]
+  resources: [poddisruptionbudgets]
+  verbs:
+  - list  # whether a pod that missed its injection may be replaced now
 - apiGroups: [""]
   resources: [events]
   verbs:
@@ -88,18 +92,20 @@
   - watch  # new policies start a reconcile, and unused ones of the operator are deleted
   - create  # mode Manage: allows the connections that an upgrade needs; an admission policy refuses others
   - delete  # deletes the operator's policies; an admission policy refuses others
-{{- if .Values.autoscaling.enabled }}
 - apiGroups: [autoscaling]
   resources: [horizontalpodautoscalers]
   verbs:
   - list  # those that scale the workload of a HotUpgrade
-  - watch  # held ones, which are restored even if their HotUpgrade is deleted
+  - watch  # whether the added containers mislead one; held ones are restored even if their HotUpgrade is deleted
+{{- if .Values.autoscaling.enabled }}
   - patch  # disables scaling during an upgrade, and restores it; an admission policy refuses other changes
+{{- end }}
 - apiGroups: [keda.sh]
   resources: [scaledobjects]
   verbs:
   - list  # those that scale the workload of a HotUpgrade
-  - watch  # held ones, which are restored even if their HotUpgrade is deleted
+  - watch  # whether the added containers mislead one; held ones are restored even if their HotUpgrade is deleted
+{{- if .Values.autoscaling.enabled }}
   - patch  # sets and removes KEDA's annotation for a pause; an admission policy refuses other changes
 {{- end }}
 {{- if .Values.istio.enabled }}

@@ -79,11 +79,21 @@ async def dry_run(
     api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]
 ) -> list[str]:
     """As create, but it stores nothing. Returns the API server's warnings."""
-    more = {"header_params": {**JSON}, "query_params": [("dryRun", "All")], "body": whole}
     with _reaching(what):
-        response = await _response(api, what, ("POST", path), **more)
+        response = await _response(api, what, ("POST", path), **_as_dry_run(whole))
         await response.read()
     return [*response.response.headers.getall("Warning", ())]
+
+
+async def dry_run_answer(
+    api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]
+) -> bytes:
+    """As dry_run, but it returns the object that would be stored."""
+    return await _answer(api, what, ("POST", path), **_as_dry_run(whole))
+
+
+def _as_dry_run(whole: Mapping[str, Any]) -> dict[str, Any]:
+    return {"header_params": {**JSON}, "query_params": [("dryRun", "All")], "body": whole}
 
 
 async def merge(

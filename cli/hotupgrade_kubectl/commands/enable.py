@@ -25,14 +25,14 @@ from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.client import registry
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.commands import agent_access
+from hotupgrade_kubectl.commands import agent_access, autoscaler_check
 from hotupgrade_kubectl.commands.chart_values import allows_scope_image
 from hotupgrade_kubectl.commands.enable_options import Enable
 from hotupgrade_kubectl.commands.request import until
 from hotupgrade_kubectl.lint import enabling, pods
 from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
-from hotupgrade_kubectl.output.console import show_line, show_yaml
+from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.kube.node import kernels_for
 from hotupgrade_operator.kube.pod_template import Container, Template
@@ -87,6 +87,8 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         changes = replace(changes, spec=access.spec)
         changes, fallback, hints = _choose(asked, changes, workload, whole_images)
         lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=whole_images)
+        for line in await _about_autoscalers(cluster, changes, whole, workload, whole_images):
+            show_whole_line(console, f"# {line}" if asked.as_yaml else line)
         if not asked.dry_run:
             spec, status = await _write(cluster, asked, changes, fallback)
             lines = _explain(
@@ -230,6 +232,15 @@ def _explain(
     if not app.command:
         lines.append("If that is the image's command, a later image runs its own, in new pods.")
     return [*lines, *enabling.what_goes_hot(found), *enabling.warnings(found)]
+
+
+async def _about_autoscalers(
+    cluster: Cluster, changes: _Changes, whole: Object, workload: Workload, whole_images: bool
+) -> list[str]:
+    spec = msgspec.convert(changes.spec, HotUpgradeSpec)
+    stops_first = pods.plan(spec, workload, whole_images=whole_images).record.stop_first
+    enabled = autoscaler_check.Enabled(changes.name, spec, whole, stops_first)
+    return await autoscaler_check.warnings(cluster, enabled)
 
 
 async def _write(

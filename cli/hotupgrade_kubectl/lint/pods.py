@@ -122,10 +122,8 @@ def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Worklo
     return replace(workload, claims=claims)
 
 
-def _injection_record(
-    template: Template, spec: HotUpgradeSpec, stop_first: bool
-) -> InjectionRecord:
-    """What the webhook would record on a pod. Raises NotInjected and ValueError."""
+def injection_for(template: Template, spec: HotUpgradeSpec) -> Injection:
+    """What the webhook would know about a pod of this template, with the chart's defaults."""
     # Image, CA bundle and ports do not matter for the result.
     what = Injection(
         uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
@@ -134,7 +132,14 @@ def _injection_record(
         images = (each.image for each in template.spec.containers)
         configs = tuple(ImageConfig(ref=each, entrypoint=["ENTRYPOINT"]) for each in images)
         what = replace(what, images=ImageView(enabled=True, configs=configs))
-    pod = inject(pod_of(template), replace(what, stop_first=stop_first))
+    return what
+
+
+def _injection_record(
+    template: Template, spec: HotUpgradeSpec, stop_first: bool
+) -> InjectionRecord:
+    """What the webhook would record on a pod. Raises NotInjected and ValueError."""
+    pod = inject(pod_of(template), replace(injection_for(template, spec), stop_first=stop_first))
     return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
 
 

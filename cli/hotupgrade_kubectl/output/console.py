@@ -35,6 +35,11 @@ def show_line(console: Console, text: str) -> None:
     console.print(one_line(text))
 
 
+def show_whole_line(console: Console, text: str) -> None:
+    """Only the terminal breaks it, so that a command in it can be copied."""
+    console.print(one_line(text), soft_wrap=True)
+
+
 def show_table(console: Console, table: Table) -> None:
     """As kubectl does: no cell is cut, and the terminal breaks long lines."""
     wide = console.options.update(width=WIDE)

@@ -19,6 +19,7 @@ from hotupgrade_operator.controller.autoscaler_observer import AutoscalerObserve
 from hotupgrade_operator.controller.image_inspector import ImageInspector
 from hotupgrade_operator.controller.injection_checker import InjectionChecker
 from hotupgrade_operator.controller.pod_observer import PodObserver
+from hotupgrade_operator.controller.reading_observer import ReadingObserver
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import InspectionPod, Question, check_of
 from hotupgrade_operator.kube.resource import ObjectKey
@@ -53,6 +54,7 @@ class Observer:
         self._autoscalers = AutoscalerObserver(cluster.autoscalers)
         self.inspector: ImageInspector | None = None  # set if the operator may create pods
         self.injection: InjectionChecker | None = None  # the same
+        self.readings: ReadingObserver | None = None  # set if autoscalers are watched
         self._admission = AdmissionObserver(cluster, pods)
         self._pod_observers: dict[ObjectKey, PodObserver] = {}
         self._templates: dict[ObjectKey, tuple[str, Workload]] = {}  # with a pod's UID
@@ -99,9 +101,10 @@ class Observer:
         admission = await self._admission.observe(seen)
         injection = await self.injection.observe(seen) if self.injection else None
         seen = replace(seen, admission=admission, injection=injection)
+        misread = await self.readings.observe(seen) if self.readings else ()
         # The agents come late, because their answers are the first to be outdated.
         seen = replace(seen, pods=await pods.with_agents())
-        autoscalers = await self._autoscalers.observe(seen)
+        autoscalers = replace(await self._autoscalers.observe(seen), misread=misread)
         seen = replace(seen, traffic=traffic, autoscalers=autoscalers)
         return with_pods(seen, inspections, datetime.now(UTC)), pods.addresses()
 
@@ -125,6 +128,8 @@ class Observer:
         self._admission.forget(key)
         if self.injection:
             self.injection.forget(key)
+        if self.readings:
+            self.readings.forget(key)
         self._cluster.workloads.remove_reader(key)
         self.agents.forget_failure(key)
 

@@ -23,6 +23,12 @@ Values = TypeVar("Values", bound=msgspec.Struct)  # the original values of one k
 class Metadata(json_patch.Metadata, frozen=True, rename="camel"):
     owner_references: tuple[Owner, ...] = ()
 
+    @property
+    def is_of_keda(self) -> bool:
+        """Whether the object belongs to a ScaledObject. KEDA reverts changes of such an autoscaler,
+        and copies the ScaledObject's labels to it."""
+        return any(owner.kind == "ScaledObject" for owner in self.owner_references)
+
 
 class Target(msgspec.Struct, frozen=True, rename="camel"):
     """spec.scaleTargetRef. In a ScaledObject, only the name is required."""

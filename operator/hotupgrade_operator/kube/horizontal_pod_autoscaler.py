@@ -61,9 +61,7 @@ class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
 
     @property
     def is_keda(self) -> bool:
-        """Whether it belongs to a ScaledObject. KEDA reverts changes of such an autoscaler, and
-        copies the ScaledObject's labels to it."""
-        return any(owner.kind == "ScaledObject" for owner in self.metadata.owner_references)
+        return self.metadata.is_of_keda
 
     @property
     def is_paused(self) -> bool:

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.kube.autoscaler import Autoscaler, held_for
+from hotupgrade_operator.model.autoscaler_reading import Misreading
 
 
 @dataclass(frozen=True)
@@ -24,6 +25,7 @@ class AutoscalerView:
     problem: str = ""  # why they cannot be read
     quiet_seconds: float = 0.0  # since a pod had two processes
     held: bool = False  # whether one is held for this HotUpgrade
+    misread: tuple[Misreading, ...] = ()  # also if the operator may hold none
 
 
 def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> ObservedAutoscaler:

@@ -32,7 +32,9 @@ def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     message: the figures in it change all the time, and each change would be a write."""
     if plan.goal is Goal.REFUSE:  # nothing else was observed
         return [finding for finding in _routes(wanted) if finding.level == BLOCK]
-    findings = [*pod_findings(wanted, plan), *_network(plan), *_routes(wanted)]
+    # Misreadings do harm between releases, so the condition quotes them before other warnings.
+    findings = [*_misreadings(wanted), *pod_findings(wanted, plan)]
+    findings += [*_network(plan), *_routes(wanted)]
     findings += _autoscalers(wanted)
     findings += template_findings(
         wanted.seen.workload.spec.app(wanted.spec.container), wanted.next_delivery
@@ -136,6 +138,12 @@ def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
         if why:
             found = Finding("", f"cannot tell whether an injected pod {what}: {why}")
             yield _finding(PreflightCheck.INJECTION, WARN, found)
+
+
+def _misreadings(wanted: Wanted) -> Iterator[PreflightFinding]:
+    for each in wanted.seen.autoscalers.misread:
+        text = f"{each.advice} {each.command}"
+        yield PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=text)
 
 
 def _autoscalers(wanted: Wanted) -> list[PreflightFinding]:

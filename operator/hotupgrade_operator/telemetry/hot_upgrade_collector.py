@@ -33,6 +33,7 @@ class HotUpgradeMetrics:
     weights: Mapping[str, float] = field(default_factory=dict)  # by track, 0 to 1
     step: int = 0
     analysis: Mapping[str, int] = field(default_factory=dict)  # by phase of the measurement
+    misled_autoscalers: int = 0
     started_at: float = 0.0
     progressed_at: float = 0.0
 
@@ -87,6 +88,11 @@ def _families() -> dict[str, GaugeMetricFamily]:
             "Metrics of spec.analysis, by phase.",
             "phase",
         ),
+        "misled": gauge(
+            "misled_autoscalers",
+            "Autoscalers of the workload whose reading the added containers change by more than a "
+            "tenth.",
+        ),
         "started": gauge(
             "upgrade_started_timestamp_seconds", "When the last upgrade began, in Unix seconds."
         ),
@@ -109,5 +115,6 @@ def _add(
             families[family].add_metric([*hot_upgrade, label], value)
     families["revisions"].add_metric(hot_upgrade, state.revisions)
     families["step"].add_metric(hot_upgrade, state.step)
+    families["misled"].add_metric(hot_upgrade, state.misled_autoscalers)
     families["started"].add_metric(hot_upgrade, state.started_at)
     families["progressed"].add_metric(hot_upgrade, state.progressed_at)

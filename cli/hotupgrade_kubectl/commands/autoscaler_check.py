@@ -1,0 +1,131 @@
+"""What `enable` says about autoscalers that the added containers would mislead."""
+
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
+from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run_answer
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.lint import pods
+from hotupgrade_kubectl.lint.template import Object, pod_of
+from hotupgrade_operator.admission.inject import inject, without_injection
+from hotupgrade_operator.kube.dry_run import plain_pod, to_inject
+from hotupgrade_operator.kube.limit_range import LIMIT_RANGES, Range, ranges_of, with_defaults
+from hotupgrade_operator.kube.pod_template import Template
+from hotupgrade_operator.kube.qos import COMPUTE
+from hotupgrade_operator.kube.resource import PODS
+from hotupgrade_operator.kube.resource_autoscaler import (
+    ResourceAutoscaler,
+    StoredAutoscaler,
+    StoredHorizontal,
+    StoredScaledObject,
+)
+from hotupgrade_operator.limits.agent_resources import DEFAULT, AgentResources, Amounts
+from hotupgrade_operator.model.autoscaler_reading import misreadings, pod_size
+
+UNCHECKED = "The condition Preflight will show whether the added containers mislead an autoscaler."
+
+
+@dataclass(frozen=True)
+class Enabled:
+    """What is about to be enabled."""
+
+    name: str  # of the HotUpgrade
+    spec: HotUpgradeSpec
+    workload: Object  # as the API server has it
+    stops_first: bool
+
+
+async def warnings(cluster: Cluster, enabled: Enabled) -> list[str]:
+    """Lines for people. Writes nothing. Raises NotInjected and msgspec.DecodeError."""
+    ref = enabled.spec.workload_ref
+    if ref.kind == "DaemonSet":  # it cannot be scaled
+        return []
+    found, lines = await _autoscalers(cluster, ref)
+    if not found:
+        return lines
+    ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, enabled)
+    written = without_injection(admitted) if admitted else enabled.workload["spec"]["template"]
+    template = msgspec.convert({"spec": written["spec"]}, Template)
+    plain = with_defaults(pod_of(template)["spec"], ranges)
+    injection = replace(
+        pods.injection_for(template, enabled.spec),
+        stop_first=enabled.stops_first,
+        limit_ranges=ranges,
+        resources=_agent_resources(admitted) if admitted else DEFAULT,
+    )
+    injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
+    for each in misreadings(found, ref, pod_size(plain, injected, has_keeper=enabled.stops_first)):
+        lines += [f"Warn: {each.advice}", f"    {each.command}"]
+    return lines
+
+
+async def _autoscalers(
+    cluster: Cluster, ref: WorkloadRef
+) -> tuple[list[ResourceAutoscaler], list[str]]:
+    """Those of the workload that measure whole pods, and a warning if some are unknown."""
+    horizontal, scaled = list[StoredAutoscaler](), list[StoredAutoscaler]()
+    lines = list[str]()
+    try:
+        horizontal = await _stored(cluster, StoredHorizontal, ref)
+    except CannotReach as error:
+        lines = [f"Warn: {error}. {UNCHECKED}"]
+    try:
+        scaled = await _stored(cluster, StoredScaledObject, ref)
+    except CannotReach as error:
+        # Few roles name this kind, and the API server refuses it also where KEDA is not installed.
+        if any(each.metadata.is_of_keda for each in horizontal):
+            lines = [f"Warn: {error}. {UNCHECKED}"]
+    return [found for each in (*horizontal, *scaled) if (found := each.read())], lines
+
+
+async def _stored(
+    cluster: Cluster, kind: type[StoredAutoscaler], ref: WorkloadRef
+) -> list[StoredAutoscaler]:
+    """Those that scale the workload. Raises CannotReach."""
+    found = []
+    with suppress(NotFound):  # KEDA is not installed
+        for each in await cluster.objects(kind.resource, everywhere=False):
+            with suppress(msgspec.ValidationError):  # the operator ignores such an object, too
+                found.append(msgspec.convert(each, kind))
+    return [each for each in found if each.spec.scale_target_ref.is_workload(ref)]
+
+
+async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
+    """A pod as the API server would create it, with the sidecars of other webhooks, and with an
+    agent as the chart's values make it. None if that is refused, as to a user who may only read."""
+    workload = {**enabled.workload, "kind": enabled.spec.workload_ref.kind}
+    pod = plain_pod(workload, workload["spec"]["template"], None)
+    pod = to_inject(pod, enabled.name, enabled.spec.container)
+    what = f"try a pod in namespace {cluster.namespace}"
+    try:
+        raw = await dry_run_answer(cluster.api, what, PODS.path(cluster.namespace), pod)
+    except (NotFound, CannotReach):
+        return None
+    return decode(raw, Object)
+
+
+async def _limit_ranges(cluster: Cluster) -> tuple[Range, ...]:
+    """Empty if the user may not list them."""
+    try:
+        return ranges_of(await cluster.objects(LIMIT_RANGES, everywhere=False))
+    except (NotFound, CannotReach):
+        return ()
+
+
+def _agent_resources(admitted: Object) -> AgentResources:
+    """The chart's defaults stand in for what the pod does not show."""
+    init = admitted["spec"].get("initContainers") or []
+    shown = next((c.get("resources") for c in init if c["name"] == AGENT_CONTAINER), None) or {}
+
+    def amounts(kind: str, default: Amounts) -> Amounts:
+        found = shown.get(kind) or {}
+        return msgspec.structs.replace(default, **{n: found[n] for n in COMPUTE if n in found})
+
+    return AgentResources(
+        requests=amounts("requests", DEFAULT.requests), limits=amounts("limits", DEFAULT.limits)
+    )

@@ -1,0 +1,154 @@
+"""Whether the added containers change what an autoscaler reads by more than a tenth, and what keeps
+its behaviour then. The operator and `kubectl hotupgrade enable` both decide by `misreadings`.
+
+The controller divides what all containers of a pod use by what they request. The added ones use
+little of their CPU request, and all of their memory request. The rules for its sums are those of
+pkg/controller/podautoscaler/replica_calculator.go in Kubernetes.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from decimal import Decimal
+
+from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.kube.pod_resources import pod_request
+from hotupgrade_operator.kube.qos import COMPUTE
+from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.kube.resource_autoscaler import Adjustment, Metric, ResourceAutoscaler
+
+TOLERANCE = Decimal("0.1")  # the controller's own default: it ignores a smaller deviation
+PERCENT = Decimal(100)
+# What is used between releases: by the agent and the launcher, and by a twin or keeper.
+USE_OF_AGENT = {"cpu": parse_quantity("2m"), "memory": parse_quantity("34Mi")}
+USE_OF_TWIN = {"cpu": parse_quantity("1m"), "memory": parse_quantity("4Mi")}
+
+
+@dataclass(frozen=True)
+class PodSize:
+    """By resource, in cores and bytes. A request is missing if no utilization can be computed."""
+
+    plain_requests: Mapping[str, Decimal]
+    requests: Mapping[str, Decimal]  # with the added containers
+    added_use: Mapping[str, Decimal]
+    only_container: str  # that stands for the whole plain pod at all times; empty if none does
+
+
+@dataclass(frozen=True)
+class Misreading:
+    """Of one autoscaler."""
+
+    problem: str
+    command: str  # for a shell
+
+    @property
+    def advice(self) -> str:
+        return f"{self.problem}. To keep its behaviour, make this change, also in its manifest:"
+
+
+def pod_size(plain: Object, injected: Object, *, has_keeper: bool) -> PodSize:
+    """plain, injected: the spec of one pod. has_keeper: its twin, if any, never runs the app."""
+    own, has_twin = _running(plain), len(injected["containers"]) > len(plain["containers"])
+    # While the app runs in the twin, its own container is idle, and an autoscaler that measures
+    # only that one would remove pods.
+    is_alone = len(own) == 1 and not plain.get("resources") and (has_keeper or not has_twin)
+    return PodSize(
+        plain_requests=_requests(plain),
+        requests=_requests(injected),
+        added_use={name: USE_OF_AGENT[name] + has_twin * USE_OF_TWIN[name] for name in COMPUTE},
+        only_container=own[0]["name"] if is_alone else "",
+    )
+
+
+def misreadings(
+    autoscalers: Iterable[ResourceAutoscaler], ref: WorkloadRef, size: PodSize
+) -> tuple[Misreading, ...]:
+    """autoscalers: of the namespace. ref, size: the workload, and each of its pods."""
+    found = []
+    for each in sorted(autoscalers, key=lambda each: (each.kind, each.name)):
+        metrics = each.metrics if each.target.is_workload(ref) else ()
+        if wrong := {metric: why for metric in metrics if (why := _problem(metric, size))}:
+            problem = f"{each.kind} {each.name} also measures the containers that hotupgrade adds"
+            command = each.command([_adjustment(metric, size) for metric in wrong])
+            found.append(Misreading(f"{problem}: {'; '.join(wrong.values())}", command))
+    return tuple(found)
+
+
+def _problem(metric: Metric, size: PodSize) -> str:
+    """Empty if there is none."""
+    if metric.is_utilization and metric.resource not in size.plain_requests:
+        return ""  # it does not work for plain pods either
+    what = f"{metric.resource} {'utilization' if metric.is_utilization else 'use'}"
+    if (plain := metric.plain_target) is not None:
+        # A target can be right for one load only, so the others do not count.
+        right = _reading(metric, size, plain)
+        if _is_near(metric.target, right) or metric.text(right) == metric.text(metric.target):
+            return ""
+        return (
+            f"its target for {what} is {_shown(metric, metric.target)}, but the "
+            f"{_shown(metric, plain)} in its annotation {metric.annotation} now read as "
+            f"{_shown(metric, right)}"
+        )
+    for load in _loads(metric):
+        if not _is_near(read := _reading(metric, size, load), load):
+            effect = "too few" if read < load else "too many"
+            return (
+                f"it reads a {what} of {_shown(metric, load)} as about {_shown(metric, read)}, "
+                f"and may run {effect} pods"
+            )
+    return ""
+
+
+def _loads(metric: Metric) -> list[Decimal]:
+    """The readings that matter: the target, one that removes pods, and one that adds some. The
+    error of an average value only shrinks with the load."""
+    return [metric.target, metric.target / 2, *[PERCENT] * metric.is_utilization]
+
+
+def _reading(metric: Metric, size: PodSize, plain: Decimal) -> Decimal:
+    """plain: what it would read without the added containers."""
+    name = metric.resource
+    if not metric.is_utilization:
+        return plain + size.added_use[name]
+    used = plain * size.plain_requests[name] + size.added_use[name] * PERCENT
+    return used / size.requests.get(name, size.plain_requests[name])
+
+
+def _adjustment(metric: Metric, size: PodSize) -> Adjustment:
+    plain = metric.plain_target
+    if size.only_container:
+        target = metric.written if plain is None else metric.text(plain)
+        return Adjustment(metric, target, size.only_container)
+    # A metric for each container would scale by the busiest one, and not by their sum.
+    return Adjustment(metric, metric.text(_reading(metric, size, plain or metric.target)))
+
+
+def _is_near(amount: Decimal, right: Decimal) -> bool:
+    return abs(amount - right) <= right * TOLERANCE
+
+
+def _shown(metric: Metric, amount: Decimal) -> str:
+    return metric.text(amount) + " %" * metric.is_utilization
+
+
+def _requests(spec: Object) -> dict[str, Decimal]:
+    found = {name: _request(spec, name) for name in COMPUTE}
+    return {name: amount for name, amount in found.items() if amount}
+
+
+def _request(spec: Object, name: str) -> Decimal | None:
+    """A template lacks the API server's defaults, so a limit stands in for a missing request."""
+    if spec.get("resources"):
+        overhead = (spec.get("overhead") or {}).get(name, 0)  # counts only in this case
+        return pod_request(spec, name) + parse_quantity(overhead)
+    resources = [each.get("resources") or {} for each in _running(spec)]
+    amounts = [{**(each.get("limits") or {}), **(each.get("requests") or {})} for each in resources]
+    if any(name not in each for each in amounts):
+        return None
+    return sum((parse_quantity(each[name]) for each in amounts), Decimal(0))
+
+
+def _running(spec: Object) -> list[Object]:
+    """The containers and the native sidecars."""
+    init = spec.get("initContainers") or []
+    return [*spec["containers"], *(c for c in init if c.get("restartPolicy") == "Always")]
