@@ -18,12 +18,13 @@ import (
 // The process makes a pair of sockets, and sends one end to a name of the launcher. It calls neither bind nor connect, which are
 // trapped. Only that first message uses a name, and the launcher checks its sender.
 type channel struct {
-	process ptrace.Caller
-	pid     int
-	memory  uintptr     // mapped in the process, for the arguments of its calls
-	pair    []int       // descriptors of the process
-	ours    int         // the launcher's copy of pair[1]
-	given   map[int]int // descriptors of the process that are not in their place yet, by those of the launcher
+	process  ptrace.Caller
+	pid      int
+	memory   uintptr     // mapped in the process, for the arguments of its calls
+	pair     []int       // descriptors of the process
+	ours     int         // the launcher's copy of pair[1]
+	given    map[int]int // descriptors of the process that are not in their place yet, by those of the launcher
+	expected []int       // the launcher's copies of the sockets that may be at the descriptor that is being replaced
 }
 
 // The layout of the memory: a struct msghdr, and what it points to.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,11 @@ import (
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/reaper"
+)
+
+var (
+	errRan    = errors.New("a system call in the app could not be interrupted, and the other threads have run meanwhile")
+	errClosed = errors.New("the app has closed the socket")
 )
 
 // A swap asks to replace one socket of a process.
@@ -107,6 +113,9 @@ func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error)
 
 // swap replaces some sockets, of which the launcher has the copies. The process gets all replacements with one call.
 func (c *channel) swap(sockets []held, copies []int) error {
+	if c.process.Ran() {
+		return errRan
+	}
 	var chosen, replacements []int
 	for i, s := range sockets {
 		if replacement, ok := s.choose(copies[i]); ok {
@@ -119,8 +128,11 @@ func (c *channel) swap(sockets []held, copies []int) error {
 	err := c.give(replacements...)
 	for n, i := range chosen {
 		intact := true
+		if err == nil && c.process.Ran() {
+			err = errRan
+		}
 		if err == nil {
-			intact, err = c.replace(sockets[i], copies[i], replacements[n])
+			intact, err = c.replace(sockets[i], copies[i], replacements[n], c.process.Ran)
 		}
 		if !intact {
 			_, _ = unix.Shutdown(copies[i], unix.SHUT_RDWR), unix.Shutdown(replacements[n], unix.SHUT_RDWR)
@@ -132,14 +144,22 @@ func (c *channel) swap(sockets []held, copies []int) error {
 }
 
 // replace puts a socket at the descriptor of s, with its registrations. intact is false if an error could not be undone.
-func (c *channel) replace(s held, current, replacement int) (intact bool, err error) {
+// used reports whether the app may have read or written since the replacement was chosen.
+func (c *channel) replace(s held, current, replacement int, used func() bool) (intact bool, err error) {
 	_, closeOnExec := procfs.DescriptorFlags(uint32(c.pid), s.fd)
+	c.expected = []int{current, replacement}
 	// A registration belongs to the socket. It would stay for as long as the launcher holds that.
 	removed, err := c.unregister(s.fd, s.registered)
+	if err == nil && used() {
+		err = errRan
+	}
 	placed := false
 	if err == nil {
 		err = c.place(replacement, s.fd, closeOnExec)
 		placed = err == nil
+	}
+	if placed && used() { // it is not known which of the two sockets has the app's bytes
+		return false, errors.Join(errRan, c.register(s.fd, removed))
 	}
 	if err == nil {
 		err = c.register(s.fd, removed)
@@ -157,10 +177,23 @@ func (c *channel) replace(s held, current, replacement int) (intact bool, err er
 	return true, err
 }
 
+// callOn makes a call that changes a descriptor of the app. If the app has run, the number may belong to another file by now.
+func (c *channel) callOn(fd int, nr uintptr, args ...uintptr) error {
+	if c.process.Ran() {
+		found, err := procfs.SocketInode(uint32(c.pid), fd)
+		isFound := func(socket int) bool { inode, _ := procfs.OwnInode(socket); return inode == found }
+		if err != nil || !slices.ContainsFunc(c.expected, isFound) {
+			return errClosed
+		}
+	}
+	_, err := c.process.Call(nr, args...)
+	return err
+}
+
 // unregister returns the registrations that it has removed. Two descriptors may name the same epoll set; the second is left out.
 func (c *channel) unregister(fd int, registered []procfs.Registration) (removed []procfs.Registration, err error) {
 	for _, r := range registered {
-		switch _, err := c.process.Call(unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_DEL, uintptr(fd), 0); {
+		switch err := c.callOn(fd, unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_DEL, uintptr(fd), 0); {
 		case err == nil:
 			removed = append(removed, r)
 		case !errors.Is(err, unix.ENOENT):
@@ -174,7 +207,7 @@ func (c *channel) register(fd int, registered []procfs.Registration) error {
 	for _, r := range registered {
 		err := c.process.Write(c.memory, r.Event())
 		if err == nil {
-			_, err = c.process.Call(unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_ADD, uintptr(fd), c.memory)
+			err = c.callOn(fd, unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_ADD, uintptr(fd), c.memory)
 		}
 		if err != nil {
 			return fmt.Errorf("cannot add a socket to epoll: %w", err)
@@ -197,7 +230,7 @@ func (c *channel) place(socket, fd int, closeOnExec bool) error {
 	if closeOnExec {
 		flags = unix.O_CLOEXEC
 	}
-	if _, err := c.process.Call(unix.SYS_DUP3, uintptr(received), uintptr(fd), flags); err != nil {
+	if err := c.callOn(fd, unix.SYS_DUP3, uintptr(received), uintptr(fd), flags); err != nil {
 		return fmt.Errorf("cannot replace a socket: %w", err)
 	}
 	return nil

@@ -1,6 +1,7 @@
 package moving
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -8,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -122,11 +124,19 @@ type faulty struct {
 	ptrace.Caller
 	left  int
 	fault func() error
+	ran   bool
 }
+
+// errLate is a fault after which the call takes effect, and the other threads count as having run.
+var errLate = errors.New("late")
+
+func (f *faulty) Ran() bool { return f.ran || f.Caller.Ran() }
 
 func (f *faulty) Call(nr uintptr, args ...uintptr) (uintptr, error) {
 	if f.left--; f.left == 0 {
-		if err := f.fault(); err != nil && nr != unix.SYS_CLOSE && nr != unix.SYS_MUNMAP { // these always take effect
+		if err := f.fault(); err == errLate {
+			f.ran = true
+		} else if err != nil && nr != unix.SYS_CLOSE && nr != unix.SYS_MUNMAP { // these always take effect
 			return 0, err
 		}
 	}
@@ -219,6 +229,60 @@ func TestEachOfSeveralConnectionsIsTakenOrLeftAfterAFailureAtEachStep(t *testing
 			t.Errorf("fault at call %d: state %s, want %s; %d relays", step, state, before, len(r.relays))
 		}
 		a.mustEcho(t)
+	}
+}
+
+func TestConnectionIsIntactOrEndsAfterALateCallAtEachStep(t *testing.T) {
+	ended := 0
+	for step, reached := 1, true; reached && step < 50; step++ {
+		a := startApp(t)
+		before := a.state()
+		var err error
+		reached, err = a.exchangeWithFault(a.round.taking(candidate{inode: a.inode}), step, func() error { return errLate })
+		if err != nil && strings.Contains(err.Error(), "the connection was closed") {
+			ended++
+			_ = a.client.SetReadDeadline(time.Now().Add(time.Minute))
+			if _, err := a.client.Read(make([]byte, 1)); err != io.EOF {
+				t.Errorf("late call %d: the client reads %v, want the end", step, err)
+			}
+			continue
+		}
+		if state := a.state(); state != before {
+			t.Errorf("late call %d (%v): state %s, want %s", step, err, state, before)
+		}
+		a.mustEcho(t)
+	}
+	if ended != 2 {
+		t.Errorf("%d late calls ended the connection, want only dup3 and the close after it", ended)
+	}
+}
+
+func TestFileThatTheAppOpensDuringALateCallIsLeftAlone(t *testing.T) {
+	a := startApp(t)
+	socket := must(unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
+	defer unix.Close(socket)
+	const receivesSocket = 4 // after mmap, socketpair and sendmsg
+	f, opened := &faulty{left: receivesSocket}, uint64(0)
+	f.fault = func() error {
+		other := must(f.Caller.Call(unix.SYS_SOCKET, unix.AF_UNIX, unix.SOCK_DGRAM, 0))
+		must(f.Caller.Call(unix.SYS_DUP3, other, 3, 0))
+		opened = must(procfs.SocketInode(uint32(a.pid), 3))
+		return errLate
+	}
+	var err error
+	var found uint64
+	for range forAMinute {
+		err = whileStopped(a.pid, func(process ptrace.Caller) error {
+			f.Caller = process
+			defer func() { found, _ = procfs.SocketInode(uint32(a.pid), 3) }()
+			return replaceOne(f, a.pid, held{fd: 3}, socket, nil)
+		})
+		if err != ptrace.ErrNotNow {
+			break
+		}
+	}
+	if found != opened || !errors.Is(err, errClosed) {
+		t.Errorf("descriptor 3 has socket %d (%v), want %d", found, err, opened)
 	}
 }
 

@@ -51,12 +51,9 @@ func ReplaceListeners(list func() []procfs.Stat, sockets map[uint64]int) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	inodes, stopped := slices.Collect(maps.Keys(sockets)), map[int]*ptrace.Process{}
-	defer func() {
-		for _, process := range stopped {
-			process.Resume()
-		}
-	}()
-	if err := stopHolders(list, inodes, stopped); err != nil {
+	var group ptrace.Group
+	defer group.Resume()
+	if err := stopHolders(list, inodes, &group, stopped); err != nil {
 		return err
 	}
 	originals := map[uint64]int{}
@@ -76,11 +73,14 @@ func ReplaceListeners(list func() []procfs.Stat, sockets map[uint64]int) error {
 		}
 		err = errors.Join(err, replaceInAll(stopped, back, nil))
 	}
+	if errors.Is(err, ptrace.ErrTimeLimit) { // without another try, the waiting clients would be reset
+		return fmt.Errorf("%w: %w", ErrNotNow, err)
+	}
 	return err
 }
 
 // stopHolders stops a parent before its child. In vfork(2) it would wait for the stopped child, and never stop.
-func stopHolders(list func() []procfs.Stat, inodes []uint64, stopped map[int]*ptrace.Process) error {
+func stopHolders(list func() []procfs.Stat, inodes []uint64, group *ptrace.Group, stopped map[int]*ptrace.Process) error {
 	for range maxStopRounds {
 		all, before := list(), len(stopped)
 		for _, pid := range parentsFirst(all) {
@@ -93,7 +93,7 @@ func stopHolders(list func() []procfs.Stat, inodes []uint64, stopped map[int]*pt
 			} else if len(found) == 0 {
 				continue
 			}
-			process, err := ptrace.StopProcess(pid)
+			process, err := group.Stop(pid)
 			if err == nil {
 				stopped[pid] = process
 			} else if !exits(pid) {
@@ -207,7 +207,7 @@ func replaceOne(process ptrace.Caller, pid int, s held, socket int, originals ma
 	} else {
 		originals[s.inode] = copies[0]
 	}
-	_, err = c.replace(s, copies[0], socket)
+	_, err = c.replace(s, copies[0], socket, func() bool { return false }) // it keeps no bytes of a client
 	return err
 }
 

@@ -11,10 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-const (
-	stopTimeout      = time.Second // a thread that has not stopped by then is waiting for a disk
-	stopPollInterval = 50 * time.Microsecond
-)
+const stopTimeout = time.Second // a thread that has not stopped by then is waiting for a disk
 
 // ErrStillTraced is returned if the process did not stop. It cannot be detached, and stays traced until the calling OS
 // thread exits.
@@ -31,41 +28,18 @@ func SetName(pid int, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := t.awaitFirstStop(); err != nil {
+	status, err := t.waitFor(stopTimeout)
+	if errors.Is(err, errRunning) {
+		return ErrStillTraced
+	} else if err != nil {
 		return err
 	}
-	if err := t.Stop(); err != nil {
-		t.Detach()
+	t.signal = signalOf(status)
+	defer t.Release()
+	if err := t.prepare(instruction); err != nil {
 		return err
 	}
-	own := t.saved
-	t.saved = afterCall(own, instruction)
-	err = t.setName(name)
-	t.saved = own
-	// The kernel restarts an interrupted call only when the thread resumes from this kind of stop.
-	if stopped := unix.PtraceInterrupt(pid); stopped != nil {
-		return stopped
-	}
-	if resumed := unix.PtraceCont(pid, 0); resumed != nil {
-		return resumed
-	}
-	if _, ended := t.wait(); ended != nil {
-		return ended
-	}
-	t.Release()
-	return err
-}
-
-// awaitFirstStop waits for the first stop, and leaves it to be reported again by the next wait.
-func (t *Thread) awaitFirstStop() error {
-	for end := time.Now().Add(stopTimeout); time.Now().Before(end); time.Sleep(stopPollInterval) {
-		var info unix.Siginfo
-		err := unix.Waitid(unix.P_PID, t.tid, &info, unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT|unix.WNOHANG|unix.WALL|unix.WNOTHREAD, nil)
-		if err == nil && info.Signo != 0 || err != nil && !errors.Is(err, unix.EINTR) {
-			return err
-		}
-	}
-	return ErrStillTraced
+	return t.setName(name)
 }
 
 func (t *Thread) setName(name string) error {

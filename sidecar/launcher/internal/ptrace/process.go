@@ -1,7 +1,6 @@
 package ptrace
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -26,35 +25,84 @@ type Caller interface {
 	Call(nr uintptr, args ...uintptr) (uintptr, error)
 	Read(at uintptr, into []byte) error
 	Write(at uintptr, data []byte) error
+	// Ran reports whether other threads have run since the stop, because a call could not be interrupted. They may have
+	// used, closed or opened descriptors.
+	Ran() bool
 }
 
 // A Process is a process whose threads are all stopped. It is a Caller. The rules for a Thread apply.
 type Process struct {
 	pid      int
-	stopped  map[int]unix.WaitStatus
+	group    *Group
+	stopped  map[int]unix.WaitStatus // without the caller
 	stopping []int
-	caller   *Thread // its saved registers are those after a call instruction
-	original unix.PtraceRegs
+	caller   *Thread
 }
 
-// StopProcess stops all threads. As after SIGSTOP and SIGCONT, most interrupted calls are restarted, and some fail with EINTR; see
-// signal(7). After an error the process runs.
-func StopProcess(pid int) (*Process, error) {
-	p := &Process{pid: pid, stopped: map[int]unix.WaitStatus{}}
+// A Group has processes that are stopped at the same time. If a call in one of them is late, all of them run meanwhile.
+type Group struct {
+	processes []*Process
+	ran       bool
+}
+
+// StopProcess stops a process that is in no other Group.
+func StopProcess(pid int) (*Process, error) { return new(Group).Stop(pid) }
+
+// Stop stops all threads of a process. As after SIGSTOP and SIGCONT, most interrupted calls are restarted, and some fail with
+// EINTR; see signal(7). After an error the process runs.
+func (g *Group) Stop(pid int) (*Process, error) {
+	p := &Process{pid: pid, group: g, stopped: map[int]unix.WaitStatus{}}
+	if err := p.stop(); err != nil {
+		return nil, err
+	}
+	g.processes = append(g.processes, p)
+	return p, nil
+}
+
+// Resume resumes all processes.
+func (g *Group) Resume() { g.resumeExcept(nil) }
+
+func (g *Group) resumeExcept(late *Process) {
+	for _, p := range g.processes { // first, because Resume may have to wait
+		p.detachStopped()
+	}
+	for _, p := range g.processes {
+		if p != late {
+			p.Resume()
+		}
+	}
+}
+
+func (p *Process) stop() error {
 	err := p.stopAll()
 	if err == nil {
 		err = p.chooseCaller()
 	}
 	if err != nil {
 		p.Resume()
-		return nil, err
 	}
-	return p, nil
+	return err
+}
+
+// runOthers lets all threads except the caller run, until end is called. Another process of the group is stopped again at
+// its next call.
+func (p *Process) runOthers() (end func()) {
+	p.group.ran = true
+	p.detachStopped()
+	p.group.resumeExcept(p)
+	// A thread that does not stop again must not keep the caller from completing or undoing its work.
+	return func() { _ = p.stopAll() }
 }
 
 // stopAll repeats until it finds no new thread, because a running thread may start another.
 func (p *Process) stopAll() error {
 	seen := map[int]bool{}
+	for _, tid := range p.stopping {
+		seen[tid] = true
+	}
+	if p.caller != nil {
+		seen[p.caller.tid] = true
+	}
 	for until := time.Now().Add(allStoppedTimeout); ; {
 		for _, tid := range procfs.Threads(p.pid) {
 			if seen[tid] {
@@ -91,44 +139,37 @@ func (p *Process) collect() {
 	})
 }
 
-// pause sleeps without the timer slack that the launcher's threads may have inherited.
-func pause(d time.Duration) {
-	slack, _ := unix.PrctlRetInt(unix.PR_GET_TIMERSLACK, 0, 0, 0, 0)
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(d), 0, 0, 0)
-	length := unix.NsecToTimespec(int64(d))
-	_ = unix.Nanosleep(&length, nil)
-	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(slack), 0, 0, 0)
-}
-
 // chooseCaller finds a thread that is at a call instruction, and is neither receiving a signal nor stopped by one. It takes the
 // main thread only if there is no other, because waiting for that would never end if the process were killed.
 func (p *Process) chooseCaller() error {
 	for _, tid := range slices.Sorted(maps.Keys(p.stopped)) {
-		status, t := p.stopped[tid], &Thread{tid: tid}
-		if tid == p.pid && len(p.stopped) > 1 || !isEvent(status) || status.StopSignal() != unix.SIGTRAP || unix.PtraceGetRegs(tid, &p.original) != nil {
+		status, t := p.stopped[tid], &Thread{tid: tid, whileLate: p.runOthers}
+		if tid == p.pid && len(p.stopped) > 1 || !isEvent(status) || status.StopSignal() != unix.SIGTRAP {
 			continue
 		}
-		for _, at := range callPlaces(p.original) {
-			code := make([]byte, len(callInstruction))
-			if _, err := unix.PtracePeekText(tid, uintptr(at), code); err != nil || !bytes.Equal(code, callInstruction) {
-				continue
-			}
-			if err := t.prepare(); err != nil {
-				return err
-			}
-			t.saved, p.caller = afterCall(p.original, at), t
-			return nil
+		instruction, err := t.findOwnCall()
+		if err != nil {
+			continue
 		}
+		delete(p.stopped, tid)
+		p.caller = t
+		return t.prepare(instruction)
 	}
 	return ErrNotNow
 }
 
-func isEvent(status unix.WaitStatus) bool { return status>>16 == unix.PTRACE_EVENT_STOP }
-
 // Call implements Caller.
 func (p *Process) Call(nr uintptr, args ...uintptr) (uintptr, error) {
+	if p.caller == nil { // it has run while a call in another process was late
+		if err := p.stop(); err != nil {
+			return 0, err
+		}
+	}
 	return p.caller.call(nr, args...)
 }
+
+// Ran implements Caller.
+func (p *Process) Ran() bool { return p.group.ran }
 
 // Read implements Caller.
 func (p *Process) Read(at uintptr, into []byte) error {
@@ -150,23 +191,21 @@ func (p *Process) Write(at uintptr, data []byte) error {
 // Resume lets all threads continue, each with the signal that it was about to receive. A thread can be detached only while it is
 // stopped, so Resume waits for those that are late. The others run meanwhile.
 func (p *Process) Resume() {
+	p.detachStopped()
 	if t := p.caller; t != nil {
-		t.saved = p.original
+		p.caller, t.whileLate = nil, nil
 		t.Release()
-		delete(p.stopped, t.tid)
 	}
-	for {
-		for tid, status := range p.stopped {
-			signal := status.StopSignal()
-			if isEvent(status) {
-				signal = 0
-			}
-			_, _, _ = unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_DETACH, uintptr(tid), 0, uintptr(signal), 0, 0)
-		}
-		if clear(p.stopped); len(p.stopping) == 0 {
-			return
-		}
+	for len(p.stopping) > 0 {
 		pause(time.Millisecond)
 		p.collect()
+		p.detachStopped()
 	}
+}
+
+func (p *Process) detachStopped() {
+	for tid, status := range p.stopped {
+		detach(tid, signalOf(status))
+	}
+	clear(p.stopped)
 }

@@ -31,10 +31,7 @@ func SignalOnce(pid int, s unix.Signal) (sent, discarded bool) {
 		if err != nil {
 			return true, false
 		}
-		pending := status.StopSignal()
-		if status>>16 == unix.PTRACE_EVENT_STOP {
-			pending = 0
-		}
+		pending := signalOf(status)
 		switch catches := procfs.Catches(pid, s); {
 		case pending == s && !catches:
 			detach(pid, 0)
@@ -48,9 +45,4 @@ func SignalOnce(pid int, s unix.Signal) (sent, discarded bool) {
 		}
 		_ = unix.PtraceCont(pid, int(pending))
 	}
-}
-
-// detach resumes a stopped thread with a signal, or with none if that is 0.
-func detach(tid int, s unix.Signal) {
-	_, _, _ = unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_DETACH, uintptr(tid), 0, uintptr(s), 0, 0)
 }

@@ -7,9 +7,11 @@
 package ptrace
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -31,9 +33,17 @@ var ErrThreadEnded = errors.New("the thread ended")
 
 // Thread is a traced thread. Every method must be called on the OS thread that seized it.
 type Thread struct {
-	tid     int
-	saved   unix.PtraceRegs
-	blocked uint64 // its original signal mask
+	tid   int
+	saved unix.PtraceRegs
+	//lint:ignore U1000 only arm64 needs it
+	interrupted interrupted // what the registers do not say
+	blocked     uint64      // its original signal mask
+	instruction uint64      // the address at which it executes calls
+	seen        bool        // its first stop was reported
+	prepared    bool        // its state is saved
+	signal      unix.Signal // that it was about to receive at its last stop, or 0
+	// whileLate is called if the thread has not stopped in time, and end when it has. It may be nil.
+	whileLate func() (end func())
 }
 
 // Seize starts to trace a thread that is waiting in a trapped call. The thread stops after the call is answered, before
@@ -56,22 +66,57 @@ func Seize(tid int) (*Thread, error) {
 
 // Stop waits for the stop that Seize requested. The thread's signals are then blocked until Release.
 func (t *Thread) Stop() error {
-	if _, err := t.wait(); err != nil {
+	if err := t.awaitSeized(); err != nil {
 		return err
 	}
-	return t.prepare()
+	instruction, err := t.findOwnCall()
+	if err != nil {
+		return err
+	}
+	return t.prepare(instruction)
 }
 
-// prepare saves the state of a stopped thread, and blocks its signals.
-func (t *Thread) prepare() error {
+// awaitSeized waits for the first stop. A signal may have come before the stop that Seize requested.
+func (t *Thread) awaitSeized() error {
+	status, err := t.wait()
+	t.seen, t.signal = true, signalOf(status)
+	return err
+}
+
+// findOwnCall returns the address of the call instruction at which the thread has stopped, or ErrNotNow if there is none.
+func (t *Thread) findOwnCall() (uint64, error) {
+	var registers unix.PtraceRegs
+	if err := unix.PtraceGetRegs(t.tid, &registers); err != nil {
+		return 0, err
+	}
+	for _, at := range callPlaces(registers) {
+		if t.hasCallAt(at) {
+			return at, nil
+		}
+	}
+	return 0, ErrNotNow
+}
+
+func (t *Thread) hasCallAt(address uint64) bool {
+	code := make([]byte, len(callInstruction))
+	_, err := unix.PtracePeekText(t.tid, uintptr(address), code)
+	return err == nil && bytes.Equal(code, callInstruction)
+}
+
+// prepare saves the state of a stopped thread, and blocks its signals. It then executes calls at the instruction.
+func (t *Thread) prepare(instruction uint64) error {
+	t.instruction = instruction
 	err := errors.Join(
 		unix.PtraceSetOptions(t.tid, unix.PTRACE_O_TRACESYSGOOD),
 		unix.PtraceGetRegs(t.tid, &t.saved),
 		t.signalMask(unix.PTRACE_GETSIGMASK, &t.blocked),
 	)
 	all := allSignals
-	if err == nil {
+	if t.prepared = err == nil; t.prepared {
 		err = t.signalMask(unix.PTRACE_SETSIGMASK, &all)
+	}
+	if err == nil {
+		err = t.saveInterrupted()
 	}
 	if err != nil {
 		return fmt.Errorf("cannot trace the app: %w", err)
@@ -87,47 +132,9 @@ func (t *Thread) signalMask(request int, mask *uint64) error {
 	return nil
 }
 
-// wait waits for the next stop. It leaves the exit of a thread to the reaper. It waits only for tracees of this thread
-// (WNOTHREAD): when another thread calls exec, a traced main thread disappears without an event, and its pid then
-// belongs to a child that keeps running.
-func (t *Thread) wait() (unix.WaitStatus, error) { return t.waitWith(0) }
-
-// errRunning is returned by a wait with WNOHANG.
-var errRunning = errors.New("the thread has not stopped")
-
-func (t *Thread) waitWith(options int) (unix.WaitStatus, error) {
-	for {
-		var info unix.Siginfo
-		err := unix.Waitid(unix.P_PID, t.tid, &info, unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT|unix.WALL|unix.WNOTHREAD|options, nil)
-		if errors.Is(err, unix.EINTR) {
-			continue
-		}
-		if err == nil && info.Signo == 0 {
-			return 0, errRunning
-		}
-		if err != nil || info.Code == cldExited || info.Code == cldKilled || info.Code == cldDumped {
-			return 0, ErrThreadEnded
-		}
-		// This takes only a stop, and does not block: the thread may have been killed since.
-		err = unix.Waitid(unix.P_PID, t.tid, &info, unix.WSTOPPED|unix.WNOHANG|unix.WALL|unix.WNOTHREAD, nil)
-		if err == nil && info.Signo != 0 {
-			return unix.WaitStatus(*(*int32)(unsafe.Add(unsafe.Pointer(&info), statusOffset))<<8 | 0x7f), nil
-		}
-	}
-}
-
-const statusOffset = 24 // of si_status, which has the signal and the event of a stop
-
-// Values of si_code; see waitid(2).
-const (
-	cldExited = 1
-	cldKilled = 2
-	cldDumped = 3
-)
-
-// call makes the stopped thread execute one system call.
+// call makes the stopped thread execute one system call. After ErrTimeLimit the thread can execute others.
 func (t *Thread) call(nr uintptr, args ...uintptr) (uintptr, error) {
-	registers := callRegisters(t.saved, nr, args)
+	registers := callRegisters(t.saved, t.instruction, nr, args)
 	if err := unix.PtraceSetRegs(t.tid, &registers); err != nil {
 		return 0, err
 	}
@@ -140,40 +147,61 @@ func (t *Thread) call(nr uintptr, args ...uintptr) (uintptr, error) {
 		return 0, err
 	}
 	result := callResult(registers)
-	if errno := -int(result); errno > 0 && errno < 4096 {
+	switch errno := -int(result); {
+	case slices.Contains(interruptions, errno):
+		return 0, ErrTimeLimit
+	case errno > 0 && errno < 4096:
 		return 0, unix.Errno(errno)
 	}
 	return result, nil
 }
 
+// interruptions are the results of a call that was interrupted before it had an effect. A tracer also sees those that the
+// kernel uses for restarts: ERESTARTSYS, ERESTARTNOINTR, ERESTARTNOHAND and ERESTART_RESTARTBLOCK in linux/errno.h.
+var interruptions = []int{int(unix.EINTR), 512, 513, 514, 516}
+
 // runToSyscall resumes the thread until it next enters or exits a system call.
 func (t *Thread) runToSyscall() error {
 	for range maxStops {
-		if err := unix.PtraceSyscall(t.tid, 0); err != nil {
+		// The kernel queues a blocked signal again. After SIGSTOP, the thread stays stopped once it is released.
+		if err := unix.PtraceSyscall(t.tid, int(t.signal)); err != nil {
 			return err
 		}
-		status, err := t.wait()
+		t.signal = 0
+		status, err := t.waitWithinLimit()
 		if err != nil {
 			return err
 		}
 		if status.StopSignal() == unix.SIGTRAP|0x80 {
 			return nil
 		}
+		if signalOf(status) == unix.SIGSTOP { // any other signal is a fault that the injected call has caused
+			t.signal = unix.SIGSTOP
+		}
 	}
 	return errors.New("the thread stops again and again")
 }
 
-// Detach stops tracing a thread that has not stopped yet, or has executed no call.
+// Detach is Release for a thread that may not have stopped yet.
 func (t *Thread) Detach() {
-	if t.saved == (unix.PtraceRegs{}) {
-		_, _ = t.wait()
+	if !t.seen {
+		_ = t.awaitSeized()
 	}
-	_ = unix.PtraceDetach(t.tid)
+	t.Release()
 }
 
-// Release restores and resumes the thread. Its trapped call returns the original result.
+// Release restores and resumes the thread. A call that had ended returns its original result. For one that was interrupted,
+// the kernel decides as after any stop whether it continues, because a detached thread always looks for signals first.
 func (t *Thread) Release() {
-	_ = unix.PtraceSetRegs(t.tid, &t.saved)
-	_ = t.signalMask(unix.PTRACE_SETSIGMASK, &t.blocked)
-	_ = unix.PtraceDetach(t.tid)
+	if t.prepared {
+		_ = unix.PtraceSetRegs(t.tid, &t.saved)
+		t.restoreInterrupted()
+		_ = t.signalMask(unix.PTRACE_SETSIGMASK, &t.blocked)
+	}
+	detach(t.tid, t.signal)
+}
+
+// detach resumes a stopped thread with a signal, or with none if that is 0.
+func detach(tid int, s unix.Signal) {
+	_, _, _ = unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_DETACH, uintptr(tid), 0, uintptr(s), 0, 0)
 }

@@ -8,9 +8,9 @@ const syscallInstruction = 2 // bytes
 
 var callInstruction = []byte{0x0f, 0x05} // syscall
 
-// callRegisters returns the registers that make a thread at the end of one system call execute another.
-func callRegisters(r unix.PtraceRegs, nr uintptr, args []uintptr) unix.PtraceRegs {
-	r.Rip -= syscallInstruction
+// callRegisters returns the registers that make a stopped thread execute a system call at the instruction.
+func callRegisters(r unix.PtraceRegs, instruction uint64, nr uintptr, args []uintptr) unix.PtraceRegs {
+	r.Rip = instruction
 	r.Rax, r.Orig_rax = uint64(nr), ^uint64(0) // -1 keeps the kernel from restarting a call
 	for i, place := range []*uint64{&r.Rdi, &r.Rsi, &r.Rdx, &r.R10, &r.R8, &r.R9}[:len(args)] {
 		*place = uint64(args[i])
@@ -20,12 +20,6 @@ func callRegisters(r unix.PtraceRegs, nr uintptr, args []uintptr) unix.PtraceReg
 
 func callResult(r unix.PtraceRegs) uintptr { return uintptr(r.Rax) }
 
-// afterCall returns the registers of a thread that has just executed the instruction at the given address.
-func afterCall(r unix.PtraceRegs, instruction uint64) unix.PtraceRegs {
-	r.Rip = instruction + syscallInstruction
-	return r
-}
-
 // callPlaces returns where the call instruction is if the thread was stopped in a system call.
 func callPlaces(r unix.PtraceRegs) []uint64 {
 	if int64(r.Orig_rax) < 0 {
@@ -33,3 +27,10 @@ func callPlaces(r unix.PtraceRegs) []uint64 {
 	}
 	return []uint64{r.Rip - syscallInstruction}
 }
+
+// interrupted is empty, because rax and orig_rax say how to restart an interrupted call, and a call keeps all other registers.
+type interrupted struct{}
+
+func (t *Thread) saveInterrupted() error { return nil }
+
+func (t *Thread) restoreInterrupted() {}

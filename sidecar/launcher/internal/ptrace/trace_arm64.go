@@ -8,9 +8,13 @@ const svcInstruction = 4 // bytes
 
 var callInstruction = []byte{0x01, 0x00, 0x00, 0xd4} // svc #0
 
-// callRegisters returns the registers that make a thread at the end of one system call execute another.
-func callRegisters(r unix.PtraceRegs, nr uintptr, args []uintptr) unix.PtraceRegs {
-	r.Pc -= svcInstruction
+// branchType is the field BTYPE of PSTATE. After an indirect branch, the next instruction must be a branch target, which svc
+// is not.
+const branchType = 3 << 10
+
+// callRegisters returns the registers that make a stopped thread execute a system call at the instruction.
+func callRegisters(r unix.PtraceRegs, instruction uint64, nr uintptr, args []uintptr) unix.PtraceRegs {
+	r.Pc, r.Pstate = instruction, r.Pstate&^branchType
 	r.Regs[8] = uint64(nr)
 	for i, arg := range args {
 		r.Regs[i] = uint64(arg)
@@ -19,12 +23,6 @@ func callRegisters(r unix.PtraceRegs, nr uintptr, args []uintptr) unix.PtraceReg
 }
 
 func callResult(r unix.PtraceRegs) uintptr { return uintptr(r.Regs[0]) }
-
-// afterCall returns the registers of a thread that has just executed the instruction at the given address.
-func afterCall(r unix.PtraceRegs, instruction uint64) unix.PtraceRegs {
-	r.Pc = instruction + svcInstruction
-	return r
-}
 
 // callPlaces returns where the call instruction is if the thread was stopped in a system call. For a call that will be restarted,
 // the kernel has already moved the program counter back.
