@@ -695,6 +695,9 @@ spec:
                   callsItself:
                     type: boolean
                     description: "If the program calls its own port or other servers in its container, its own version answers. Each connection that the program opens takes some 20 \xB5s longer. Set false for proxies that open thousands of connections a second and make no such calls. Applies to new pods."
+                  restartInPlace:
+                    type: boolean
+                    description: Between releases, the launcher restarts a crashed app once in ten minutes, and connections wait for it. Kubernetes does not see that crash, and runs neither startup probe nor postStart hook again. It does not apply to a container with restartPolicyRules. Applies to new pods.
                 x-kubernetes-validations:
                 - rule: has(self.activation) == (has(self.mode) && self.mode == 'Activation')
                   message: activation must be set with mode Activation, and only then

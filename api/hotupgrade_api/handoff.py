@@ -186,6 +186,10 @@ class Handoff(Wire, frozen=True, kw_only=True):
     """If the program calls its own port or other servers in its container, its own version answers.
     Each connection that the program opens takes some 20 µs longer. Set false for proxies that open
     thousands of connections a second and make no such calls. Applies to new pods."""
+    restart_in_place: bool = False
+    """Between releases, the launcher restarts a crashed app once in ten minutes, and connections
+    wait for it. Kubernetes does not see that crash, and runs neither startup probe nor postStart
+    hook again. It does not apply to a container with restartPolicyRules. Applies to new pods."""
 
     @property
     def checks_overlap(self) -> bool:

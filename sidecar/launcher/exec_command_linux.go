@@ -18,7 +18,9 @@ const (
 	// A postStart hook starts at the same time as the launcher, and a probe times out after one second by default.
 	describeTimeout = 700 * time.Millisecond
 	describePause   = 20 * time.Millisecond
-	exitCannotRun   = 127 // as in a shell
+	// verifyTimeout is for a launcher that answers, and still verifies the version that it starts. A hook must get that one.
+	verifyTimeout = time.Minute
+	exitCannotRun = 127 // as in a shell
 )
 
 var errIdle = errors.New("cannot run a command: this container is idle, and the app runs in the other one of the pod")
@@ -61,6 +63,7 @@ func mainExec(args []string) int {
 }
 
 func describeServing(socket string) (*protocol.Serving, error) {
+	latest := time.Now().Add(verifyTimeout)
 	for deadline := time.Now().Add(describeTimeout); ; time.Sleep(describePause) {
 		part := protocol.PartAlone
 		if hasTwin() {
@@ -77,6 +80,9 @@ func describeServing(socket string) (*protocol.Serving, error) {
 		}
 		// During a move, the serving process may be in the other container for longer than a probe can wait.
 		moving := part == protocol.PartGiving || part == protocol.PartTaking
+		if refused, is := errors.AsType[*protocol.LauncherError](err); is && refused.Code == protocol.CodeBusy && time.Now().Before(latest) {
+			deadline = time.Now().Add(describeTimeout)
+		}
 		if err == nil || moving || socket == "" || time.Until(deadline) < describePause {
 			return serving, err
 		}

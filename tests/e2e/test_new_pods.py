@@ -86,8 +86,9 @@ def last_message_of_boot(namespace: Namespace, pod: Pod) -> str:
 def test_crashed_app_restarts_with_the_new_version(
     namespace: Namespace, artifacts: Artifacts
 ) -> None:
-    """After the first crash the launcher restarts the app, after the second the kubelet does."""
-    workload = Workload(namespace, "web", GO, Options(replicas=1))
+    """With restartInPlace, the launcher restarts the app after its first crash only."""
+    options = Options(replicas=1, handoff={"restartInPlace": True})
+    workload = Workload(namespace, "web", GO, options)
     workload.upgrade(artifacts.spec("v2", "v2"))
     (pod,) = workload.pods()
     for by_launcher, by_kubelet in ((1, 0), (0, 1)):

@@ -21,10 +21,8 @@ RESOURCES: dict[str, Object] = {
     "Burstable": {"requests": {"cpu": "10m"}, "limits": LIMITS},
     "Guaranteed": {"requests": LIMITS, "limits": LIMITS},
 }
-# The launcher restarts a crashed app once. The third start is that of a new container.
 SLOW_AFTER_CRASH = (
-    "[ -e /tmp/second ] && busybox sleep 4; [ -e /tmp/first ] && : > /tmp/second; : > /tmp/first; "
-    f"exec {GO.program} :{PORT}"
+    f"[ -e /tmp/first ] && busybox sleep 4; : > /tmp/first; exec {GO.program} :{PORT}"
 )
 PRE_STOP = "echo $HOTUPGRADE_ROLE >> /tmp/stopped; busybox sleep 20"
 
@@ -74,10 +72,9 @@ def test_crashed_pod_is_not_ready_before_it_answers_and_its_hook_runs_once(
         now = namespace.pod(pod.name)
         return now if now.ready and now.restarts > pod.restarts else None
 
-    for _ in range(2):
-        namespace.until("the app answers", answers)
-        with contextlib.suppress(OSError):  # it crashes before it responds
-            response(pod, "/crash")
+    namespace.until("the app answers", answers)
+    with contextlib.suppress(OSError):  # it crashes before it responds
+        response(pod, "/crash")
     namespace.until("the pod is ready again", ready_again)
     assert answers()
 

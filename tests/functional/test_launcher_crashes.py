@@ -95,6 +95,25 @@ def test_launcher_exits_at_the_second_crash_with_on_exit_restart_once(tmp_path: 
         assert launcher.process.wait(15) == 128 + signal.SIGKILL
 
 
+@pytest.mark.parametrize("moment", ["at first", "after an upgrade", "in an upgrade"])
+def test_first_crash_in_a_pod_ends_the_launcher_unless_an_upgrade_is_under_way(moment, tmp_path):
+    port = free_port()
+    options = ["--on-exit", "restart-in-upgrade", "--rollback-window", "0s"]
+    with LauncherProcess(tmp_path, odd_server("plain", port), options) as launcher:
+        until("it listens", lambda: listens("127.0.0.1", port))
+        if moment == "after an upgrade":
+            launcher.must("upgrade", "--env", "VERSION=v2")
+            until("the drain", lambda: launcher.states() == ["exited", "serving"])
+        elif moment == "in an upgrade":
+            launcher.must("upgrade", "--env", "VERSION=v2", "--hold")
+        launcher.kill_descendant(launcher.pids()[0])
+        if moment == "in an upgrade":
+            until("the restart", lambda: launcher.states() == ["exited", "listening", "serving"])
+            assert versions(f"http://127.0.0.1:{port}/") == {"v1"}
+        else:
+            assert launcher.process.wait(15) == 128 + signal.SIGKILL
+
+
 @pytest.mark.parametrize("alone", [True, False])
 def test_exit_status_0_ends_the_container_unless_a_new_version_is_held(
     alone: bool, tmp_path: Path

@@ -1,6 +1,7 @@
 """The launcher as PID 1 of a container, in place of the app."""
 
 import os
+import shlex
 import signal
 import socket
 import struct
@@ -25,6 +26,8 @@ from tests.functional.launcher_process import (
 )
 
 CONTAINER = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
+IN_POD = {"HOTUPGRADE_IMAGE": "web:1"}
+AS_IN_POD = ["--on-exit", "restart-in-upgrade"]
 
 
 def process_one(container: LauncherProcess) -> int:
@@ -39,16 +42,48 @@ def test_program_that_requires_pid_1_runs_as_pid_1_in_mode_plain(
     refusal: str, mode: list[str], tmp_path: Path
 ) -> None:
     port = free_port()
-    command, options = odd_server("requires_process_1", port), ["--on-exit", "restart-once", *mode]
-    env = {"HOTUPGRADE_IMAGE": "web:1", "REFUSAL": refusal}  # in a pod
-    with LauncherProcess(tmp_path, command, options, env, CONTAINER) as container:
+    init = tmp_path / "init"
+    init.write_text(f"#!/bin/sh\nexec {shlex.join(odd_server('requires_process_1', port))}\n")
+    init.chmod(0o755)
+    env = IN_POD | {"REFUSAL": refusal}
+    with LauncherProcess(tmp_path, [str(init)], [*AS_IN_POD, *mode], env, CONTAINER) as container:
         until("it listens", lambda: listens("127.0.0.1", port))
         status = container.status()
         assert (status["hotCapable"], container.pids()) == (False, [1])
         assert "it runs as process 1 of its container" in status["reason"]
         assert "process 1" in container.call("upgrade").stderr
         assert versions(f"http://127.0.0.1:{port}/") == {"v1"}
+        probe = [launcher_binary(), "gate", "readiness", f"--socket={container.socket}"]
+        probe += ["--remote=20", "--", "sh", "-c", "echo $REFUSAL; exit $0"]
+        passed, failed = (
+            subprocess.run([*probe, code], capture_output=True, text=True, check=False)
+            for code in "03"
+        )
+        assert (passed.returncode, failed.returncode) == (0, 1)
+        assert f"exit status 3: {refusal}" in failed.stderr
         os.kill(process_one(container), signal.SIGKILL)  # Python as PID 1 ignores SIGTERM too
+
+
+def starts_in_pod(tmp_path, script, containers):
+    """For each start of the container, whether each start of the script was as process 1. The pod
+    has a network of its own, in which only the script sends."""
+    run = [*CONTAINER, "--net", launcher_binary(), "run", "--socket", tmp_path / "socket"]
+    run += [*AS_IN_POD, "--", "bash", "-c", f"echo $$; {script}"]
+    options = {"env": os.environ | IN_POD, "capture_output": True, "text": True, "timeout": 60}
+    done = [subprocess.run(run, check=False, **options) for _ in range(containers)]
+    assert {each.returncode for each in done} == {3}
+    return [[pid == "1" for pid in each.stdout.split()] for each in done]
+
+
+def test_kubelet_sees_a_first_failed_start_and_a_program_that_needs_pid_1_still_gets_it(tmp_path):
+    """On a busy machine only the last resort may apply."""
+    first, *later = starts_in_pod(tmp_path, "exit 3", 8)
+    assert (first, later[-1]) == ([False], [False, True])
+
+
+@pytest.mark.parametrize("needs", [": </dev/tcp/127.0.0.1/5432", "sleep 2.1"])
+def test_app_that_waits_for_a_dependency_does_not_take_the_launchers_place(tmp_path, needs):
+    assert starts_in_pod(tmp_path, f"{needs}; exit 3", 3) == [[False]] * 3
 
 
 def test_app_that_also_fails_as_pid_1_is_started_there_only_once(tmp_path: Path) -> None:
@@ -108,7 +143,6 @@ NODE = """
 const version = process.env.VERSION || 'v1'
 require('http').createServer((_, answer) => answer.end(version)).listen(process.argv[1])
 """
-IN_POD = {"HOTUPGRADE_IMAGE": "web:1"}
 
 
 @pytest.mark.parametrize("runtime", ["python", "node"])

@@ -12,8 +12,7 @@ from hotupgrade_operator.admission.injection import Injection
 
 WORKLOAD = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
 Pod = dict[str, Any]
-# An app that crashes again is left to the kubelet.
-RUN = ("/hotupgrade/store/bin/hotupgrade-launcher", "run", "--on-exit", "restart-once")
+RUN = ("/hotupgrade/store/bin/hotupgrade-launcher", "run", "--on-exit", "restart-in-upgrade")
 
 
 def what(**spec: Any) -> Injection:

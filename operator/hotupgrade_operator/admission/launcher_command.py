@@ -29,7 +29,7 @@ def with_launcher(app: Object, command: list[str], spec: HotUpgradeSpec) -> Obje
     values = (layout.SOCKET_PATH, layout.STORE_PATH, app["image"], "any")
     env = [{"name": name, "value": value} for name, value in zip(APP_ENV, values, strict=True)]
     words = [*command, *(app.get("args") or [])]
-    options = ["--on-exit", _on_exit(app), *_options(spec, words)]
+    options = ["--on-exit", _on_exit(app, spec), *_options(spec, words)]
     mounts = [
         {"name": layout.STORE_VOLUME, "mountPath": layout.STORE_PATH, "readOnly": True},
         {"name": layout.SOCKET_VOLUME, "mountPath": layout.SOCKET_DIR},
@@ -69,11 +69,13 @@ def with_exec_commands(container: Object, change: Callable[[str, list[str]], lis
     return after
 
 
-def _on_exit(app: Object) -> str:
-    """The launcher restarts a crashed app once. After that the kubelet does: its back-off
-    (CrashLoopBackOff) stops the rollout of an image that crashes at its start. If the kubelet
-    decides by the exit code (restartPolicyRules, KEP-5307), it must see the first one."""
-    return "exit" if app.get("restartPolicyRules") else "restart-once"
+def _on_exit(app: Object, spec: HotUpgradeSpec) -> str:
+    """Between releases the container ends with the app: only then does Kubernetes show the exit,
+    and take the pod out of its Services. If the kubelet decides by the exit code
+    (restartPolicyRules, KEP-5307), it must also see one during an upgrade."""
+    if app.get("restartPolicyRules"):
+        return "exit"
+    return "restart-once" if spec.handoff.restart_in_place else "restart-in-upgrade"
 
 
 def _options(spec: HotUpgradeSpec, words: Collection[str]) -> list[str]:

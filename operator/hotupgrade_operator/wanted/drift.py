@@ -38,6 +38,7 @@ def launcher_settings(handoff: Handoff) -> Handoff:
         exclude_ports=sorted(handoff.exclude_ports),
         exclude_unix_sockets=handoff.exclude_unix_sockets,
         calls_itself=handoff.calls_itself,
+        restart_in_place=handoff.restart_in_place,
         activation=handoff.activation,
         signal=handoff.signal,
     )
@@ -136,6 +137,7 @@ def _beside_handover(handoff: Handoff) -> dict[str, object]:
         "stopSignal": handoff.stop_signal,
         "reopenSignal": handoff.reopen_signal,
         "callsItself": handoff.calls_itself,
+        "restartInPlace": handoff.restart_in_place,
         "activation.watchdogSeconds": (
             handoff.activation.watchdog_seconds if handoff.activation else 0
         ),

@@ -36,8 +36,9 @@ var ErrTaken = errors.New("another launcher does; --socket PATH chooses another 
 
 // A Server answers the clients of the command socket.
 type Server struct {
-	Peers    Peers
-	ReadOnly error // if set, the reason why no client may change anything
+	Peers Peers
+	// AncestorOfApp is the process whose descendants may only ask.
+	AncestorOfApp int
 	// Handle answers a valid and permitted command.
 	Handle func(c protocol.Command, client *os.File) protocol.LauncherAnswer
 }
@@ -181,16 +182,13 @@ func (s Server) answer(client *os.File, line []byte, attached []int, readOnly er
 // authorize returns the reason why a client may only ask, or nil if it may send all commands. The app and its children may
 // only ask, although they often have the launcher's UID.
 func (s Server) authorize(client *os.File) (readOnly, err error) {
-	if s.ReadOnly != nil {
-		return s.ReadOnly, nil
-	}
 	peer, err := netfd.PeerCredentials(client)
 	switch {
 	case err != nil:
 		return nil, err
 	case !s.Peers.allow(peer.Uid):
 		return fmt.Errorf("UID %d may not; --peer-uid (%s) lists who may", peer.Uid, PeersVariable), nil
-	case peer.Pid != 0 && procfs.Descends(int(peer.Pid), procfs.Self): // 0 is a process of another PID namespace, such as the agent
+	case peer.Pid != 0 && procfs.Descends(int(peer.Pid), s.AncestorOfApp): // 0 is a process of another PID namespace, such as the agent
 		return errors.New("a process that the launcher runs may not command it"), nil
 	}
 	return nil, nil

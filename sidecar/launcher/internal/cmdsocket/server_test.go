@@ -19,7 +19,7 @@ import (
 func serve(path string) error {
 	listener, err := Listen(path)
 	if err == nil {
-		go Server{Handle: func(protocol.Command, *os.File) protocol.LauncherAnswer {
+		go Server{AncestorOfApp: os.Getpid(), Handle: func(protocol.Command, *os.File) protocol.LauncherAnswer {
 			return protocol.LauncherAnswer{Status: &protocol.LauncherStatus{}}
 		}}.Serve(listener)
 	}

@@ -22,7 +22,7 @@ var errNoCommand = errors.New("cannot run: no command; run [OPTIONS] -- COMMAND 
 
 // addSharedFlags defines the options that mean the same on all systems.
 func addSharedFlags(flags *flag.FlagSet, onExit *OnExit, h *protocol.Handoff) {
-	flags.Var(onExit, "on-exit", "`WHAT`: when the app ends, restart it with back-off, exit with its status, or restart-once: exit where it would have to wait, or ended with status 0")
+	flags.Var(onExit, "on-exit", "`WHAT`: when the app ends, restart it with back-off, exit with its status, restart-once: exit where it would have to wait, or ended with status 0, or restart-in-upgrade: restart-once during an upgrade, and otherwise exit")
 	addDurationFlag(flags, &h.Ready, "ready-timeout", "within which a new version must be ready, or is taken back")
 	addDurationFlag(flags, &h.Window, "rollback-window", "how long the old process stays warm after the flip")
 	addDurationFlag(flags, &h.Drain, "drain", "from the stop signal until the process is killed")
@@ -43,16 +43,30 @@ const (
 	// RestartOnce exits instead of backing off, so that the kubelet reports CrashLoopBackOff. It also exits after status 0,
 	// because a preStop hook may have stopped the app and wait for that.
 	RestartOnce OnExit = "restart-once"
+	// RestartInUpgrade is RestartOnce while an upgrade is under way, and otherwise RestartNever. Between releases, only the
+	// kubelet can give the app a new container, and show the exit.
+	RestartInUpgrade OnExit = "restart-in-upgrade"
 	// RestartNever exits with the app's status.
 	RestartNever OnExit = "exit"
 )
+
+// When returns what applies to one exit. It is never RestartInUpgrade.
+func (o OnExit) When(inUpgrade bool) OnExit {
+	switch {
+	case o != RestartInUpgrade:
+		return o
+	case inUpgrade:
+		return RestartOnce
+	}
+	return RestartNever
+}
 
 func (o *OnExit) String() string { return string(*o) }
 
 // Set implements flag.Value.
 func (o *OnExit) Set(text string) error {
-	if !slices.Contains([]OnExit{RestartAlways, RestartOnce, RestartNever}, OnExit(text)) {
-		return fmt.Errorf("%s, %s or %s is right", RestartAlways, RestartOnce, RestartNever)
+	if !slices.Contains([]OnExit{RestartAlways, RestartOnce, RestartInUpgrade, RestartNever}, OnExit(text)) {
+		return fmt.Errorf("%s, %s, %s or %s is right", RestartAlways, RestartOnce, RestartInUpgrade, RestartNever)
 	}
 	*o = OnExit(text)
 	return nil

@@ -12,6 +12,7 @@ import (
 	"hotupgrade.io/launcher/internal/execprobe"
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sdnotify"
@@ -19,7 +20,7 @@ import (
 )
 
 func (l *Launcher) server() cmdsocket.Server {
-	return cmdsocket.Server{Peers: l.config.Peers, Handle: l.handle}
+	return cmdsocket.Server{Peers: l.config.Peers, AncestorOfApp: procfs.Self, Handle: l.handle}
 }
 
 // handle carries out a command. Its answer is an error or the status, except for "describe".
@@ -130,7 +131,7 @@ func versionOf(g *process.Generation) protocol.Serving {
 
 // probe runs a command for the new process generation of an upgrade, or without an upgrade for the one that serves.
 func (l *Launcher) probe(c protocol.Command) protocol.LauncherAnswer {
-	if !l.mode.Steers() {
+	if c.Upgrade != "" && !l.mode.Steers() {
 		return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeUnsupported, "cannot probe: in this mode both processes accept from the same sockets")}
 	}
 	l.mu.Lock()

@@ -135,15 +135,17 @@ func (l *Launcher) reactToExitLocked(g *process.Generation) {
 
 // handleCrashLocked applies the option --on-exit to the serving process generation.
 func (l *Launcher) handleCrashLocked(g *process.Generation) {
+	// A process that still drains may delay the container's end for its whole drain time. A twin has the app only in an upgrade.
+	onExit := l.config.OnExit.When(len(l.upgrades.active()) > 0 || l.generations.AnyAliveLocked() || l.config.Role == protocol.RoleTwin)
 	switch u := l.upgrades.from(g).heaviest(); {
 	case g.Number == 1 && g.StartError != nil && !shortage.Is(g.StartError): // the command does not exist, for example
 		logging.Event("cannot run the app", "error", g.StartError.Error())
 		l.generations.Stopping = true
-	case l.sockets.IsEmptyLocked() && processone.MayBeRequired(l.config, g):
+	case l.firstStart.RecordExit(g, !l.sockets.IsEmptyLocked()):
 		l.clock.After(0, func() { l.execAsProcessOne(g) })
-	case l.config.OnExit == config.RestartOnce && g.Succeeded() && !l.generations.AnyAliveLocked():
+	case onExit == config.RestartOnce && g.Succeeded() && !l.generations.AnyAliveLocked():
 		l.generations.Stopping = true
-	case l.config.OnExit != config.RestartNever:
+	case onExit != config.RestartNever:
 		l.restartAfterCrashLocked(g)
 	case u == nil: // a new version without weight is not proven, and does not get clients by a crash
 		l.stopOthersLocked()
@@ -208,7 +210,7 @@ func (l *Launcher) restart(old *process.Generation) {
 	l.closeUnusedStoresLocked()
 }
 
-// execAsProcessOne replaces the launcher with the app. If that fails, it restarts the app as usual.
+// execAsProcessOne replaces the launcher with the app. If that fails, the launcher exits with the app's status.
 func (l *Launcher) execAsProcessOne(g *process.Generation) {
 	executable, err := l.mode.Resolve(g.Spec)
 	//lint:ignore SA5001 Close is safe after an error, which is handled below.
@@ -223,7 +225,7 @@ func (l *Launcher) execAsProcessOne(g *process.Generation) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.generations.Stopping {
-		l.restartAfterCrashLocked(g)
+		l.stopOthersLocked()
 		l.exitIfDoneLocked()
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/pairing"
 	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/processone"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -56,6 +57,7 @@ type Launcher struct {
 	gap         *gap     // nil unless clients wait on the parking slots
 	commands    *os.File // the command socket; nil if there is none; does not change after the setup
 	superseded  string   // why the committed revision does not run
+	firstStart  *processone.FirstStart
 	restarts    int
 	signalled   bool          // the launcher has got a stop signal
 	sequence    int64         // counts the changes of the status

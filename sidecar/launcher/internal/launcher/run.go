@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"os"
+	"os/signal"
 	"syscall"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"hotupgrade.io/launcher/internal/clock"
 	"hotupgrade.io/launcher/internal/cmdsocket"
 	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/environ"
 	"hotupgrade.io/launcher/internal/footprint"
 	gapfile "hotupgrade.io/launcher/internal/gap"
 	"hotupgrade.io/launcher/internal/logging"
@@ -156,6 +158,7 @@ func (l *Launcher) startFirst() error {
 		})()
 		return nil
 	}
+	l.locked(func() { l.firstStart = processone.WatchFirstStart(l.config) })()
 	err := l.StartServing(spec)
 	if err != nil && spec.Program != nil && !l.isStopping() {
 		supersede(err.Error())
@@ -173,8 +176,8 @@ func (l *Launcher) isStopping() bool {
 	return l.generations.Stopping
 }
 
-// StatusMain runs processone.StatusCommand. It answers status requests for an app that runs as process 1, until the container
-// ends or the app stops it.
+// StatusMain runs processone.StatusCommand. For an app that runs as process 1, it answers status requests and runs probes,
+// until the container ends or the app stops it.
 func StatusMain(args []string) int {
 	c, err := config.Parse(args, os.Getenv)
 	if err != nil {
@@ -186,13 +189,24 @@ func StatusMain(args []string) int {
 	l.mode = mode.Plain(l.modeEnv(), why)
 	spec, _ := l.container.Committed()
 	g := process.New(1, spec, program.Executable{}, 100)
+	if spec.Program != nil || len(spec.Configured) > 0 { // this process has the variables of that version
+		g.Executable.Env = environ.ForApp(os.Environ(), nil)
+	}
 	g.PID, g.State = 1, protocol.ProcessServing
 	l.locked(func() {
 		l.generations.AddLocked(g)
 		l.generations.Serving = g
 	})()
-	server := l.server()
-	server.ReadOnly = errors.New(why)
-	server.Serve(commands)
+	children := make(chan os.Signal, 1)
+	signal.Notify(children, syscall.SIGCHLD)
+	go cmdsocket.Server{Peers: c.Peers, AncestorOfApp: g.PID, Handle: func(command protocol.Command, client *os.File) protocol.LauncherAnswer {
+		if !command.OnlyAsks() && command.Command != "describe" && command.Command != "probe" {
+			return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeRefused, "cannot %s: %s", command.Command, why)}
+		}
+		return l.handle(command, client)
+	}}.Serve(commands)
+	for range children {
+		l.reap()
+	}
 	return 0
 }

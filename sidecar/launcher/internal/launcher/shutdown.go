@@ -128,7 +128,7 @@ func (l *Launcher) exitIfDoneLocked() {
 	if table.AnyAliveLocked() {
 		return
 	}
-	table.Stopping = table.Stopping || l.config.OnExit == config.RestartOnce && table.AwaitsRestartLocked()
+	table.Stopping = table.Stopping || l.config.OnExit.When(true) == config.RestartOnce && table.AwaitsRestartLocked()
 	if table.Stopping && table.Serving != nil {
 		l.exit(reaper.ExitCode(table.Serving.Status))
 	}

@@ -185,6 +185,12 @@ def test_command_of_the_spec_stands_in_where_the_pod_sets_none() -> None:
     assert app["command"][-1] == "/srv"
 
 
+def test_restart_in_place_must_be_asked_for() -> None:
+    specs = (what(), what(handoff=Handoff(restart_in_place=True)))
+    commands = (inject(pod(), each)["spec"]["containers"][0]["command"] for each in specs)
+    assert [each[3] for each in commands] == ["restart-in-upgrade", "restart-once"]
+
+
 def test_kubelet_that_goes_by_the_exit_code_sees_each() -> None:
     rules = [{"action": "RestartAllContainers", "exitCodes": {"operator": "In", "values": [42]}}]
     before = pod(restartPolicy="Always", restartPolicyRules=rules)

@@ -127,6 +127,7 @@ def test_every_field_of_the_hand_over_is_told_at_the_start_or_with_each_upgrade(
         exclude_ports=[9090],
         exclude_unix_sockets=True,
         calls_itself=False,
+        restart_in_place=True,
         activation=ACTIVATION,
         signal=NGINX,
     )

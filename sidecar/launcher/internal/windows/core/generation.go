@@ -156,7 +156,7 @@ func (l *Launcher) restartLocked(code uint32, ran time.Duration) {
 	if l.stopping {
 		return
 	}
-	delay, policy := l.backoff.Next(ran), l.options.OnExit
+	delay, policy := l.backoff.Next(ran), l.options.OnExit.When(false)
 	if ends := policy == config.RestartNever || policy == config.RestartOnce && (delay > 0 || code == 0); ends && l.openUpgradeLocked() == nil {
 		select {
 		case l.ended <- code:
