@@ -115,6 +115,10 @@ class BoundedServer:
             if self._listeners and error.errno in NO_SUCH_FAMILY:
                 return
             raise
+        self.serve(listener)
+
+    def serve(self, listener: socket.socket) -> None:
+        """In place of `start`, for a socket that listens already."""
         listener.setblocking(False)
         self._listeners.append(listener)
         asyncio.get_running_loop().add_reader(listener, self._accept, listener)

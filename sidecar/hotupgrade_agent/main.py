@@ -4,20 +4,36 @@ import os
 import sys
 import time
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from hotupgrade_agent.install import boot_as_hook
 from hotupgrade_api import pod_layout as layout
+
+if TYPE_CHECKING:
+    from socket import socket
 
 MOST_WAIT_SECONDS = 5.0  # init containers may take long, and the app's may never start
 POLL_SECONDS = 0.2
 
 
-def _let_the_app_start(socket: Path) -> None:
+def _let_the_app_start(path: Path) -> None:
     """The agent's start would take CPU time from that of the app's container."""
-    deadline, has_started = time.monotonic() + MOST_WAIT_SECONDS, socket.exists()
+    deadline, has_started = time.monotonic() + MOST_WAIT_SECONDS, path.exists()
     while not has_started and time.monotonic() < deadline:
-        has_started = socket.exists()
+        has_started = path.exists()
         time.sleep(POLL_SECONDS)
+
+
+def _early_listener(port: str) -> "socket | None":
+    """Lets the kubelet's calls wait while the agent starts. Each refused one would be an Event."""
+    import socket  # noqa: PLC0415  (the hook does not need it)
+
+    both = socket.has_dualstack_ipv6()
+    family = socket.AF_INET6 if both else socket.AF_INET
+    try:
+        return socket.create_server(("", int(port)), family=family, dualstack_ipv6=both)
+    except (OSError, ValueError, OverflowError):  # the server tries again, and reports it
+        return None
 
 
 def main() -> None:
@@ -25,13 +41,15 @@ def main() -> None:
     verb = sys.argv[1:] if env.get(layout.ENV_BOOT_IS_HOOK) else []
     if verb == ["boot"]:
         sys.exit(boot_as_hook(env))
+    is_called = env.get(layout.ENV_KUBELET_CALLS) and not env.get(layout.ENV_BIND_ADDRESS)
+    listener = _early_listener(env.get(layout.ENV_METRICS_PORT, "")) if is_called else None
     # The agent must see watched objects as the app gets them.
     if verb == ["serve"] and not env.get(layout.ENV_WATCHED):
         _let_the_app_start(Path(env.get(layout.ENV_SOCKET) or layout.SOCKET_PATH))
     # Imported here: it takes ten times as long as the hook, for which a new pod waits.
     from hotupgrade_agent.verbs import run  # noqa: PLC0415
 
-    run()
+    run(listener)
 
 
 if __name__ == "__main__":

@@ -4,6 +4,7 @@ import argparse
 import asyncio
 import logging
 import signal
+import socket
 import sys
 import time
 
@@ -38,8 +39,8 @@ def _note_watched_objects(store: Store, settings: Settings) -> None:
         store.settings.write_versions(versions_now(settings.watched_of_others), OF_OTHERS)
 
 
-async def serve(settings: Settings) -> None:
-    """Until SIGTERM or SIGINT."""
+async def serve(settings: Settings, listener: socket.socket | None) -> None:
+    """Until SIGTERM or SIGINT. listener: the metrics port, if it is open already."""
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
     await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
     _note_watched_objects(store, settings)
@@ -76,7 +77,7 @@ async def serve(settings: Settings) -> None:
     driver = Driver(upgrade, launcher, store, health, outbound, watched)
     if both:
         driver.use_twin(both)
-    await Server(settings, store, reported, upgrade, pem).start()
+    await Server(settings, store, reported, upgrade, pem).start(listener)
 
     async def restore() -> None:
         """In parallel with the driver: an upgrade or a rollback does not wait for a slow source."""
@@ -97,7 +98,7 @@ async def serve(settings: Settings) -> None:
         task.cancel()
 
 
-def run() -> None:
+def run(listener: socket.socket | None) -> None:
     parser = argparse.ArgumentParser(prog="hotupgrade-agent", description=__doc__)
     program_version.add_to(parser)
     parser.add_argument("verb", choices=["serve", "boot"])
@@ -105,6 +106,6 @@ def run() -> None:
     try:
         start_logging()
         settings = Settings.from_environment()
-        asyncio.run({"serve": serve, "boot": boot}[verb](settings))
+        asyncio.run(serve(settings, listener) if verb == "serve" else boot(settings))
     except (SettingsError, BootFailed) as error:
         sys.exit(plain(f"hotupgrade-agent: {error}"))

@@ -19,13 +19,18 @@ import (
 )
 
 const (
+	startup      = "startup"
 	readiness    = "readiness"
 	liveness     = "liveness"
 	probeProgram = "hotupgrade-probe" // beside the launcher, which has no TLS and no gRPC
 
 	maxProbeSeconds = 60              // without --timeout, the kubelet ends the gate
 	answerTimeout   = 3 * time.Second // of the launcher, after the probe's own timeout
+	// contactTimeout is longer than KUBELET_CALL_SECONDS in api/hotupgrade_api/pod_layout.py.
+	contactTimeout = 3 * time.Second
 )
+
+var errUnreachable = errors.New("the kubelet cannot reach the pod over the network")
 
 // gate is one probe of the kubelet.
 type gate struct {
@@ -33,8 +38,12 @@ type gate struct {
 	timeout       uint
 	remote        uint
 	once          string
+	unreachable   string
 	port, request string
 	words         []string
+
+	startup      *gate // the startup probe, which must pass first; nil if there is none, or the kubelet sends it
+	delay, limit uint  // of a startup probe: the seconds before its first try, and until it has failed
 }
 
 // mainGate answers a probe of the kubelet. During the gap of a stop-first upgrade, see inGap. At any other time,
@@ -50,10 +59,13 @@ func mainGate(args []string) int {
 	if _, err := os.Stat(g.once); err == nil {
 		return 0
 	}
-	if g.timeout == 0 && g.remote == 0 && len(g.words) > 0 {
+	if g.timeout == 0 && g.remote == 0 && g.startup == nil && len(g.words) > 0 {
 		return mainExec(g.execArgs())
 	}
-	err = g.ownProbe()
+	applies, err := g.afterStartup()
+	if applies {
+		err = g.ownProbe()
+	}
 	if err == nil {
 		if g.once != "" {
 			_ = os.WriteFile(g.once, nil, 0o444) // otherwise the probe runs again
@@ -77,7 +89,11 @@ func parseGate(args []string) (g gate, err error) {
 	flags.StringVar(&g.port, "port", "", "`PORT`: the number of that probe's port")
 	flags.UintVar(&g.remote, "remote", 0, "`SECONDS`: let the launcher that serves run the command, in its container and for so long")
 	flags.StringVar(&g.once, "once", "", "`FILE`: is written at the first success; while it exists, the pod's own probe is not run")
-	if len(args) > 0 && slices.Contains([]string{"startup", readiness, liveness}, args[0]) {
+	flags.StringVar(&g.unreachable, "unreachable", "", "`FILE`: exists while the kubelet cannot reach the pod; a request then fails")
+	addStartupFlag(flags, &g.startup)
+	flags.UintVar(&g.delay, "delay", 0, "`SECONDS`: in --startup, the time from the container's start to the first try")
+	flags.UintVar(&g.limit, "limit", 0, "`SECONDS`: in --startup, the time from the container's start until the probe has failed")
+	if len(args) > 0 && slices.Contains([]string{startup, readiness, liveness}, args[0]) {
 		g.kind, args = args[0], args[1:]
 	}
 	if err = cli.Parse(flags, args); err != nil {
@@ -106,7 +122,7 @@ func (g gate) inGap() (code int, decided bool) {
 		switch u := s.Upgrade; {
 		case p.State == protocol.ProcessExited || p.State == protocol.ProcessDraining:
 		case u != nil && !u.State.Final() && u.Generation == p.Number:
-			if g.kind != liveness || float64(time.Now().UnixMilli())/1000 < p.StartedAt+*found.StartSeconds {
+			if g.kind != liveness || g.request == "" && len(g.words) == 0 || float64(time.Now().UnixMilli())/1000 < p.StartedAt+*found.StartSeconds {
 				return 0, true
 			}
 			return g.probeNew(u.ID), true
@@ -151,10 +167,25 @@ func (g gate) ownProbe() error {
 		return g.askLaunchers()
 	case err != nil:
 		return err
+	case g.isUnreachable():
+		return errUnreachable
 	case g.request != "":
 		return g.run(filepath.Join(filepath.Dir(self), probeProgram), g.port, g.request)
 	}
 	return g.run(self, append([]string{"exec"}, g.execArgs()...)...)
+}
+
+// isUnreachable reports whether the kubelet's own request would get no answer. The gate's comes from inside of the pod, and
+// would. A kubelet that has just restarted may run the gate before it calls the agent again, so the gate waits for that call.
+func (g gate) isUnreachable() bool {
+	for deadline := time.Now().Add(contactTimeout); ; time.Sleep(readyPause) {
+		if _, err := os.Stat(g.unreachable); err != nil {
+			return false
+		}
+		if time.Now().After(deadline) {
+			return true
+		}
+	}
 }
 
 // askLaunchers tries both until one answers: the app may move between their containers meanwhile.

@@ -28,6 +28,7 @@ func mainHook(args []string) int {
 	cli.SocketFlag(flags, &socket, os.Getenv)
 	sleep := flags.Uint("sleep", 0, "`SECONDS`: sleep, unless the container is idle")
 	port := flags.Uint("ready", 0, "`PORT`: after a crash, wait until the app passes its readiness probe; 0 for a command after --")
+	create := flags.String("create", "", "`FILE`: create it")
 	park := flags.Bool("park", false, "run the command after -- as a preStop hook; new clients wait meanwhile if the twin keeps the sockets, and no other pod serves")
 	flags.StringVar(&probe.Path, "path", "", "`PATH`: of the probe's HTTP request; without it, the probe only connects")
 	flags.Func("header", "`HEADER`: of that request, as NAME: VALUE; may be repeated", func(header string) error {
@@ -37,11 +38,13 @@ func mainHook(args []string) int {
 	delay := flags.Uint("delay", 0, "`SECONDS`: before the first probe")
 	timeout := flags.Uint("timeout", 1, "`SECONDS`: for each probe")
 	limit := flags.Uint("limit", 30, "`SECONDS`: wait no longer")
+	var startupProbe *gate
+	addStartupFlag(flags, &startupProbe)
 	err := cli.Parse(flags, args)
-	own := gate{kind: readiness, socket: socket, timeout: *timeout, words: flags.Args()}
+	own := gate{kind: readiness, socket: socket, timeout: *timeout, words: flags.Args(), startup: startupProbe}
 	takesCommand := *park || *port == 0 && len(args) > 0 && args[0] == "--ready"
 	if err == nil && (len(args) == 0 || takesCommand != (flags.NArg() > 0) || *port > math.MaxUint16) {
-		err = errors.New("cannot run a hook: hook --sleep SECONDS, hook --ready PORT [OPTIONS] or hook --park -- COMMAND is right")
+		err = errors.New("cannot run a hook: hook --sleep SECONDS, hook --ready PORT [OPTIONS], hook --create FILE or hook --park -- COMMAND is right")
 	}
 	if err != nil {
 		return cli.UsageError(err)
@@ -49,9 +52,15 @@ func mainHook(args []string) int {
 	if *park {
 		return parkAndRun(own)
 	}
+	if *create != "" {
+		_ = os.WriteFile(*create, nil, 0o444)
+	}
 	start := time.Now()
 	if (*port != 0 || takesCommand) && isRestart(socket) {
 		passes := func(s *protocol.LauncherStatus, left time.Duration) bool {
+			if _, err := own.afterStartup(); err != nil {
+				return false
+			}
 			if takesCommand {
 				return own.ownProbe() == nil
 			}

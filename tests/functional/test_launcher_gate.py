@@ -108,3 +108,49 @@ def test_launcher_runs_a_remote_probe_in_its_own_container(store):
 
 def test_remote_probe_fails_without_a_launcher(store):
     assert gate(store, "readiness", "--remote=1", "--", "true")[0] == 1
+
+
+def test_request_fails_while_the_kubelet_cannot_reach_the_pod(store):
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        words = ["readiness", "--timeout=20", f"--unreachable={store}/unreachable"]
+        words += [f"--port={server.getsockname()[1]}", TCP]
+        assert gate(store, *words) == (0, "")
+        (store / "unreachable").touch()
+        code, output = gate(store, *words)
+    assert (code, "the kubelet cannot reach the pod" in output) == (1, True)
+
+
+def after_startup(store, launcher, *options):
+    """Readiness and liveness, whose own probes say "own", and pass unless the app hangs."""
+    check = ["sh", "-c", f"test -e {store}/has-started || ! echo recovers"]
+    startup = [f"--socket={launcher.socket}", "--timeout=20", *options, "--", *check]
+    words = ["--timeout=20", f"--startup={json.dumps(startup)}", "--", "sh", "-c"]
+    own = f"echo own; test ! -e {store}/hangs"
+    return [gate(store, kind, *words, own) for kind in ("readiness", "liveness")]
+
+
+def test_startup_probe_comes_first_and_only_until_it_has_passed_in_this_container(store):
+    command = [str(go_server("v1")), f"127.0.0.1:{free_port()}"]
+    starting = "recovers\nhotupgrade-launcher: the startup probe has not passed: exit status 1\n"
+    for _ in range(2):
+        with LauncherProcess(store, command) as launcher:
+            until("it serves", lambda: launcher.states() == ["serving"])
+            (store / "hangs").touch()
+            ready, alive = after_startup(store, launcher, "--limit=3600")
+            assert (ready, alive) == ((1, starting), (0, "recovers\n"))
+            assert after_startup(store, launcher, "--limit=0") == [(1, starting)] * 2
+            (store / "has-started").touch()
+            early = after_startup(store, launcher, "--delay=3600", "--limit=3600")
+            assert [code for code, _ in early] == [1, 0]
+            assert after_startup(store, launcher, "--limit=3600") == [(1, "own\n")] * 2
+            (store / "has-started").unlink()
+            (store / "hangs").unlink()
+            assert after_startup(store, launcher, "--limit=0") == [(0, "own\n")] * 2
+        launcher.socket.unlink()  # or the next one would count as started at once
+
+
+def test_process_that_an_upgrade_has_brought_counts_as_started(store):
+    with LauncherProcess(store, [str(go_server("v1")), f"127.0.0.1:{free_port()}"]) as launcher:
+        until("it serves", lambda: launcher.states() == ["serving"])
+        launcher.must("upgrade")
+        assert after_startup(store, launcher, "--delay=3600") == [(0, "own\n")] * 2

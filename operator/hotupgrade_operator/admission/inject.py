@@ -46,6 +46,7 @@ from hotupgrade_operator.admission.eligibility import (
 from hotupgrade_operator.admission.injection import Injection
 from hotupgrade_operator.admission.launcher_command import with_launcher
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
+from hotupgrade_operator.admission.startup_gate import with_startup_in_gates
 from hotupgrade_operator.admission.twin import TwinSupport
 from hotupgrade_operator.admission.unused_probes import with_unused_probes, without_unused_probes
 from hotupgrade_operator.admission.watched_objects import watches
@@ -199,6 +200,7 @@ def _completed(
     after = with_late_proxy_named(pod)
     after = twin.with_twin(after, support, stop_first, last) if has_twin else after
     after = probe_gate.with_gate(after) if stop_first else after
+    after = with_startup_in_gates(after)
     return with_unused_probes(service_mesh.with_moved_probes_known(after), pod)
 
 

@@ -3,10 +3,13 @@
 Nothing answers during the gap of an upgrade (hotupgrade_api.gap). Without the gate, the kubelet
 would restart the container, or take the pod out of its Services. The gate's command has all of the
 original probe, so removing it needs no record.
+
+The gate sends a network probe from inside of the pod. So that it still fails in a pod that has lost
+its network, the kubelet also calls the agent (its server/kubelet_calls.py).
 """
 
 import copy
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 
 import msgspec
 
@@ -14,7 +17,15 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.admission.launcher_command import END, gate_of
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
-from hotupgrade_operator.admission.twin_probes import ACTIONS, MAX_INT32, READINESS
+from hotupgrade_operator.admission.twin_probes import (
+    ACTIONS,
+    DELAY,
+    HOOK,
+    LIVENESS,
+    MAX_INT32,
+    READINESS,
+    command_of,
+)
 from hotupgrade_operator.kube.default_probes import PROTOCOLS, port_number
 from hotupgrade_operator.kube.pod_spec import GATE
 from hotupgrade_operator.kube.pod_template import PROBES
@@ -33,17 +44,32 @@ ADDED = {
     "timeoutSeconds": 60,
 }
 ONCE = f"--once={layout.SOCKET_DIR}/passed"  # the volume is emptied when the node restarts
+UNREACHABLE = f"--unreachable={layout.SOCKET_DIR}/{layout.UNREACHABLE_FILE}"
+STARTUP_OPTION = "--startup="  # startup_gate.py
+AFTER_KIND = len(GATE) + 1  # the place of the first option in a gate's command
+# The agent's liveness probe. It never restarts the container.
+KUBELET_CALL = {
+    DELAY: 1,
+    "periodSeconds": layout.KUBELET_CALL_SECONDS,
+    "failureThreshold": MAX_INT32,
+    "timeoutSeconds": 15,  # the first one waits until the agent has started
+}
+CALLS_END = {"exec": {"command": [*HOOK, f"--create={layout.SOCKET_DIR}/{layout.ENDING_FILE}"]}}
 CANNOT_GATE = (
     "a probe cannot be sent from inside of the pod, which stopping first needs: it must have no "
     "host, mode or protocol, and name a port of the container"
 )
-POD_IP = {"name": layout.ENV_POD_IP, "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}}
+POD_IP: Object = {
+    "name": layout.ENV_POD_IP,
+    "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}},
+}
 INSTALL = {"name": layout.ENV_INSTALL_PROBE, "value": "true"}
+IS_CALLED = {"name": layout.ENV_KUBELET_CALLS, "value": "true"}
 
 
 def can_gate(app: Object) -> bool:
     """Whether the gate can run each probe of this container as the kubelet would."""
-    return all(_words(name, app[name], app) for name in PROBES if app.get(name))
+    return all(gate_words(name, app[name], app) for _, name in _probes([app]))
 
 
 def with_gate(pod: Object) -> Object:
@@ -54,17 +80,10 @@ def with_gate(pod: Object) -> Object:
     if not (can_gate(app) and can_gate(agent)):
         return pod
     for container, name in _probes((app, agent)):
-        probe = container[name]
-        if not _command(probe):
-            _add(container, POD_IP)
-            _add(named.get(layout.BOOT_CONTAINER, agent), INSTALL)
-        container[name] = {key: value for key, value in probe.items() if key not in ACTIONS} | {
-            "exec": {"command": _words(name, probe, container)},
-            "timeoutSeconds": min(_timeout(probe) + EXTRA_SECONDS, MAX_INT32),
-        }
+        put_gate(named, container, name)
     if agent.get(READINESS) and READINESS not in record.probes:  # it is the app's startup probe
         agent[READINESS] |= {key: ADDED[key] for key in ("periodSeconds", "failureThreshold")}
-        _command(agent[READINESS]).insert(len(GATE) + 2, ONCE)
+        command_of(agent[READINESS]).insert(AFTER_KIND + 1, ONCE)
     if not (own := app.get(READINESS) or agent.get(READINESS)):
         (agent if record.twin else app)[READINESS] = copy.deepcopy(ADDED)
     elif record.has_peers and _seconds_to_fail(own) > SLOW_SECONDS:
@@ -73,19 +92,49 @@ def with_gate(pod: Object) -> Object:
     return with_record({**pod, "spec": spec}, record, annotations_of(pod))
 
 
+def put_gate(named: Mapping[str, Object], container: Object, name: str) -> None:
+    """Changes one probe of a container. named: all containers of its pod."""
+    probe = container[name]
+    if not command_of(probe):
+        add_probe_program(named, container)
+    container[name] = {key: value for key, value in probe.items() if key not in ACTIONS} | {
+        "exec": {"command": gate_words(name, probe, container)},
+        "timeoutSeconds": min(_timeout(probe) + EXTRA_SECONDS, MAX_INT32),
+    }
+
+
+def add_probe_program(named: Mapping[str, Object], container: Object) -> None:
+    """Adds what the gate needs to send a network probe in this container."""
+    agent = named[layout.AGENT_CONTAINER]
+    _add(container, POD_IP)
+    _add(named.get(layout.BOOT_CONTAINER, agent), INSTALL)
+    if not agent.get(LIVENESS):
+        port = port_number(layout.METRICS_PORT_NAME, agent)
+        agent[LIVENESS] = {"httpGet": {"path": layout.KUBELET_CALL_PATH, "port": port}}
+        agent[LIVENESS] |= KUBELET_CALL
+        agent["lifecycle"] = {**(agent.get("lifecycle") or {}), "preStop": CALLS_END}
+        _add(agent, IS_CALLED)
+
+
 def without_gate(pod: Object) -> Object:
     """Undoes `with_gate`; the same pod if it has no gate. A copy of a pod may lack the record."""
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
     containers = (*spec["containers"], *spec["initContainers"])
     for container, name in _probes(containers):
-        if _command(container[name]) == gate_of(name):
+        if _is_added(name, command_of(container[name])):
             del container[name]
         else:
             container[name] = _original(container[name])
+    for agent in filter(_is_called, containers):
+        agent.pop(LIVENESS, None)
+        hooks = agent.pop("lifecycle", None) or {}
+        if others := {name: hook for name, hook in hooks.items() if hook != CALLS_END}:
+            agent["lifecycle"] = others
     if spec == pod["spec"]:
         return pod
     for container in containers:
-        ours = [INSTALL["name"], *[POD_IP["name"]] * (container["name"] != layout.AGENT_CONTAINER)]
+        ours = [INSTALL["name"], IS_CALLED["name"]]
+        ours += [POD_IP["name"]] * (container["name"] != layout.AGENT_CONTAINER)
         if env := container.get("env"):
             container["env"] = [each for each in env if each["name"] not in ours]
     record = msgspec.structs.replace(record, stop_first=False)
@@ -93,14 +142,26 @@ def without_gate(pod: Object) -> Object:
 
 
 def _probes(containers: Iterable[Object]) -> list[tuple[Object, str]]:
-    return [(each, name) for each in containers for name in PROBES if each.get(name)]
+    """Without the kubelet's call of the agent."""
+    found = ((each, name) for each in containers for name in PROBES if each.get(name))
+    return [(each, name) for each, name in found if name != LIVENESS or not _is_called(each)]
 
 
-def _words(name: str, probe: Object, container: Object) -> list[str]:
+def _is_called(container: Object) -> bool:
+    """Not by the probe itself, which Istio may have rewritten."""
+    return container["name"] == layout.AGENT_CONTAINER and IS_CALLED in container.get("env", ())
+
+
+def _is_added(name: str, words: list[str]) -> bool:
+    """Whether this command is a gate without a probe of the pod's own."""
+    return [word for word in words if not word.startswith(STARTUP_OPTION)] == gate_of(name)
+
+
+def gate_words(name: str, probe: Object, container: Object) -> list[str]:
     """The gate's command; empty if it would not do what the kubelet does."""
     gate = gate_of(name)
     timed = [*gate, f"{TIMEOUT}{_timeout(probe)}"]
-    if words := _command(probe):
+    if words := command_of(probe):
         return (
             [*timed, *words[len(gate) :]] if words[: len(gate)] == gate else [*timed, END, *words]
         )
@@ -110,13 +171,16 @@ def _words(name: str, probe: Object, container: Object) -> list[str]:
     port = port_number(action.get("port", 0), container)
     if not port or others - KNOWN_FIELDS:
         return []
-    # The kubelet would expand $(NAME) in a command.
-    request = msgspec.json.encode({kind: action}).decode().replace("$", r"\u0024")
-    return [*timed, f"{PORT}{port}", f"{REQUEST}{request}"]
+    return [*timed, UNREACHABLE, f"{PORT}{port}", REQUEST + as_json({kind: action})]
+
+
+def as_json(value: object) -> str:
+    """For a word of a probe's command, in which the kubelet would expand $(NAME)."""
+    return msgspec.json.encode(value).decode().replace("$", r"\u0024")
 
 
 def _original(probe: Object) -> Object:
-    words, at = _command(probe), len(GATE) + 1
+    words, at = command_of(probe), AFTER_KIND
     if words[: len(GATE)] != GATE or len(words) <= at or not words[at].startswith(TIMEOUT):
         return probe
     rest = {key: value for key, value in probe.items() if key != "exec"}
@@ -126,7 +190,7 @@ def _original(probe: Object) -> Object:
             return rest | decode(words[-1].removeprefix(REQUEST), dict[str, Object])
     except (ValueError, msgspec.DecodeError):  # somebody has edited it
         return probe
-    own = words[at + 1 + (words[at + 1] == ONCE) :]
+    own = words[at + 1 + words[at + 1].startswith((ONCE, STARTUP_OPTION)) :]
     return rest | {"exec": {"command": [*words[:at], *own]}}
 
 
@@ -137,10 +201,6 @@ def _seconds_to_fail(probe: Object) -> int:
 
 def _timeout(probe: Object) -> int:
     return probe.get("timeoutSeconds") or 1
-
-
-def _command(probe: Object) -> list[str]:
-    return (probe.get("exec") or {}).get("command") or []
 
 
 def _add(container: Object, variable: Object) -> None:

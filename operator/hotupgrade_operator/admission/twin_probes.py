@@ -58,8 +58,9 @@ def app_with_moved_probes(app: Object) -> Object:
     """The app's container without the probes that make it unready after a restart."""
     after = with_idle_sleep({k: v for k, v in app.items() if k not in (STARTUP, READINESS)})
     if (startup := app.get(STARTUP)) and (liveness := app.get(LIVENESS)):
-        delay = max(liveness.get(DELAY) or 0, (startup.get(DELAY) or 0) + _tries(startup))
-        after[LIVENESS] = {**liveness, DELAY: min(delay, MAX_INT32)}
+        # startup_gate.py takes this delay back, if the gate can send the probes.
+        delay = max(liveness.get(DELAY) or 0, seconds_to_start(startup))
+        after[LIVENESS] = {**liveness, DELAY: delay}
     if words := _await_ready(app):
         after["lifecycle"] = {**(after.get("lifecycle") or {}), "postStart": _exec(words)}
     return after
@@ -68,7 +69,7 @@ def app_with_moved_probes(app: Object) -> Object:
 def with_parking(app: Object) -> Object:
     """In a pod with a keeper, new clients wait from the start of the preStop hook: it may end the
     app. They need not wait for a sleep, nor while other pods serve."""
-    words = _command((app.get("lifecycle") or {}).get("preStop"))
+    words = command_of((app.get("lifecycle") or {}).get("preStop"))
     if words[: len(EXEC)] != EXEC or ONLY_SLEEPS.fullmatch(" ".join(words)):
         return {**app}
     return {**app, "lifecycle": {**app["lifecycle"], "preStop": _exec(PARK + words[len(EXEC) :])}}
@@ -95,7 +96,7 @@ def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
             name: {k: v for k, v in probe.items() if k not in ACTIONS} | _action(of_agent)
             for name, probe in (moved or {READINESS: of_agent}).items()
         }
-    if not moved and (words := _command(of_agent))[: len(REMOTE)] == REMOTE and END in words:
+    if not moved and (words := command_of(of_agent))[: len(REMOTE)] == REMOTE and END in words:
         own = [*gate_of(READINESS), *words[words.index(END) :]]
         moved = {READINESS: {**(of_agent or {}), **_exec(own)}}
     after = {**moved, **app}  # a probe that another webhook has added stays
@@ -103,9 +104,9 @@ def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
         rest = {key: value for key, value in app[LIVENESS].items() if key != DELAY}
         after[LIVENESS] = rest | {k: v for k, v in probes[LIVENESS].items() if k == DELAY}
     hooks = {**(after.pop("lifecycle", None) or {})}
-    if _command(hooks.get("postStart"))[: len(READY)] == READY:
+    if command_of(hooks.get("postStart"))[: len(READY)] == READY:
         del hooks["postStart"]
-    if (words := _command(hooks.get("preStop")))[:-1] == SLEEP:
+    if (words := command_of(hooks.get("preStop")))[:-1] == SLEEP:
         hooks["preStop"] = {"sleep": {"seconds": int(words[-1])}}
     elif words[: len(PARK)] == PARK:
         hooks["preStop"] = _exec(EXEC + words[len(PARK) :])
@@ -126,6 +127,7 @@ def _await_ready(app: Object) -> list[str]:
         return []
     timeout, delay = probe.get("timeoutSeconds") or 1, probe.get(DELAY) or 0
     limit = _tries(app[READINESS]) + timeout if app.get(READINESS) else delay + _tries(app[STARTUP])
+    limit = max(limit, delay + timeout)
     words = [*READY, str(action.get("port", 0)), f"--delay={delay}", f"--timeout={timeout}"]
     words.append(f"--limit={min(limit, MAX_INT32)}")
     if "httpGet" in probe and (request := http_get(action, action["port"])).scheme == "HTTP":
@@ -137,10 +139,15 @@ def _await_ready(app: Object) -> list[str]:
 def _own_words(probe: Object, app: Object) -> list[str]:
     """The command of a probe as the kubelet would run it in the app's container, without the
     launcher before it; empty for another kind."""
-    words = _command(probe)
+    words = command_of(probe)
     return expanded(
         words[words.index(END) + 1 :] if words[:1] == [RUN[0]] and END in words else words, app
     )
+
+
+def seconds_to_start(startup: Object) -> int:
+    """From the container's start until this startup probe has failed."""
+    return min((startup.get(DELAY) or 0) + _tries(startup), MAX_INT32)
 
 
 def _tries(probe: Object) -> int:
@@ -165,5 +172,6 @@ def _exec(words: list[str]) -> Object:
     return {"exec": {"command": words}}
 
 
-def _command(hook: Object | None) -> list[str]:
+def command_of(hook: Object | None) -> list[str]:
+    """Of a probe or hook; empty unless it is of kind exec."""
     return ((hook or {}).get("exec") or {}).get("command") or []

@@ -1,6 +1,7 @@
 """Starts both ports of the agent: HTTPS for the operator, plain HTTP for kubelet and Prometheus."""
 
 import asyncio
+import socket
 import ssl
 from contextlib import suppress
 
@@ -11,6 +12,7 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.fetch.connectivity import HostCheck
 from hotupgrade_agent.fetch.outbound import Outbound
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable
+from hotupgrade_agent.server.kubelet_calls import KubeletCalls
 from hotupgrade_agent.server.listener import Listener
 from hotupgrade_agent.server.messages import INVALID_HTTP, limited_body, operator_only, refusals
 from hotupgrade_agent.server.pod_api import PodApi
@@ -24,6 +26,7 @@ from hotupgrade_agent.upgrade.journal import serving_since
 from hotupgrade_api.bounded_server import BoundedServer
 from hotupgrade_api.launcher_messages import LauncherStatus
 from hotupgrade_api.memory_budget import MemoryBudget
+from hotupgrade_api.pod_layout import KUBELET_CALL_PATH
 from hotupgrade_api.server_options import server_options
 
 MAX_BODY_BYTES = 1 << 20
@@ -79,11 +82,14 @@ class Server:
             ]
         )
 
-    async def start(self) -> None:
+    async def start(self, listener: socket.socket | None) -> None:
+        """listener: the plain port, if it is open already."""
         await self._api.setup()
         await self._trust_operator()
         plain = web.Application(client_max_size=MAX_PLAIN_BODY_BYTES, middlewares=[limited_body])
         plain.add_routes([web.get("/healthz", _healthz), web.get("/metrics", self._metrics)])
+        calls = KubeletCalls(self._settings.socket.parent)
+        plain.add_routes([web.get(KUBELET_CALL_PATH, calls.answer)])
         budget = MemoryBudget(MOST_PLAIN_BYTES)
         plain.on_response_prepare.append(budget.count_response)
         runner = web.AppRunner(
@@ -93,7 +99,10 @@ class Server:
         protocol = runner.server
         assert protocol is not None, "it is set up"
         server = BoundedServer(lambda: budget.counted(protocol()), None, MOST_PLAIN_CONNECTIONS)
-        await server.start(self._settings.bind_address, self._settings.metrics_port)
+        if listener is None:
+            await server.start(self._settings.bind_address, self._settings.metrics_port)
+        else:
+            server.serve(listener)
 
     async def _trust_operator(self) -> None:
         """Uses the CA bundle of the operator's last update, or else that of the injection."""

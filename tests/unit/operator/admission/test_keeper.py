@@ -128,8 +128,9 @@ def test_second_call_keeps_what_another_webhook_has_changed(name):
 def test_each_container_has_a_probe_if_the_app_had_one(stop_first, name):
     before = pod(**{name: REQUEST})
     after = inject(before, replace(KEPT, stop_first=stop_first))
-    runs = ["initialDelaySeconds" not in each["livenessProbe"] for each in parts(after)]
-    assert runs == [name == "livenessProbe", False, False]
+    probes = (each["livenessProbe"] for each in parts(after))
+    can_fail = [2**31 - 1 not in each.values() for each in probes]
+    assert can_fail == [name != "readinessProbe", False, False]
     assert inject_again(after) == after
     (app,) = without_injection(after)["spec"]["containers"]
     assert {key for key in app if key.endswith("Probe")} == {name}

@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
 from hotupgrade_operator.admission.inject import inject, inject_again, without_injection
-from hotupgrade_operator.admission.probe_gate import ADDED
+from hotupgrade_operator.admission.probe_gate import ADDED, UNREACHABLE
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what, without_empty
 
 ALONE = replace(what(), stop_first=True)
@@ -39,7 +39,7 @@ def test_network_probe_becomes_a_command_with_the_number_of_its_port():
     after = inject(probed(ACTIONS[0]), ALONE)
     probe = after["spec"]["containers"][0]["livenessProbe"]
     *words, request = probe.pop("exec")["command"]
-    assert words == [*GATE, "liveness", "--timeout=2", "--port=8080"]
+    assert words == [*GATE, "liveness", "--timeout=2", UNREACHABLE, "--port=8080"]
     assert json.loads(request.removeprefix("--request=")) == ACTIONS[0]
     assert "$" not in request
     assert probe == {"timeoutSeconds": 7, "periodSeconds": 7}
@@ -52,7 +52,7 @@ def test_pod_with_a_followed_image_has_boot_as_the_agents_hook_which_installs_th
     followed = replace(what(artifact=Artifact(source=Source(oci=OciSource()))), stop_first=True)
     after = inject(probed(ACTIONS[0]), followed)
     (agent,) = after["spec"]["initContainers"]
-    assert agent["lifecycle"] == {"postStart": {"exec": {"command": ["hotupgrade-agent", "boot"]}}}
+    assert agent["lifecycle"]["postStart"] == {"exec": {"command": ["hotupgrade-agent", "boot"]}}
     assert {layout.ENV_BOOT_IS_HOOK, layout.ENV_INSTALL_PROBE} <= set(
         variables(after, agent["name"])
     )
@@ -62,7 +62,20 @@ def test_pod_with_a_followed_image_has_boot_as_the_agents_hook_which_installs_th
 @pytest.mark.parametrize("action", ACTIONS)
 def test_agent_gets_the_pods_own_probes(action):
     gated, plain = (inject(probed(action), each) for each in (ALONE, what()))
-    assert variables(gated, layout.AGENT_CONTAINER) == variables(plain, layout.AGENT_CONTAINER)
+    found = (variables(each, layout.AGENT_CONTAINER) for each in (gated, plain))
+    assert len({each[layout.ENV_DEFAULT_HEALTH] for each in found}) == 1
+
+
+@pytest.mark.parametrize("action", ACTIONS)
+def test_kubelet_calls_the_agent_if_the_gate_sends_a_network_probe(action):
+    agent = by_name(inject(probed(action), ALONE)["spec"]["initContainers"], layout.AGENT_CONTAINER)
+    probe = agent["livenessProbe"]
+    if "exec" in action:
+        assert ("httpGet" in probe, "lifecycle" in agent) == (False, False)
+        return
+    assert probe["httpGet"] == {"path": layout.KUBELET_CALL_PATH, "port": layout.METRICS_PORT}
+    assert probe["failureThreshold"] == 2**31 - 1, "a restart of the agent makes the pod unready"
+    assert agent["lifecycle"]["preStop"]["exec"]["command"][-1].endswith(layout.ENDING_FILE)
 
 
 @pytest.mark.parametrize("names", [NAMES, NAMES[2:], ()])

@@ -8,6 +8,7 @@ from dataclasses import replace
 import pytest
 
 from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
+from hotupgrade_api.pod_layout import METRICS_PORT
 from hotupgrade_operator.admission.inject import (
     inject,
     inject_again,
@@ -61,6 +62,8 @@ def called(found):
     known = json.loads(probers(found)["value"])
     return {
         (container, field): known[request["path"]]["httpGet"]["path"]
+        if request["port"] != METRICS_PORT  # the mesh leaves that port alone
+        else request["path"]
         for container, field, request in requests(found)
     }
 

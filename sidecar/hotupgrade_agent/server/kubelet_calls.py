@@ -1,0 +1,50 @@
+"""Notices that the kubelet no longer reaches the pod over the network.
+
+The gate sends the app's network probes from inside of the pod, so they would pass in a pod that has
+lost its route. The kubelet therefore also calls the agent, with a probe that has no other effect.
+While those calls are missing, a file makes the gate fail.
+"""
+
+import asyncio
+import logging
+from pathlib import Path
+
+from aiohttp import web
+
+from hotupgrade_api import pod_layout as layout
+
+log = logging.getLogger("hotupgrade.agent")
+
+MOST_MISSED = 3  # periods in a row
+
+
+class KubeletCalls:
+    """Counts only from the first call on. A firewall may block the agent's port and allow the
+    app's, and such a pod must become ready."""
+
+    def __init__(self, folder: Path, period: float = layout.KUBELET_CALL_SECONDS) -> None:
+        self._unreachable = folder / layout.UNREACHABLE_FILE
+        self._ending = folder / layout.ENDING_FILE
+        self._period = period
+        self._counter: asyncio.Task[None] | None = None
+
+    async def answer(self, _: web.Request) -> web.Response:
+        if self._counter is None:
+            self._ending.unlink(missing_ok=True)  # of an earlier container
+        else:
+            self._counter.cancel()
+        self._unreachable.unlink(missing_ok=True)
+        self._counter = asyncio.create_task(self._count())
+        return web.Response(text="ok\n")
+
+    async def _count(self) -> None:
+        # Not one long sleep: after the agent was frozen, the waiting call must come first.
+        for _ in range(MOST_MISSED + 1):
+            await asyncio.sleep(self._period)
+        if self._ending.exists():  # the kubelet sends no liveness probes to a pod that terminates
+            return
+        log.warning("the kubelet's calls no longer arrive, so the app's network probes fail")
+        try:
+            self._unreachable.touch()
+        except OSError as error:
+            log.warning("cannot write %s: %s", self._unreachable, error)

@@ -1,0 +1,79 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// In a pod with a twin, the app's container has no startup probe: it would make the pod unready at each change of the image.
+// The gates of the other probes run it in the kubelet's place, until it has passed once in this container.
+
+// startedPrefix begins the name of a file beside the command socket. The rest is the time at which that socket was created.
+const startedPrefix = "started-"
+
+func addStartupFlag(flags *flag.FlagSet, into **gate) {
+	flags.Func("startup", "`JSON`: a list of the options of `gate startup`; that probe must pass first, once in each container", func(text string) error {
+		var args []string
+		if err := json.Unmarshal([]byte(text), &args); err != nil {
+			return err
+		}
+		g, err := parseGate(append([]string{startup}, args...))
+		*into = &g
+		return err
+	})
+}
+
+// afterStartup reports whether the pod's own probe applies now. If not, the error is the result. While the app starts, it is
+// not ready, and it is alive until its startup probe has used up its time.
+func (g gate) afterStartup() (applies bool, err error) {
+	if g.startup == nil {
+		return true, nil
+	}
+	s := g.startup
+	socket, err := os.Stat(s.socket)
+	if err != nil { // the container is about to start, or an upgrade restarts it
+		return g.kind == readiness, nil
+	}
+	prefix := filepath.Join(filepath.Dir(s.socket), startedPrefix)
+	passed, age := fmt.Sprint(prefix, socket.ModTime().UnixNano()), time.Since(socket.ModTime())
+	if _, err := os.Stat(passed); err == nil {
+		return true, nil
+	}
+	status := askStatus(s.socket, time.Now().Add(describeTimeout))
+	switch {
+	case partOf(status) != protocol.PartAlone, status == nil && g.kind == readiness: // the other container may have the app
+		return g.kind == readiness, nil
+	case cameByUpgrade(status): // the agent has run the startup probe
+	case age < seconds(s.delay):
+		err = errors.New("its initialDelaySeconds are not over")
+	default:
+		err = s.ownProbe()
+	}
+	if err == nil {
+		earlier, _ := filepath.Glob(prefix + "*")
+		for _, file := range earlier {
+			_ = os.Remove(file) // it stays if it is another user's
+		}
+		_ = os.WriteFile(passed, nil, 0o444) // otherwise the probe runs again
+		return g.kind == readiness, nil      // a success ends the kubelet's count of failed liveness probes
+	}
+	if g.kind == liveness && age < seconds(s.limit) {
+		return false, nil
+	}
+	return false, fmt.Errorf("the startup probe has not passed: %s", err.Error())
+}
+
+// cameByUpgrade reports whether the process that has the clients is the new one of the last upgrade.
+func cameByUpgrade(s *protocol.LauncherStatus) bool {
+	return s != nil && s.Upgrade != nil && slices.ContainsFunc(s.Generations, func(p protocol.ProcessGeneration) bool {
+		return p.Number == s.Upgrade.Generation && p.Weight > 0 && p.State != protocol.ProcessExited
+	})
+}
