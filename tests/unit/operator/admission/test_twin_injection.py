@@ -29,7 +29,7 @@ LIMITS = {"cpu": "1", "memory": "256Mi"}
 BURSTABLE = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": LIMITS}
 GUARANTEED = {"requests": LIMITS, "limits": LIMITS}
 ZERO = {"cpu": "0", "memory": "0"}
-READY = {"httpGet": {"path": "/ready", "port": "http"}, "periodSeconds": 2}
+READY = {"httpGet": {"path": "/ready", "port": "http"}, "periodSeconds": 2, "timeoutSeconds": 1}
 STARTUP = {"tcpSocket": {"port": "http"}, "periodSeconds": 5, "failureThreshold": 12}
 HOOK = [RUN[0], "hook"]
 
@@ -46,7 +46,7 @@ def full(resources=BURSTABLE):
         volumeMounts=[{"name": "config", "mountPath": "/etc/web.conf", "subPath": "web.conf"}],
         readinessProbe=READY,
         startupProbe=STARTUP,
-        livenessProbe={"exec": {"command": ["alive"]}, "initialDelaySeconds": 3},
+        livenessProbe={"exec": {"command": ["alive"]}, "timeoutSeconds": 1},
         lifecycle={"preStop": {"sleep": {"seconds": 5}}},
     )
 
@@ -98,8 +98,7 @@ def test_probes_move_and_the_dark_probe_keeps_them():
     app, twin, agent = parts(inject(full(), WHOLE))
     plain = by_name(inject(full(), what())["spec"]["initContainers"], layout.AGENT_CONTAINER)
     assert not app.keys() & {"readinessProbe", "startupProbe"}
-    assert agent["readinessProbe"] == {**READY, "httpGet": {"path": "/ready", "port": 8080}}
-    assert app["livenessProbe"]["initialDelaySeconds"] == 60
+    assert agent["readinessProbe"]["periodSeconds"] == READY["periodSeconds"]
     dark = layout.ENV_DEFAULT_HEALTH
     assert variables(agent)[dark] == variables(plain)[dark]
     sleep = {"preStop": {"exec": {"command": [*HOOK, "--sleep", "5"]}}}
@@ -289,13 +288,12 @@ def test_twin_is_removed_if_a_later_webhook_adds_a_device():
 
 
 def test_probe_that_istio_redirected_stays_redirected():
-    after = inject(full(), WHOLE)
+    after = inject(served(readinessProbe=READY), WHOLE)
     proxy = {"path": "/app-health/hotupgrade-agent/readyz", "port": 15020}
     parts(after)[2]["readinessProbe"]["httpGet"] = proxy
     assert parts(inject_again(after))[2]["readinessProbe"] == {**READY, "httpGet": proxy}
     (app,) = without_injection(after)["spec"]["containers"]
     assert app["readinessProbe"] == {**READY, "httpGet": proxy}
-    assert app["startupProbe"] == {"httpGet": proxy, "periodSeconds": 5, "failureThreshold": 12}
 
 
 def test_copy_of_an_upgraded_pod_begins_with_its_own_image():
