@@ -149,8 +149,8 @@ class ResumeCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="r
 class ProbeCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="probe"):
     """Run a command with the files and variables of the new process generation. Its connections
     reach that one at any weight. The answer comes at its end, and has `probed`. Unsupported in mode
-    signal; Invalid for an older launcher. Without `upgrade`, it asks the process that serves;
-    Busy if none does in this container."""
+    signal; Invalid for an older launcher. Without `upgrade`, it asks the process that serves, in
+    any mode; Busy if none does in this container."""
 
     upgrade: Id = ""
     exec: list[str]
