@@ -194,7 +194,7 @@ e2e-oldest: cluster-build  ## runs each way of delivery on the oldest supported 
 e2e-cgroup2: packages-kernels cluster-build  ## runs both scopes, stop first and the memory limit on a node with cgroup v2, under qemu; needs root on x86_64
 	$(BIN)/python -m tests.kernels.cluster $(ARGS)
 
-test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on Debian's kernels with cgroup v2, under qemu; ONLY=bookworm
+test-kernels: packages-kernels $(VENV)/stamp  ## runs tests of the launcher on Debian's kernels for amd64 and arm64, under qemu; ONLY="bookworm arm64"
 	$(BIN)/python -m tests.kernels $(ONLY) -- $(ARGS)
 
 test-jaeger: cluster-build  ## checks traces with a real Jaeger, which it builds once, and JSON logs; needs root on Linux

@@ -1,40 +1,70 @@
-"""`python -m tests.kernels [RELEASE...] [-- ARGUMENTS OF PYTEST]`"""
+"""`python -m tests.kernels [KERNEL...] [-- ARGUMENTS OF PYTEST]`"""
 
 import platform
 import sys
+import sysconfig
+import tempfile
 from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
 
-from tests.functional.launcher_process import launcher_binary
-from tests.kernels import debian, guest
+from tests.functional.launcher_process import CACHE, ROOT
+from tests.kernels import debian, guest, programs
+from tests.kernels.architectures import AMD64, ARM64, Architecture
 
 FUNCTIONAL = "tests/functional/test_launcher"
-RELEASES = ("bullseye", "bookworm", "trixie")  # Linux 5.10, 6.1 and 6.12
-TESTS = (
+ALL_TESTS = (
     "tests/kernels",
     f"{FUNCTIONAL}_upgrades.py::test_no_request_fails_during_upgrades[go]",
     f"{FUNCTIONAL}_memory.py",
     f"{FUNCTIONAL}_limits.py::test_launcher_survives_the_process_limit_and_upgrades_later",
 )
+# These use only the programs that are built for the guest.
+PORTABLE_TESTS = ("tests/kernels/test_injected_calls.py", "tests/kernels/test_servers.py")
+
+
+@dataclass(frozen=True)
+class Kernel:
+    release: str  # of Debian
+    architecture: Architecture = AMD64
+    tests: Sequence[str] = ALL_TESTS
+
+
+KERNELS = {
+    "bullseye": Kernel("bullseye"),  # Linux 5.10
+    "bookworm": Kernel("bookworm"),  # 6.1
+    "trixie": Kernel("trixie"),  # 6.12
+    "arm64": Kernel("trixie", ARM64, PORTABLE_TESTS),
+}
 
 
 def main(arguments: Sequence[str]) -> str | None:
     """Returns the message of a failure."""
     split = arguments.index("--") if "--" in arguments else len(arguments)
-    releases, chosen = arguments[:split] or RELEASES, arguments[split + 1 :]
-    if unknown := [release for release in releases if release not in RELEASES]:
-        return f"the release is {unknown[0]}: must be one of {', '.join(RELEASES)}"
+    names, chosen = arguments[:split] or KERNELS, arguments[split + 1 :]
+    if unknown := [name for name in names if name not in KERNELS]:
+        return f"the kernel is {unknown[0]}: must be one of {', '.join(KERNELS)}"
     if platform.machine() != "x86_64":
-        return f"this machine is {platform.machine()}: must be x86_64, like the guest"
-    failed = [release for release in releases if not passes(release, chosen or TESTS)]
-    return f"failed on the kernel of {', '.join(failed)}" if failed else None
+        return f"this machine is {platform.machine()}: must be x86_64, like most guests"
+    failed = [name for name in names if not passes(KERNELS[name], chosen or KERNELS[name].tests)]
+    return f"failed on the kernel {', '.join(failed)}" if failed else None
 
 
-def passes(release: str, tests: Sequence[str]) -> bool:
-    print(f"Debian {release}", flush=True)
+def passes(kernel: Kernel, tests: Sequence[str]) -> bool:
+    architecture = kernel.architecture
+    print(f"Debian {kernel.release} on {architecture.name}", flush=True)
     guest.prepare(tests)
-    env = {"BUILT_LAUNCHER": str(launcher_binary()), "SLOWDOWN": "20"}
-    command = [*guest.PYTEST, "-vv", "--durations=5", *tests]
-    return guest.run(guest.Machine(debian.kernel_of(release)), command, env)
+    files = debian.kernel_of(kernel.release, architecture=architecture)
+    python, *pytest = guest.PYTEST
+    machine, env = guest.Machine(files), {"SLOWDOWN": "20"}
+    if architecture != AMD64:
+        # The clock counts instructions, so a slow host lets no timeout expire.
+        machine = guest.Machine(files, ("-m", "1536", "-icount", "shift=0"), 3600, None, ARM64)
+        python = "/usr/bin/python3"  # the guest's own, with the host's packages
+        env["PYTHONPATH"] = f"{sysconfig.get_path('purelib')}:{ROOT / 'sidecar'}"
+    with tempfile.TemporaryDirectory(dir=CACHE) as folder:
+        env |= programs.build(architecture, Path(folder))
+        return guest.run(machine, [python, *pytest, "-vv", "--durations=5", *tests], env)
 
 
 if __name__ == "__main__":

@@ -1,16 +1,18 @@
-"""Downloads the kernel of a Debian release with apt, without installing it."""
+"""Downloads the kernel and programs of a Debian release with apt, without installing them."""
 
+import compileall
 import itertools
 import lzma
 import re
 import subprocess
 import tarfile
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from tests.cluster.cache import digest
 from tests.functional.launcher_process import CACHE
+from tests.kernels.architectures import AMD64, Architecture
 
 MIRROR = "http://deb.debian.org/debian"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
@@ -21,45 +23,80 @@ MODULES = (
     *("tcp_diag", "udp_diag", "unix_diag"),  # a node loads these on demand
 )
 MODULE_FILE = re.compile(r"/kernel/(crypto|fs|lib|net|drivers/(block|virtio|net/veth)).*\.ko")
+# For a guest that cannot run the host's programs. Python 3.11 is the oldest that the tests support.
+PROGRAMS_RELEASE = "bookworm"
+PROGRAMS = ("busybox-static", "coreutils", "dash", "mount", "python3", "util-linux")
 
 
-def kernel_of(release: str, more_modules: Sequence[str] = ()) -> Path:
+def kernel_of(
+    release: str, more_modules: Sequence[str] = (), architecture: Architecture = AMD64
+) -> Path:
     """A folder with `vmlinuz` and the modules, whose names sort in the order of loading."""
     modules = (*MODULES, *more_modules)
-    folder = CACHE / f"kernel-{release}-{digest(*modules)}"
-    if not folder.exists():
+
+    def fill(folder: Path, work: Path) -> None:
+        options = _apt_options(release, architecture, work)
+        show = ["apt-cache", *options, "show", f"linux-image-{architecture.name}"]
+        shown = subprocess.check_output(show, text=True)
+        package = re.findall(r"^Depends: (linux-image-\S+)", shown, re.MULTILINE)[0]
+        subprocess.run(["apt-get", *options, "-qq", "download", package], cwd=work, check=True)
+        _unpack(next(work.glob("*.deb")), folder, modules)
+
+    return _cached(f"kernel-{release}-{architecture.name}-{digest(*modules)}", fill)
+
+
+def programs_of(architecture: Architecture) -> Path:
+    """A folder that can take the place of /usr."""
+
+    def fill(folder: Path, work: Path) -> None:
+        options = _apt_options(PROGRAMS_RELEASE, architecture, work)
+        download = ("install", "--download-only", "--no-install-recommends", *PROGRAMS)
+        subprocess.run(["apt-get", *options, "-qq", *download], check=True)
+        for package in work.glob("archives/*.deb"):
+            subprocess.run(["dpkg-deb", "--extract", package, work / "root"], check=True)
+        # On the host, /bin, /lib and /sbin are links into /usr.
+        for part in (*work.glob("root/usr/*"), *work.glob("root/*bin"), work / "root/lib"):
+            subprocess.run(["cp", "--archive", part, folder], check=True)
+        compileall.compile_dir(folder / "lib/python3.11", quiet=2)  # the guest cannot store that
+
+    return _cached(f"programs-{architecture.name}-{digest(PROGRAMS_RELEASE, *PROGRAMS)}", fill)
+
+
+def _cached(name: str, fill: Callable[[Path, Path], None]) -> Path:
+    """fill gets an empty folder for the result, and one for temporary files."""
+    if not (CACHE / name).exists():
         CACHE.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=CACHE) as work:
-            unpacked = Path(work, "unpacked")
-            _unpack(_download(release, Path(work)), unpacked, modules)
-            unpacked.rename(folder)
-    return folder
+            folder = Path(work, "result")
+            folder.mkdir()
+            fill(folder, Path(work))
+            folder.rename(CACHE / name)
+    return CACHE / name
 
 
-def _download(release: str, work: Path) -> Path:
+def _apt_options(release: str, architecture: Architecture, work: Path) -> list[str]:
     """apt gets its own sources and lists, so those of the machine stay as they are."""
-    (work / "lists/partial").mkdir(parents=True)
+    for each in ("lists", "archives"):
+        (work / each / "partial").mkdir(parents=True)
     (work / "sources.list").write_text(f"deb [signed-by={KEYRING}] {MIRROR} {release} main\n")
+    (work / "status").touch()
     settings = {
         "Dir::Etc::SourceList": work / "sources.list",
         "Dir::Etc::SourceParts": "/dev/null",
         "Dir::State::Lists": work / "lists",
+        "Dir::State::status": work / "status",
         "Dir::Cache": work,
-        "APT::Architecture": "amd64",
-        "APT::Architectures": "amd64",
+        "APT::Architecture": architecture.name,
+        "APT::Architectures": architecture.name,
         "APT::Sandbox::User": "root",
         "Acquire::Languages": "none",
     }
     options = [f"--option={name}={value}" for name, value in settings.items()]
     subprocess.run(["apt-get", *options, "-qq", "--error-on=any", "update"], check=True)
-    shown = subprocess.check_output(["apt-cache", *options, "show", "linux-image-amd64"], text=True)
-    package = re.findall(r"^Depends: (linux-image-\S+)", shown, re.MULTILINE)[0]
-    subprocess.run(["apt-get", *options, "-qq", "download", package], cwd=work, check=True)
-    return next(work.glob("*.deb"))
+    return options
 
 
 def _unpack(package: Path, folder: Path, modules: Sequence[str]) -> None:
-    folder.mkdir()
     left = {}
     with (
         subprocess.Popen(["dpkg-deb", "--fsys-tarfile", package], stdout=subprocess.PIPE) as dpkg,

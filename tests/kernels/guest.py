@@ -11,6 +11,8 @@ from pathlib import Path
 
 from tests.functional.launcher_process import CACHE, go_build, go_server
 from tests.installed import installed
+from tests.kernels import debian
+from tests.kernels.architectures import AMD64, Architecture
 
 BUSYBOX = "/bin/busybox"  # of busybox-static
 SUCCESS = "exit code of the guest: 0"  # see init
@@ -34,6 +36,7 @@ class Machine:
     options: Sequence[str] = ("-m", "1536")  # of qemu
     timeout_seconds: int = 1800
     files: Path | None = None  # the guest gets a writable copy of this folder, at the same path
+    architecture: Architecture = AMD64
 
 
 def run(machine: Machine, command: Sequence[str], env: Mapping[str, str]) -> bool:
@@ -43,8 +46,8 @@ def run(machine: Machine, command: Sequence[str], env: Mapping[str, str]) -> boo
     if machine.files:
         script = f"{shlex.join(['mount', '--bind', WRITABLE, str(machine.files)])} && {script}"
     with tempfile.TemporaryDirectory(prefix="hotupgrade-guest-") as work:
-        initramfs = _initramfs(machine.kernel, script, Path(work))
-        qemu = _qemu(machine.kernel, initramfs, _disk(Path(work), machine.files))
+        initramfs = _initramfs(machine, script, Path(work))
+        qemu = _qemu(machine, initramfs, _disk(Path(work), machine.files))
         passed = False
         with subprocess.Popen(
             ["timeout", "--foreground", str(machine.timeout_seconds), *qemu, *machine.options],
@@ -67,23 +70,30 @@ def prepare(tests: Sequence[str]) -> None:
     subprocess.run([*PYTEST, "--collect-only", "-qq", *tests], check=True)
 
 
-def _qemu(kernel: Path, initramfs: Path, disk: Path) -> list[str]:
+def _qemu(machine: Machine, initramfs: Path, disk: Path) -> list[str]:
     # Without the mitigations and KASLR, which cost much time in an emulator.
-    arguments = "console=ttyS0 quiet loglevel=2 panic=-1 mitigations=off nokaslr"
+    arguments = "quiet loglevel=2 panic=-1 mitigations=off nokaslr cryptomgr.notests"
+    emulator, *model = machine.architecture.emulator
     share = "local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap"
     return [
-        installed("qemu-system-x86_64"),
+        *(installed(emulator), *model),
         *("-accel", "tcg", "-smp", "1", "-no-reboot"),
         *("-nodefaults", "-nic", "none", "-display", "none", "-serial", "stdio"),
-        *("-kernel", str(kernel / "vmlinuz"), "-initrd", str(initramfs), "-append", arguments),
+        *("-kernel", str(machine.kernel / "vmlinuz"), "-initrd", str(initramfs)),
+        *("-append", f"console={machine.architecture.console} {arguments}"),
         *("-virtfs", share, "-drive", f"file={disk},format=raw,if=virtio,cache=unsafe"),
     ]
 
 
-def _initramfs(kernel: Path, script: str, work: Path) -> Path:
+def _initramfs(machine: Machine, script: str, work: Path) -> Path:
     root, archive = work / "root", work / "initramfs"
-    shutil.copytree(kernel, root, ignore=shutil.ignore_patterns("vmlinuz"))
-    shutil.copy(BUSYBOX, root)
+    shutil.copytree(machine.kernel, root, ignore=shutil.ignore_patterns("vmlinuz"))
+    if machine.architecture == AMD64:
+        shutil.copy(BUSYBOX, root)
+    else:
+        programs = debian.programs_of(machine.architecture)
+        shutil.copy(programs / "bin/busybox", root)
+        (root / "programs").write_text(str(programs))
     shutil.copy(Path(__file__).with_name("init"), root)
     (root / "command").write_text(script)
     names = "".join(f"{file.name}\n" for file in root.iterdir())

@@ -1,0 +1,36 @@
+"""Programs that the host builds for a guest. The guest is slow, and may have another processor."""
+
+import os
+import subprocess
+from pathlib import Path
+
+from tests.functional.launcher_process import LAUNCHER, ROOT
+from tests.installed import installed
+from tests.kernels.architectures import Architecture
+
+GO_PACKAGES = ("ptrace", "moving")  # whose tests make another process execute system calls
+NEXT_VERSION = "next"
+
+
+def build(architecture: Architecture, folder: Path) -> dict[str, str]:
+    """Returns the variables with which tests find the programs."""
+    env = {**os.environ, "CGO_ENABLED": "0", "GOARCH": architecture.name}
+
+    def go(command: str, name: str, source: str, version: str = "dev") -> None:
+        flags = ("-trimpath", f"-ldflags=-s -w -X main.version={version}", "-o", folder / name)
+        subprocess.run(["go", *command.split(), *flags], cwd=ROOT / source, env=env, check=True)
+
+    go("build", "launcher", LAUNCHER)
+    go("build", "next-launcher", LAUNCHER, NEXT_VERSION)
+    go("build", "go-server", "tests/functional/servers/pools")
+    for package in GO_PACKAGES:
+        go("test -c -vet=off", f"{package}.test", f"{LAUNCHER}/internal/{package}")
+    source = ROOT / "tests/functional/servers/c/keeps_connections.c"
+    compiler = installed(architecture.compiler)
+    subprocess.run([compiler, "-O", "-static", "-o", folder / "c-server", source], check=True)
+    return {"BUILT_PROGRAMS": str(folder), "BUILT_LAUNCHER": str(folder / "launcher")}
+
+
+def built(name: str) -> Path:
+    """In the guest."""
+    return Path(os.environ["BUILT_PROGRAMS"], name)
