@@ -1388,7 +1388,7 @@ spec:
                 - Replace
                 - ReplaceAtInstall
                 type: string
-                description: 'Replace: one rolling update replaces pods that lack the launcher or a field for new pods. ReplaceAtInstall: only those created just before the HotUpgrade. HotOnly keeps them.'
+                description: 'Replace: pods that lack the launcher or a field for new pods are replaced, within the workload''s strategy and its PodDisruptionBudgets. ReplaceAtInstall: only those created just before the HotUpgrade. HotOnly keeps them.'
               restartOn:
                 type: array
                 maxItems: 4
@@ -1528,12 +1528,12 @@ spec:
                 type: string
                 description: The workload's annotation hotupgrade.io/rolled-for during a rolling update.
               rollout:
-                description: The last rolling update that the operator started.
+                description: The last rolling update, or replacement of single pods, that the operator started.
                 type: object
                 properties:
                   token:
                     type: string
-                    description: The value of the pod template's annotation hotupgrade.io/rolled-for.
+                    description: The value of the pod template's annotation hotupgrade.io/rolled-for. For single pods it begins with `pods/`, and is in no template.
                   count:
                     type: integer
                     description: 'How often it was started: another controller may remove the annotation.'
@@ -3090,6 +3090,29 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 5
+# A workload that is created again after --cascade=orphan gets the annotation hotupgrade.io/rolled-for
+# of its pods. Without it, its controller would replace them.
+- name: recreate.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: hotupgrade-operator
+      namespace: "hotupgrade-system"
+      path: /recreate
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [CREATE]
+    resources: [deployments, statefulsets, daemonsets]
+    scope: Namespaced
+  matchConditions:  # other workloads are never sent to the webhook
+  - name: has-a-hot-upgrade
+    expression: "'hotupgrade.io/name' in object.spec.?template.?metadata.?labels.orValue({})"
+  failurePolicy: Ignore  # workloads are created without the operator, too
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10  # a late answer costs every pod
 
 ---
 # Source: hotupgrade/templates/admission-analysis.yaml
@@ -3792,28 +3815,50 @@ spec:
     expression: >-
       false && 'hotupgrade.io/name' in variables.oldLabels ?
         ['app.kubernetes.io/version', 'helm.sh/chart'] : []
+  # A pod of an enabled Deployment leaves its ReplicaSet until a successor is ready, and then returns.
+  - name: detaches
+    expression: >-
+      'hotupgrade.io/name' in variables.oldLabels && 'pod-template-hash' in variables.oldLabels &&
+      !('pod-template-hash' in variables.labels) &&
+      variables.labels[?'hotupgrade.io/detached-from'] == variables.oldLabels[?'pod-template-hash']
+  - name: attaches
+    expression: >-
+      'hotupgrade.io/name' in variables.oldLabels && !('pod-template-hash' in variables.oldLabels) &&
+      variables.labels[?'pod-template-hash'] == variables.oldLabels[?'hotupgrade.io/detached-from']
   validations:
   - expression: object.spec == oldObject.spec
     message: the operator may not change a pod's spec
   - expression: object.?status == oldObject.?status
     message: the operator may not change a pod's status
+  # The garbage collector would delete a pod whose owner has another name or UID.
   - expression: >-
-      object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+      (object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences || variables.detaches &&
+        object.metadata.?ownerReferences.orValue([]).all(owner, !owner.?controller.orValue(false)) &&
+        object.metadata.?ownerReferences.orValue([]).map(owner, [owner.apiVersion, owner.kind, owner.name, owner.uid]) ==
+        oldObject.metadata.?ownerReferences.orValue([]).map(owner, [owner.apiVersion, owner.kind, owner.name, owner.uid])) &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
     message: the operator may not change a pod's owners or finalizers
+  # Otherwise the pod could return to another ReplicaSet.
+  - expression: >-
+      variables.detaches ||
+      variables.labels[?'hotupgrade.io/detached-from'] == variables.oldLabels[?'hotupgrade.io/detached-from']
+    message: the operator may set the label hotupgrade.io/detached-from only to the hash that it removes
   # Users set hotupgrade.io/name: it is the HotUpgrade that the pod belongs to.
   - expression: >-
       variables.labels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key == 'controller-revision-hash' ||
-        key in variables.versionLabels ||
+        key in variables.versionLabels || key == 'pod-template-hash' && variables.attaches ||
         key in variables.oldLabels && variables.labels[key] == variables.oldLabels[key]) &&
       variables.oldLabels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' ||
+        key == 'pod-template-hash' && variables.detaches ||
+        key == 'pod-template-generation' && 'hotupgrade.io/name' in variables.oldLabels ||
         key in variables.versionLabels || key in variables.labels)
-    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; for a followed image also the version labels
+    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; in an enabled pod also the version labels, and those that tie it to its template
   - expression: >-
       variables.annotations.all(key,
         key.startsWith('hotupgrade.io/') ||
+        key == 'controller.kubernetes.io/pod-deletion-cost' && variables.detaches ||
         key in variables.oldAnnotations && variables.annotations[key] == variables.oldAnnotations[key] ||
         !key.startsWith('hotupgrade.io/') && key in object.metadata.?annotations.orValue({}) &&
         dyn(object.metadata).?managedFields.orValue([]).size() > 0 &&

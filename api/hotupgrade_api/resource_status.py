@@ -90,10 +90,11 @@ class Weights(Wire, frozen=True, kw_only=True):
 
 
 class Rollout(Wire, frozen=True, kw_only=True):
-    """The last rolling update that the operator started."""
+    """The last rolling update, or replacement of single pods, that the operator started."""
 
     token: str = ""
-    """The value of the pod template's annotation hotupgrade.io/rolled-for."""
+    """The value of the pod template's annotation hotupgrade.io/rolled-for. For single pods it
+    begins with `pods/`, and is in no template."""
     count: int = 0
     """How often it was started: another controller may remove the annotation."""
     time: str = ""

@@ -97,8 +97,9 @@ class HotUpgradeSpec(Wire, frozen=True, kw_only=True):
     new_pods: NewPods = NewPods()
     """What new pods run during an upgrade."""
     missed_injection: MissedInjection = MissedInjection.REPLACE_AT_INSTALL
-    """Replace: one rolling update replaces pods that lack the launcher or a field for new pods.
-    ReplaceAtInstall: only those created just before the HotUpgrade. HotOnly keeps them."""
+    """Replace: pods that lack the launcher or a field for new pods are replaced, within the
+    workload's strategy and its PodDisruptionBudgets. ReplaceAtInstall: only those created just
+    before the HotUpgrade. HotOnly keeps them."""
     restart_on: Annotated[list[RestartOn], msgspec.Meta(max_length=4)] = []
     """What restarts the app hot. ConfigMap, Secret: a change of one that it uses; applies to new
     pods. PodTemplate: new `env` values, `checksum/*` annotations or `rollout restart` in a followed

@@ -26,7 +26,8 @@ data:
     local spec = obj.spec or {}
     local oci = ((spec.artifact or {}).source or {}).oci
     local has_wave = (obj.metadata.annotations or {})["argocd.argoproj.io/sync-wave"] ~= nil
-    if oci ~= nil and (oci.ref or "") == "" and ready.reason ~= "InvalidSpec" then
+    local is_refused = ready.reason == "InvalidSpec" or ready.reason == "OtherHotUpgrade"
+    if oci ~= nil and (oci.ref or "") == "" and not is_refused then
       if has_wave or (spec.workloadRef.kind == "Deployment" and not is("Paused")) then
         return {status = "Healthy", message = message}
       end

@@ -3,8 +3,9 @@
 import pytest
 
 from hotupgrade_operator.admission.controller_webhook import DELETE_SECONDS
+from hotupgrade_operator.admission.webhook import RECREATE_PATH
 from tests.admission import Policy, Request
-from tests.contract.rendered_chart import OPERATOR
+from tests.contract.rendered_chart import HOT, OPERATOR
 from tools.chart import objects, one
 
 pytestmark = pytest.mark.needs("Helm")
@@ -23,9 +24,23 @@ def test_a_deletion_is_asked_for_twice_and_goes_through_without_an_operator():
 
 
 def test_the_operator_is_asked_about_its_own_pod_only_in_a_dry_run():
-    (hook,) = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
     calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
     assert calls(Request("alice", "default", {}))
     assert calls(Request(OPERATOR, "default", {}, dry_run=True))
     assert not calls(Request(OPERATOR, "default", {}))
+
+
+def test_only_new_workloads_with_a_hot_upgrade_are_sent_and_none_needs_the_operator():
+    _, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
+    calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
+    enabled = {"spec": {"template": {"metadata": {"labels": HOT}}}}
+    assert calls(Request("alice", "default", enabled))
+    assert not calls(Request("alice", "default", enabled, enabled))
+    assert not calls(Request("alice", "default", {"spec": {"template": {"metadata": {}}}}))
+    assert (hook["clientConfig"]["service"]["path"], hook["failurePolicy"]) == (
+        RECREATE_PATH,
+        "Ignore",
+    )

@@ -146,13 +146,15 @@ def test_the_operator_may_write_the_state_of_a_hold_and_not_its_images(workloads
     assert refused({"hotupgrade.io/hold": None}, {LABEL_HELD: None}, paused=False)
 
 
+@pytest.mark.parametrize("has_agent", [True, False])
 @pytest.mark.parametrize("held", [True, False])
-def test_the_operator_may_delete_only_pods_of_a_held_deployment(held):
+def test_the_operator_may_delete_a_deployments_pod_only_in_a_hold_or_without_agent(held, has_agent):
     owner = changed(deployment("web:2", held=held, more=HOT), uid="u")
     parent = {"kind": "ReplicaSet", "name": "web-a", "uid": "r"}
     pod = {"metadata": {"labels": {"pod-template-hash": "a"}, "ownerReferences": [parent]}}
+    pod["spec"] = {"initContainers": [{"name": "hotupgrade-agent"}]} if has_agent else {}
     request = Request(OPERATOR, "default", {}, pod, params=owner)
-    assert (policy("-replace-deployment").refusals(request) == []) is held
+    assert (policy("-replace-deployment").refusals(request) == []) is (held or not has_agent)
 
 
 @pytest.mark.parametrize(("container", "may"), [("hotupgrade-agent", True), ("migrate", False)])

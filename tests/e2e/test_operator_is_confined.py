@@ -10,6 +10,8 @@ from hotupgrade_api.resource import (
     LABEL_NAME,
     LABEL_REVISION,
 )
+from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.kube.single_pod import detaching
 from tests import operator_secrets as secrets
 from tests.cluster.images import names
 from tests.e2e import manifests
@@ -58,6 +60,16 @@ def test_operator_may_not_change_anything_else_of_a_pod(what: str, confined: Nam
     change, why = REFUSED[what]
     with pytest.raises(AssertionError, match=why):
         patch(confined, change, *AS_OPERATOR)
+
+
+def test_operator_may_detach_no_pod_without_a_hot_upgrade_and_evict_none(confined):
+    confined.kubectl("label", "pod/p", f"{TEMPLATE_HASH}=a")
+    with pytest.raises(AssertionError, match="the operator may"):
+        patch(confined, detaching(confined.get("pod", "p")), *AS_OPERATOR)
+    eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}}
+    create = ("create", f"--raw=/api/v1/namespaces/{confined.name}/pods/p/eviction", "-f", "-")
+    with pytest.raises(AssertionError, match='cannot create resource "pods/eviction"'):
+        confined.cluster.kubectl(*create, *AS_OPERATOR, stdin=json.dumps(eviction))
 
 
 def test_administrator_is_not_restricted(confined: Namespace) -> None:

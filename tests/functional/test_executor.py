@@ -12,6 +12,7 @@ import msgspec
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.agents import Agents
 from hotupgrade_operator.clients.certificate_store import CertificateStore
@@ -19,10 +20,14 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.clients.token_review import TokenReviews
 from hotupgrade_operator.controller.executor import MAX_CONCURRENT, Executor
+from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.kube.single_pod import DELETION_COST, is_detached
 from hotupgrade_operator.model.actions import (
     PublishRevision,
+    ReplaceMissed,
     RollBack,
     SetPermit,
+    SingleWay,
     StartRollingUpdate,
     StoreVersion,
 )
@@ -163,3 +168,23 @@ async def test_no_pod_stops_if_the_version_could_not_be_stored() -> None:
         )
         await acts.execute(actions, wanted, ADDRESSES)
         assert (tried("StoreVersion"), tried("SetPermit")) == (before[0] + 1, before[1])
+
+
+async def of_replica_set(server: ApiServer) -> None:
+    found = server.get("pods", "default", "web-0")
+    owner = {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-a", "controller": True}
+    meta = {"labels": {TEMPLATE_HASH: "a"}, "ownerReferences": [owner | {"uid": "r"}]}
+    await server.put(kind_of("pods"), "default", merge(found, {"metadata": meta}))
+
+
+async def test_detached_pod_keeps_its_owner_and_returns_when_its_hot_upgrade_is_deleted() -> None:
+    async with started() as (acts, server, wanted):
+        await of_replica_set(server)
+        await acts.execute((ReplaceMissed(wanted.pods, SingleWay.DETACH),), wanted, ADDRESSES)
+        meta = server.get("pods", "default", "web-0")["metadata"]
+        assert is_detached(meta["labels"])
+        assert [(o["uid"], o["controller"]) for o in meta["ownerReferences"]] == [("r", False)]
+        assert int(meta["annotations"][DELETION_COST]) < 0
+
+        await acts.clean_up(*KEY)
+        assert server.get("pods", "default", "web-0")["metadata"]["labels"][TEMPLATE_HASH] == "a"

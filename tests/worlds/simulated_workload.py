@@ -6,11 +6,13 @@ from dataclasses import dataclass, field, replace
 import msgspec
 
 from hotupgrade_api.revision import revision_of
+from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.admission.boot_config import boot_config
+from hotupgrade_operator.kube import single_pod
 from hotupgrade_operator.kube.hold import FREE, Hold, HoldRecord, HoldState
 from hotupgrade_operator.kube.pod_template import Container
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.actions import ReplacePods
+from hotupgrade_operator.model.actions import AttachPods, ReplaceMissed, ReplacePods, SingleWay
 from hotupgrade_operator.model.observation import PodObservation
 from tests.worlds.examples import BAD, pod, template_of
 from tests.worlds.simulated_pods import SimulatedPods
@@ -21,6 +23,7 @@ class SimulatedWorkload(SimulatedPods):
     rolls: list[str] = field(default_factory=list)  # token of each rolling update
     image: str = "app:1"  # of its template
     releases: list[bool] = field(default_factory=list)  # of a held rollout: whether it was upgraded
+    singles: list[ReplaceMissed] = field(default_factory=list)
     created_pods: int = 0
     bad_crashes: bool = False  # the bad artifact crashes; else it is only not ready
     bad_is_missing: bool = False  # no new pod can fetch the bad artifact
@@ -95,6 +98,29 @@ class SimulatedWorkload(SimulatedPods):
             image = hold.record.image if is_new else hold.record.good_image
             made = msgspec.structs.replace(pod(old.name, image), created=format_time(self.now))
             self.put(msgspec.structs.replace(made, revision_label=""))
+
+    def replace_missed(self, action: ReplaceMissed) -> None:
+        """The controller acts at once."""
+        self.singles.append(action)
+        for old in action.pods:
+            before = self.find(old.name)
+            self.replace_pod(old)
+            if action.way is SingleWay.DETACH:
+                whole = {"metadata": {"resourceVersion": "1", "labels": old.labels}}
+                self.seen = replace(self.seen, pods=(before, *self.seen.pods))
+                self._patch_labels(old, single_pod.detaching(whole))
+
+    def attach(self, action: AttachPods) -> None:
+        """The ReplicaSet deletes an unready pod before the one with the lowest cost."""
+        for old in action.pods:
+            self._patch_labels(old, single_pod.attaching(old.uid, old.labels))
+            surplus = next((p for p in reversed(self.seen.pods) if not p.ready), old)
+            pods = tuple(p for p in self.seen.pods if p.name != surplus.name)
+            self.seen = replace(self.seen, pods=pods)
+
+    def _patch_labels(self, of: PodObservation, patch) -> None:
+        labels = merge(dict(of.labels), patch["metadata"]["labels"])
+        self.put(msgspec.structs.replace(self.find(of.name), labels=labels))
 
     def replace_pod(self, old: PodObservation) -> None:
         """The new pod starts with what the webhook gives it."""

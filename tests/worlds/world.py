@@ -15,10 +15,12 @@ from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.actions import (
     Action,
+    AttachPods,
     HoldAutoscaler,
     MoveTraffic,
     ReleaseAutoscaler,
     ReleaseWorkload,
+    ReplaceMissed,
     ReplacePods,
     ReportHold,
     StartRollingUpdate,
@@ -104,6 +106,10 @@ class World(SimulatedAgents, SimulatedWorkload):
                 self.recreate(action.pods)
             case ReplacePods():
                 self.replace_in_step(action)
+            case ReplaceMissed():
+                self.replace_missed(action)
+            case AttachPods():
+                self.attach(action)
             case HoldAutoscaler() | ReleaseAutoscaler():
                 pass  # see AutoscaledWorld
             case StartRollingUpdate():

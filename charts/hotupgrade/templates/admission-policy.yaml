@@ -33,6 +33,16 @@ spec:
     expression: >-
       {{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
         ['app.kubernetes.io/version', 'helm.sh/chart'] : []
+  # A pod of an enabled Deployment leaves its ReplicaSet until a successor is ready, and then returns.
+  - name: detaches
+    expression: >-
+      'hotupgrade.io/name' in variables.oldLabels && 'pod-template-hash' in variables.oldLabels &&
+      !('pod-template-hash' in variables.labels) &&
+      variables.labels[?'hotupgrade.io/detached-from'] == variables.oldLabels[?'pod-template-hash']
+  - name: attaches
+    expression: >-
+      'hotupgrade.io/name' in variables.oldLabels && !('pod-template-hash' in variables.oldLabels) &&
+      variables.labels[?'pod-template-hash'] == variables.oldLabels[?'hotupgrade.io/detached-from']
 {{- if .Values.images.whole }}
   {{- include "hotupgrade.pair" . | nindent 2 }}
   {{- include "hotupgrade.rerun" . | nindent 2 }}
@@ -69,23 +79,35 @@ spec:
 {{- end }}
   - expression: object.?status == oldObject.?status
     message: the operator may not change a pod's status
+  # The garbage collector would delete a pod whose owner has another name or UID.
   - expression: >-
-      object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
+      (object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences || variables.detaches &&
+        object.metadata.?ownerReferences.orValue([]).all(owner, !owner.?controller.orValue(false)) &&
+        object.metadata.?ownerReferences.orValue([]).map(owner, [owner.apiVersion, owner.kind, owner.name, owner.uid]) ==
+        oldObject.metadata.?ownerReferences.orValue([]).map(owner, [owner.apiVersion, owner.kind, owner.name, owner.uid])) &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
     message: the operator may not change a pod's owners or finalizers
+  # Otherwise the pod could return to another ReplicaSet.
+  - expression: >-
+      variables.detaches ||
+      variables.labels[?'hotupgrade.io/detached-from'] == variables.oldLabels[?'hotupgrade.io/detached-from']
+    message: the operator may set the label hotupgrade.io/detached-from only to the hash that it removes
   # Users set hotupgrade.io/name: it is the HotUpgrade that the pod belongs to.
   - expression: >-
       variables.labels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' || key == 'controller-revision-hash' ||
-        key in variables.versionLabels ||
+        key in variables.versionLabels || key == 'pod-template-hash' && variables.attaches ||
         key in variables.oldLabels && variables.labels[key] == variables.oldLabels[key]) &&
       variables.oldLabels.all(key,
         key.startsWith('hotupgrade.io/') && key != 'hotupgrade.io/name' ||
+        key == 'pod-template-hash' && variables.detaches ||
+        key == 'pod-template-generation' && 'hotupgrade.io/name' in variables.oldLabels ||
         key in variables.versionLabels || key in variables.labels)
-    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; for a followed image also the version labels
+    message: the operator may change only labels of hotupgrade.io and controller-revision-hash, and not hotupgrade.io/name; in an enabled pod also the version labels, and those that tie it to its template
   - expression: >-
       variables.annotations.all(key,
         key.startsWith('hotupgrade.io/') ||
+        key == 'controller.kubernetes.io/pod-deletion-cost' && variables.detaches ||
         key in variables.oldAnnotations && variables.annotations[key] == variables.oldAnnotations[key] ||
         {{- include "hotupgrade.ofAWebhook" "'hotupgrade.io/name' in variables.oldLabels" | nindent 8 }}) &&
       variables.oldAnnotations.all(key,

@@ -1,7 +1,7 @@
 {{- if .Values.images.follow }}
 # The operator may replace pods only while their workload's rollout is held, which it cannot bring about:
 # it scales the ReplicaSets of a Deployment, and deletes pods. It may also delete a pod whose agent or launcher
-# cannot start, so that the next one is created without them.
+# cannot start, so that the next one is created without them, and a Deployment's pod that has no agent.
 {{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
 {{- $policy := printf "replace-%s" (lower $kind) }}
 {{- $scales := eq $kind "Deployment" }}
@@ -50,6 +50,9 @@ spec:
   {{- end }}
   - expression: >-
       request.operation != 'DELETE' || 'hotupgrade.io/held' in params.metadata.?labels.orValue({}) ||
+      {{- if $scales }}
+      !oldObject.spec.?initContainers.orValue([]).exists(each, each.name == 'hotupgrade-agent') ||
+      {{- end }}
       oldObject.?status.?phase.orValue('') == 'Pending' && oldObject.?status.?initContainerStatuses.orValue([]).exists(each,
         each.name == 'hotupgrade-agent' && each.?state.?waiting.?reason.orValue('').matches('Image|CrashLoopBackOff')) ||
       oldObject.?status.?containerStatuses.orValue([]).exists(each, !each.?state.?running.hasValue() &&

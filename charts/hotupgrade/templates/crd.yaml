@@ -1297,7 +1297,7 @@ spec:
                 - Replace
                 - ReplaceAtInstall
                 type: string
-                description: 'Replace: one rolling update replaces pods that lack the launcher or a field for new pods. ReplaceAtInstall: only those created just before the HotUpgrade. HotOnly keeps them.'
+                description: 'Replace: pods that lack the launcher or a field for new pods are replaced, within the workload''s strategy and its PodDisruptionBudgets. ReplaceAtInstall: only those created just before the HotUpgrade. HotOnly keeps them.'
               restartOn:
                 type: array
                 maxItems: 4
@@ -1437,12 +1437,12 @@ spec:
                 type: string
                 description: The workload's annotation hotupgrade.io/rolled-for during a rolling update.
               rollout:
-                description: The last rolling update that the operator started.
+                description: The last rolling update, or replacement of single pods, that the operator started.
                 type: object
                 properties:
                   token:
                     type: string
-                    description: The value of the pod template's annotation hotupgrade.io/rolled-for.
+                    description: The value of the pod template's annotation hotupgrade.io/rolled-for. For single pods it begins with `pods/`, and is in no template.
                   count:
                     type: integer
                     description: 'How often it was started: another controller may remove the annotation.'

@@ -114,6 +114,32 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 5
+# A workload that is created again after --cascade=orphan gets the annotation hotupgrade.io/rolled-for
+# of its pods. Without it, its controller would replace them.
+- name: recreate.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: {{ include "hotupgrade.operator" . }}
+      namespace: {{ .Release.Namespace | quote }}
+      path: /recreate
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [CREATE]
+    resources: [deployments, statefulsets, daemonsets]
+    scope: Namespaced
+  {{- if .Values.namespaces }}
+  namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
+  {{- end }}
+  matchConditions:  # other workloads are never sent to the webhook
+  - name: has-a-hot-upgrade
+    expression: "'hotupgrade.io/name' in object.spec.?template.?metadata.?labels.orValue({})"
+  failurePolicy: Ignore  # workloads are created without the operator, too
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10  # a late answer costs every pod
 {{- if .Values.images.follow }}
 - name: hold.hotupgrade.io
   admissionReviewVersions: [v1]

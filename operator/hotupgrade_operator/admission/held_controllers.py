@@ -13,10 +13,9 @@ from hotupgrade_operator.kube.replica_set_sizes import DESIRED_REPLICAS, good_re
 from hotupgrade_operator.kube.replica_set_templates import with_template
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import REVISION_HASH, has_old_pods, held_revision
+from hotupgrade_operator.kube.single_pod import TEMPLATE_GENERATION
 from hotupgrade_operator.kube.template_image import image_of
 from hotupgrade_operator.kube.timestamps import format_time
-
-TEMPLATE_GENERATION = "pod-template-generation"  # a DaemonSet takes it in place of the revision
 
 PROGRESSING = "Progressing"
 TIMED_OUT = "ProgressDeadlineExceeded"  # the one reason that all of these tools take for a failure

@@ -30,6 +30,7 @@ from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
 from hotupgrade_operator.admission.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
 from hotupgrade_operator.admission.record import annotations_of, record_of
+from hotupgrade_operator.admission.recreated_workload import RecreationWebhook
 from hotupgrade_operator.admission.rollout_webhook import RolloutWebhook
 from hotupgrade_operator.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
@@ -44,6 +45,7 @@ from hotupgrade_operator.telemetry import metrics
 log = logging.getLogger("hotupgrade.operator")
 
 PATH, HOLD_PATH, CONTROLLERS_PATH = "/inject", "/hold", "/controllers"
+RECREATE_PATH = "/recreate"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
 MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
@@ -73,6 +75,7 @@ class Webhook:
         self._reader = InjectionReader(cluster, settings)
         self._rollouts = RolloutWebhook(cluster, settings.whole_images)
         self._controllers = ControllerWebhook(cluster)
+        self._recreations = RecreationWebhook(cluster)
         self._settings = settings
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -89,6 +92,7 @@ class Webhook:
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
         app.add_routes([web.post(PATH, self._review), web.post(HOLD_PATH, self._rollouts.review)])
         app.add_routes([web.post(CONTROLLERS_PATH, self._controllers.review)])
+        app.add_routes([web.post(RECREATE_PATH, self._recreations.review)])
         return await start_server(
             app,
             (self._settings.bind_address, self._settings.webhook_port),

@@ -14,6 +14,7 @@ from hotupgrade_operator.controller.orphans import OrphanCleanup
 from hotupgrade_operator.controller.pod_actions import PodActions
 from hotupgrade_operator.controller.workload_actions import MAX_CONCURRENT_LABELS, WorkloadActions
 from hotupgrade_operator.kube.resource import ObjectKey
+from hotupgrade_operator.kube.single_pod import is_detached
 from hotupgrade_operator.model.actions import (
     Action,
     PodAction,
@@ -164,6 +165,9 @@ class Executor:
         released = await self._cluster.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
             await self._cluster.held_rollouts[kind].release(namespace, workload)
+        for pod in self._pods.pods_of(namespace, name):
+            if is_detached(pod.metadata.labels):
+                await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)
         if not await self._routes.restore(namespace, name):
             return True
         changing = await self._orphans.clean_up(namespace, name)

@@ -99,7 +99,7 @@ def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> flo
         return POLL_SECONDS  # the hold may end after a while
     if wanted.refusal is not None and wanted.refusal.unwatched:
         return POLL_SECONDS
-    if missing or unrollable:
+    if missing or unrollable or wanted.seen.budgets:  # no watch reports a budget
         return BLOCKED_SECONDS
     return max(FULL_SECONDS, hot_upgrades * FULL_SECONDS_EACH)
 

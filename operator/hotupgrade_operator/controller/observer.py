@@ -113,6 +113,13 @@ class Observer:
         known = (self.inspector.known(seen, each) for each in asked if self.inspector)
         return replace(seen, shared_images=tuple(filter(None, known)))
 
+    async def observe_budgets(
+        self, seen: Observation, pods: Sequence[PodObservation]
+    ) -> Observation:
+        """The same observation with the PodDisruptionBudgets of these pods."""
+        labels = [pod.labels for pod in pods]
+        return replace(seen, budgets=await self._cluster.budgets.reserve(seen.key, labels))
+
     async def observe_agents(self, seen: Observation) -> Observation:
         """The same observation with the agents' new status. Does not call the API server."""
         key = seen.key

@@ -107,6 +107,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         name=pod.metadata.name,
         uid=pod.metadata.uid,
         created=pod.metadata.creation_timestamp,
+        labels=pod.metadata.labels,
         ip=pod.status.pod_ip,
         restarts=twin.crashes if twin else sum(each.restart_count for each in app),
         ready=pod.ready,

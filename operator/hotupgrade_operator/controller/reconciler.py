@@ -7,6 +7,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.executor import Executor
 from hotupgrade_operator.controller.idle import (
+    BLOCKED_SECONDS,
     IdleTracker,
     is_reconciling,
     nothing_to_do,
@@ -19,19 +20,24 @@ from hotupgrade_operator.measuring.runner import QueryRunner
 from hotupgrade_operator.model.actions import AgentCommand, PublishRevision
 from hotupgrade_operator.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.revisions import stable
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
 from hotupgrade_operator.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.reporting.reporter import Reporter
 from hotupgrade_operator.rollout import plan as planner
+from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.held_autoscalers import with_held_autoscalers
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.waves import first_wave_left
 from hotupgrade_operator.status.render import render
+from hotupgrade_operator.status.second_hot_upgrade import is_second, second_status
 from hotupgrade_operator.telemetry import metrics
+from hotupgrade_operator.telemetry.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 from hotupgrade_operator.wanted.find import find_wanted
 from hotupgrade_operator.wanted.inspections import command_is_due
 from hotupgrade_operator.ways.keeper import unused_checks
+from hotupgrade_operator.ways.missed_injection import replaceable
 from hotupgrade_operator.ways.side_by_side import inspection_waits
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
@@ -73,8 +79,7 @@ class Reconciler:
                 return self._idle.next_seconds(key)
             resource = await self._observer.read_hot_upgrade(namespace, name)
             if resource is None or resource.metadata.deletion_timestamp:
-                changing = await self._executor.clean_up(namespace, name)
-                await self._network.delete_policies(namespace, name)
+                changing = await self._clean_up(key)
             else:
                 with self._executor.labels_wait(resource.key):
                     return self._sooner(key, await self._reconcile(resource))
@@ -86,6 +91,27 @@ class Reconciler:
             self._reporter.forget(key)
             return None
         return CHANGING_SECONDS if changing else self._idle.next_seconds(key)
+
+    async def _clean_up(self, key: ObjectKey) -> bool | None:
+        """Touches only what has this HotUpgrade's name. See Executor.clean_up for the result."""
+        changing = await self._executor.clean_up(*key)
+        await self._network.delete_policies(*key)
+        return changing
+
+    async def _report_second(self, seen: Observation, version: str, now: datetime) -> float:
+        """The workload may have been its own before, so it gives back what it has changed then."""
+        status = second_status(seen, now)
+        if status != seen.status:
+            await self._write(seen, Plan(Goal.REFUSE, stable(status), status), status, version, now)
+        states = tuple(ConditionState(c.type, c.status, c.reason) for c in status.conditions)
+        metrics.HOT_UPGRADES.put(*seen.key, HotUpgradeMetrics(status.phase, states))
+        self._idle.reset(seen.key)
+        if self._observer.injection is not None:
+            self._observer.injection.forget(seen.key)
+        changing = await self._clean_up(seen.key)
+        if changing is None:
+            return BLOCKED_SECONDS
+        return CHANGING_SECONDS if changing else self._idle.next_seconds(seen.key)
 
     def _sooner(self, key: ObjectKey, seconds: float) -> float:
         """No watch reports the end of a trial, or a change of a policy or a quota."""
@@ -99,9 +125,9 @@ class Reconciler:
         """Returns the seconds until the next reconcile."""
         observed, addresses = await self._observer.observe(resource)
         now = datetime.now(UTC)
-        wanted = find_wanted(observed, now)
-        if asked := wanted.images.open:  # another HotUpgrade may have asked the same
-            wanted = find_wanted(self._observer.observe_images(observed, asked), now)
+        if is_second(observed):
+            return await self._report_second(observed, resource.metadata.resource_version, now)
+        wanted = await self._find_wanted(observed, now)
         plan = await self._network.prepare(wanted, planner.make(wanted, now))
         plan = with_held_autoscalers(wanted, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
@@ -138,6 +164,16 @@ class Reconciler:
             self._changing.add(resource.key)
             return max(_changing_seconds(wanted, status), least)
         return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
+
+    async def _find_wanted(self, observed: Observation, now: datetime) -> Wanted:
+        """Only the first result shows which images and budgets matter."""
+        wanted = find_wanted(observed, now)
+        if asked := wanted.images.open:  # another HotUpgrade may have asked the same
+            wanted = find_wanted(self._observer.observe_images(observed, asked), now)
+        if pods := [pod for pod, _ in replaceable(wanted, now)]:
+            seen = await self._observer.observe_budgets(wanted.seen, pods)
+            wanted = find_wanted(seen, now) if seen.budgets else wanted
+        return wanted
 
     async def _act(self, wanted: Wanted, plan: Plan, addresses: dict[str, str]) -> bool:
         """Returns whether every agent is idle or watched afterwards."""

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 import time
+from collections.abc import Mapping
 
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
@@ -10,17 +11,22 @@ from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.concurrency.tasks import for_each
 from hotupgrade_operator.controller.refusals import Refusals
 from hotupgrade_operator.delivery.table import may_roll
+from hotupgrade_operator.kube import single_pod
 from hotupgrade_operator.kube.autoscaler import name_of
 from hotupgrade_operator.kube.hold import HoldState
+from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.kube.template_image import HARMLESS_LABELS
 from hotupgrade_operator.model.actions import (
+    AttachPods,
     AutoscalerAction,
     HoldAutoscaler,
     MoveTraffic,
     ReleaseAutoscaler,
     ReleaseWorkload,
+    ReplaceMissed,
     ReplacePods,
     ReportHold,
+    SingleWay,
     StartRollingUpdate,
     StoreVersion,
     WorkloadAction,
@@ -36,6 +42,8 @@ MAX_CONCURRENT_LABELS = 10  # pods of all HotUpgrades
 DESCRIPTIONS = {
     StartRollingUpdate: "start a rolling update",
     ReplacePods: "replace pods",
+    ReplaceMissed: "replace pods that missed their injection",
+    AttachPods: "attach pods to their ReplicaSet",
     StoreVersion: "store the version for new pods",
     ReleaseWorkload: "release the held rollout",
     ReportHold: "write the state of the held rollout",
@@ -56,7 +64,9 @@ class WorkloadActions:
     async def execute(self, action: WorkloadAction, wanted: Wanted) -> bool:
         """Returns whether it has succeeded. Raises nothing: a failure is logged and counted."""
         seen, result = wanted.seen, "ok"
-        what = [pod.uid for pod in action.pods] if isinstance(action, ReplacePods) else action
+        what: object = action
+        if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
+            what = type(action), [pod.uid for pod in action.pods]
         request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
         if self._refusals.is_refused(request, time.monotonic()):
             return False
@@ -85,6 +95,12 @@ class WorkloadActions:
                 await held[ref.kind].replace_pods(
                     seen.namespace, ref.name, seen.workload.hold, pods
                 )
+            case ReplaceMissed():
+                for pod in action.pods:
+                    await self._replace_missed((seen.namespace, pod.name), pod.uid, action.way)
+            case AttachPods():
+                for pod in action.pods:
+                    await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
             case StoreVersion():
                 await self._store_version(action, wanted)
             case ReleaseWorkload():
@@ -101,6 +117,22 @@ class WorkloadActions:
                 await self._routes.apply(seen.namespace, action.patch)
             case _:
                 await self._patch_autoscaler(action, seen)
+
+    async def attach(self, key: ObjectKey, uid: str, labels: Mapping[str, str]) -> None:
+        """Raises ApiError."""
+        log.info("audit: attach pod %s/%s to its ReplicaSet", *key)
+        self._pods.update(await self._cluster.patch_pod(key, single_pod.attaching(uid, labels)))
+
+    async def _replace_missed(self, key: ObjectKey, uid: str, way: SingleWay) -> None:
+        log.info("audit: pod %s/%s missed its injection: %s", *key, way.value)
+        if way is SingleWay.DELETE:
+            await self._cluster.delete_pod(key, uid)
+        elif way is SingleWay.OUTDATE:
+            self._pods.update(await self._cluster.patch_pod(key, single_pod.outdating(uid)))
+        elif known := self._pods.find_same(key, uid):
+            whole = await self._cluster.read_whole_pod(known)
+            if whole and single_pod.can_detach(whole["metadata"].get("labels") or {}):
+                self._pods.update(await self._cluster.patch_pod(key, single_pod.detaching(whole)))
 
     async def _store_version(self, action: StoreVersion, wanted: Wanted) -> None:
         """Without the right to write, a rolling update brings the version."""

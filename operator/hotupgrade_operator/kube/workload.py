@@ -34,6 +34,7 @@ class Workload:
 
     found: bool = True
     hold: Hold = FREE
+    hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
     generation: int = 0
     replicas: int | None = None

@@ -5,7 +5,7 @@ from dataclasses import replace
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.resource import ANNOTATION_ROLLED
+from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
 from hotupgrade_operator.kube import default_probes
 from hotupgrade_operator.kube.field_names import present_fields
 from hotupgrade_operator.kube.hold import read_hold
@@ -71,8 +71,10 @@ def read_workload(raw: bytes, kind: str) -> Workload:
     found, hold = msgspec.convert(whole, _Object), read_hold(whole)
     read, held = read_spec(found.spec), hold.state.is_held
     spec, managed = read.spec, found.metadata.managed_fields
+    named = spec.template.metadata.labels.get(LABEL_NAME, "")
     return replace(
         read,
+        hot_upgrade=found.metadata.labels[LABEL_HELD] if held else named,
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
         hold=hold,

@@ -6,6 +6,7 @@ Dashboards and alerts of users contain these values, so they stay when a class i
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from enum import Enum
 from typing import ClassVar
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -223,6 +224,31 @@ class ReplacePods:
     pods: tuple[PodObservation, ...] = ()
 
 
+class SingleWay(Enum):
+    """How a workload comes to replace one pod. kube/single_pod.py describes the first two."""
+
+    OUTDATE = "label as outdated"
+    DETACH = "detach"
+    DELETE = "delete"
+
+
+@dataclass(frozen=True)
+class ReplaceMissed:
+    """PATCH or DELETE these pods, which missed their injection, so that they are replaced."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pods: tuple[PodObservation, ...]
+    way: SingleWay
+
+
+@dataclass(frozen=True)
+class AttachPods:
+    """PATCH these detached pods, so that their ReplicaSet adopts them again."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pods: tuple[PodObservation, ...]
+
+
 @dataclass(frozen=True)
 class StoreVersion:
     """Makes the objects from which a held workload would create these pods again lead to the held
@@ -292,6 +318,8 @@ AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
 WorkloadAction = (
     StartRollingUpdate
     | ReplacePods
+    | ReplaceMissed
+    | AttachPods
     | StoreVersion
     | ReleaseWorkload
     | ReportHold

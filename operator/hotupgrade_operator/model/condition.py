@@ -59,6 +59,7 @@ class Reason(StrEnum):
     NOT_NEEDED = "NotNeeded"
     NOT_PAUSED = "NotPaused"
     NOT_STALLED = "NotStalled"
+    OTHER_HOT_UPGRADE = "OtherHotUpgrade"
     OTHER_IMAGE = "OtherImage"
     PASSED = "Passed"
     PATH_SHUT = "PathShut"

@@ -5,6 +5,7 @@ What follows from it is in wanted.py.
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from types import MappingProxyType
 
 import msgspec
 
@@ -28,6 +29,7 @@ from hotupgrade_operator.allowed_requests import AllowedHosts
 from hotupgrade_operator.analysis.metric_status import Measurement
 from hotupgrade_operator.kube import managed_fields
 from hotupgrade_operator.kube.admitted_pod import NOT_ASKED, Admission
+from hotupgrade_operator.kube.disruption_budget import Budget
 from hotupgrade_operator.kube.enlargement import Enlargement
 from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.inspection import InspectionPod
@@ -67,6 +69,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     name: str
     uid: str
     created: str = ""  # RFC 3339
+    labels: Mapping[str, str] = MappingProxyType({})
     ip: str = ""
     restarts: int = 0  # of the app's container
     ready: bool = True
@@ -228,6 +231,7 @@ class Observation:
     inspection_pods: tuple[InspectionPod, ...] = ()
     check_pods: tuple[InspectionPod, ...] = ()  # their results are in `image_containers` of pods
     shared_images: tuple[ImageConfig, ...] = ()  # results that the operator has in memory
+    budgets: tuple[Budget, ...] = ()  # only those of pods that missed their injection are read
     admission: Admission = NOT_ASKED
     injection: InjectionView | None = None  # None: the image is not followed
     can_follow: bool = True  # whether the operator may hold rollouts

@@ -35,6 +35,7 @@ from hotupgrade_operator.traffic import weights
 from hotupgrade_operator.traffic.weights import DesiredTraffic
 from hotupgrade_operator.ways import failed_start, init_containers, rolling_in_steps, stop_first
 from hotupgrade_operator.ways.hot import HOT_WAYS
+from hotupgrade_operator.ways.missed_injection import attachments
 from hotupgrade_operator.ways.rolling import Replacement, after_moved_tag, is_reason
 
 
@@ -54,9 +55,10 @@ def list_actions(
         others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
         actions += pod_commands.stop_other_upgrades(wanted, status, target, tuple(others))
     if goal in MOVES_PODS and fallback is not None and fallback.state is Replacement.DUE:
-        actions.append(StartRollingUpdate(fallback.token))
+        actions.append(fallback.single or StartRollingUpdate(fallback.token))
     elif goal not in AFTER_REJECTION and fallback is None:
         actions += after_moved_tag(wanted)
+    actions += attachments(wanted, status, now)
     if goal is Goal.UPGRADE and not state.in_steps:
         commands = _upgrade(wanted, decision, state, now)
         commands = with_readers(init_containers.one_pod_first(wanted, state.standings, commands))

@@ -192,7 +192,7 @@ def _fallback(plan: Plan) -> ConditionContent:
         return false(Reason.NOT_NEEDED)
     if fallback.state in STUCK:
         return false(Reason.IMPOSSIBLE, fallback.why_stuck)
-    return true(fallback.reason, f"a rolling update replaces the pods: {fallback.message}")
+    return true(fallback.reason, fallback.text)
 
 
 def _superseded(plan: Plan) -> ConditionContent:

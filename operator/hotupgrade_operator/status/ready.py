@@ -28,7 +28,7 @@ from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.completion import is_scaled_to_zero, replaces_pods, stall
 from hotupgrade_operator.status.pod_problems import first_of
 from hotupgrade_operator.status.preflight import most_serious
-from hotupgrade_operator.ways.missed_injection import missed
+from hotupgrade_operator.ways.missed_injection import missed, why_kept
 from hotupgrade_operator.ways.rolling import BY_CONTROLLER, Replacement
 
 LAST_LINE = "its last line: "
@@ -59,10 +59,10 @@ def ready_condition(
     is_paused = plan.goal is Goal.WAIT or step_waits(wanted, after)
     takes_steps = plan.replacement is Replacement.IN_STEPS and not (is_paused or plan.overdue)
     if plan.fallback and (plan.replacement in BY_CONTROLLER or takes_steps):
-        text = f"{progress}; a rolling update replaces the pods: {plan.fallback.message}"
+        text = f"{progress}; {plan.fallback.text}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
     if (stalled := stall(wanted, plan)) is not None:
-        return false(stalled.reason, f"{progress}; {stalled.message}")
+        return false(stalled.reason, f"{progress}; {stalled.message}{_kept(wanted)}")
     if (failed := _creation_failed(wanted.seen, progress)) is not None:
         return failed
     if replaces_pods(wanted):
@@ -241,7 +241,11 @@ def _brought(wanted: Wanted, plan: Plan) -> str:
 def _missed(wanted: Wanted) -> str:
     if not (pods := missed(wanted)):
         return ""
-    return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}"
+    return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}{_kept(wanted)}"
+
+
+def _kept(wanted: Wanted) -> str:
+    return f"; it is not replaced: {why}" if (why := why_kept(wanted)) else ""
 
 
 def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:

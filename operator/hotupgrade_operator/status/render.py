@@ -18,7 +18,12 @@ from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model import history
-from hotupgrade_operator.model.actions import PlanSoFar, StartRollingUpdate, StartUpgrade
+from hotupgrade_operator.model.actions import (
+    PlanSoFar,
+    ReplaceMissed,
+    StartRollingUpdate,
+    StartUpgrade,
+)
 from hotupgrade_operator.model.condition import ConditionContent
 from hotupgrade_operator.model.identity import sign_of
 from hotupgrade_operator.model.image_source import follows_workload, tag_of
@@ -112,7 +117,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     after = msgspec.structs.replace(
         after,
         conditions=[
-            _condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
+            stored_condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
@@ -227,6 +232,8 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
     for action in plan.actions:
         if isinstance(action, StartRollingUpdate):
             return rolling.started(seen.workload, seen.status.rollout, action.token, now)
+        if isinstance(action, ReplaceMissed) and plan.fallback:
+            return missed_injection.started(plan.status.rollout, plan.fallback.token, now)
     if missed_injection.has_helped(wanted):
         return Rollout()
     return rolling.current(seen.workload, seen.status.rollout, seen.status.rollout.token)
@@ -243,7 +250,7 @@ def _with_base_digest(plan: Plan) -> Target:
     return replace(plan.target, base=bases.pop())
 
 
-def _condition(
+def stored_condition(
     before: HotUpgradeStatus, kind: str, content: ConditionContent, generation: int, time: str
 ) -> Condition:
     """Keeps the transition time while the status stays."""

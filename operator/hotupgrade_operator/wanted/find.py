@@ -67,7 +67,7 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
         of_next = delivery(replace(known, scope=scope, changes_image=True))
     # 5. The pods.
     all_roll = bool(scope and of_next.way) and any(each.check for each in of_next.obstacles)
-    has_rolled = status.fallback_revision or missed_injection.has_run(seen.workload, status.rollout)
+    has_rolled = status.fallback_revision or missed_injection.may_stay(seen, status.rollout)
     stay = all_roll or bool(scope and has_rolled)
     assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, missed_stay=stay)
     if status.restart.number:

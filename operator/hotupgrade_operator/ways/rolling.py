@@ -9,9 +9,10 @@ Another controller may write the pod template, too, and remove the annotation. T
 rolling update. status.rollout counts the starts, so that this does not repeat forever.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from enum import Enum, auto
+from typing import Self
 
 import msgspec
 
@@ -21,7 +22,7 @@ from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.delivery.table import may_roll, pod_obstacles
 from hotupgrade_operator.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.actions import StartRollingUpdate
+from hotupgrade_operator.model.actions import ReplaceMissed, StartRollingUpdate
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.delivery import Cause, Finding, Obstacle
 from hotupgrade_operator.model.image_process import moved_tag
@@ -71,6 +72,15 @@ class Fallback:
     message: str
     token: str = ""  # the value of the annotation
     why_stuck: str = ""
+    single: ReplaceMissed | None = None  # what is due in the place of a rolling update
+    what: str = "a rolling update replaces the pods"
+
+    def told_as(self, what: str) -> Self:
+        return replace(self, what=what)
+
+    @property
+    def text(self) -> str:
+        return f"{self.what}: {self.message}"
 
 
 def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str) -> Resolution:

@@ -11,6 +11,7 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
 from hotupgrade_api.restart import RestartOn
 from hotupgrade_api.spec import MissedInjection
+from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.observation import PodObservation
 from tests.worlds.followed_image import FOLLOWS, rejected, upgraded
@@ -177,7 +178,8 @@ def without_launcher(w, name, image, **more):
     """Adds a pod, or replaces the one with this name."""
     created, others = format_time(w.now), (pod for pod in w.seen.pods if pod.name != name)
     images = (("proxy", "proxy:1"), ("web", image))
-    made = PodObservation(name, f"uid-{name}", created, injected=False, images=images, **more)
+    more |= {"labels": {TEMPLATE_HASH: "a"}, "injected": False, "images": images}
+    made = PodObservation(name, f"uid-{name}", created, **more)
     w.seen = dataclasses.replace(w.seen, pods=(*others, made))
 
 
@@ -217,7 +219,8 @@ def test_release_arrives_whenever_a_new_pod_misses_the_webhook(shape, name, imag
         for late in (pod for pod in w.seen.pods if not pod.started):
             w.put(replace(late, started=True, ready=True))
         assert_delivered(w)
-        assert len(w.rolls) == 1
+        # A pod with the former image is in the way of the release.
+        assert (len(w.rolls), len(w.singles)) == ((1, 0) if image == "app:1" else (0, 1))
     assert (w.rolls, w.releases) == ([], [True]), "the last release was not disturbed"
 
 
@@ -302,4 +305,5 @@ def test_undo_ends_although_a_pod_has_missed_the_webhook(image):
     without_launcher(w, "late", image)
     w.set_image("app:2")
     assert_delivered(w)
-    assert {pod.first_image for pod in w.seen.pods} == {"app:2"}
+    kept = {"app:1"} if image == "app:2" else set()  # these have got app:2 hot
+    assert {pod.first_image for pod in w.seen.pods} == {"app:2", *kept}
