@@ -11,6 +11,7 @@ from kubernetes.aio import client
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.certs.certificates import renew
 from hotupgrade_operator.certs.rotation import CertificateRotation, UnusableSecret
 from hotupgrade_operator.clients.certificate_store import CertificateStore
 from tests.functional.operator_parts import embedded_api, settings, until
@@ -90,3 +91,23 @@ async def test_deleted_secret_is_restored_at_once() -> None:
         finally:
             run.cancel()
             await asyncio.gather(run, return_exceptions=True)
+
+
+@pytest.mark.parametrize("key", ["ca.key", "next-ca.key", "tls.key", "webhook.key", "bundle.crt"])
+@pytest.mark.parametrize("value", ["nonsense", "of another CA"])
+async def test_unusable_key_or_bundle_does_not_replace_the_one_in_force(
+    key: str, value: str
+) -> None:
+    """A backup tool may have masked the keys, or restored only some of them."""
+    other = renew(None, datetime.now(UTC), ["operator"]).secret_data()[key]
+    async with started() as (server, trust, api):
+        before = trust.identity
+        await change(
+            server, key, NONSENSE if value == "nonsense" else base64.b64encode(other).decode()
+        )
+        with pytest.raises(UnusableSecret, match=key):
+            await replica(api).refresh()
+        await trust.refresh()
+        restored = replica(api)
+        await restored.refresh()
+        assert trust.identity == restored.identity == before

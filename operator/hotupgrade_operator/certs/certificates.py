@@ -46,6 +46,16 @@ class Identity:
             }
         )
 
+    def check(self) -> None:
+        """Raises ValueError naming the part of the Secret that cannot be used."""
+        for name in ("ca", "client", "webhook", *["next_ca"] * bool(self.next_ca)):
+            if not issuer.is_pair(getattr(self, name), getattr(self, f"{name}_key")):
+                raise ValueError(
+                    f"{_KEYS[name]} and {_KEYS[f'{name}_key']} are not a certificate and its key"
+                )
+        if not issuer.is_among(self.ca, self.bundle):
+            raise ValueError(f"{_KEYS['bundle']} does not contain {_KEYS['ca']}")
+
     def expiries(self) -> dict[str, datetime.datetime]:
         """When each certificate ends, by its name."""
         found = {"ca": self.ca, "client": self.client, "webhook": self.webhook}

@@ -64,6 +64,23 @@ def load(pem: bytes) -> x509.Certificate:
     return x509.load_pem_x509_certificate(pem)
 
 
+def is_pair(pem: bytes, key_pem: bytes) -> bool:
+    """False also if one of them cannot be read."""
+    try:
+        key = serialization.load_pem_private_key(key_pem, None)
+        return key.public_key() == load(pem).public_key()
+    except (ValueError, TypeError):  # TypeError: the key is encrypted
+        return False
+
+
+def is_among(pem: bytes, bundle: bytes) -> bool:
+    """False also if one of them cannot be read."""
+    try:
+        return load(pem) in x509.load_pem_x509_certificates(bundle)
+    except ValueError:
+        return False
+
+
 def _name(common: str) -> x509.Name:
     return x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, common)])
 
