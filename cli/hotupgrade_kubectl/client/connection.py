@@ -10,7 +10,7 @@ from kubernetes.aio import client, config
 
 from hotupgrade_kubectl.client.impersonation import impersonation
 from hotupgrade_kubectl.client.kubeconfig import merged
-from hotupgrade_kubectl.client.login import Loader
+from hotupgrade_kubectl.client.login import Client, Loader
 from hotupgrade_kubectl.client.proxy import proxy_for, proxy_problem
 from hotupgrade_kubectl.command_failed import CommandFailed
 
@@ -49,7 +49,6 @@ async def connect(options: ConnectionOptions) -> tuple[client.ApiClient, str]:
         loader: Any = Loader(merged(files), options.context)  # the library has no types
         headers = _acting_as(options, loader.user)
         await loader.load_and_set(configuration)
-        configuration.refresh_api_key_hook = loader.refresh
         context = loader.current_context["context"]
     except (config.ConfigException, ValueError) as error:  # ValueError: of the login's data
         if options.kubeconfig or options.context or any(map(Path.is_file, files)):
@@ -60,7 +59,9 @@ async def connect(options: ConnectionOptions) -> tuple[client.ApiClient, str]:
             raise CannotConnect(f"cannot find the API server: {error}") from error
         return _client(configuration, _acting_as(options, {})), options.namespace or default
     namespace = str(options.namespace or context.get("namespace") or default)
-    return _client(configuration, headers), namespace
+    api = _client(configuration, headers)
+    api.login, configuration.refresh_api_key_hook = loader, None
+    return api, namespace
 
 
 def contexts(options: ConnectionOptions) -> list[str]:
@@ -91,7 +92,7 @@ def _files(options: ConnectionOptions) -> list[Path]:
     return [Path(name).expanduser() for name in names.split(os.pathsep) if name]
 
 
-def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> client.ApiClient:
+def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> Client:
     """headers: of every request. Raises CannotConnect."""
     # As kubectl: since Python 3.13 the default refuses the certificates of Amazon EKS.
     configuration.disable_strict_ssl_verification = True
@@ -103,7 +104,7 @@ def _client(configuration: Any, headers: Sequence[tuple[str, str]] = ()) -> clie
         "headers": headers,  # the library's own headers cannot repeat a name
     }
     try:
-        return client.ApiClient(configuration)
+        return Client(configuration)
     except OSError as error:
         raise CannotConnect(f"cannot use the kubeconfig's certificates: {error}") from error
 

@@ -1,10 +1,12 @@
-"""Logs in as the kubeconfig's user, and again when the token has changed or expired."""
+"""Logs in as the kubeconfig's user, and again when the credential has changed or expired."""
 
 import asyncio
 from contextlib import suppress
 from datetime import UTC, datetime
 from typing import Any
 
+from aiohttp import ClientSession
+from kubernetes.aio import client
 from kubernetes.aio.config import ConfigException
 from kubernetes.aio.config.kube_config import ConfigNode, FileOrData, KubeConfigLoader
 
@@ -14,7 +16,35 @@ from hotupgrade_kubectl.command_failed import CommandFailed
 
 
 class CannotLogIn(CommandFailed):
-    """The plugin failed when its token had expired."""
+    """The plugin failed when its credential had expired."""
+
+
+class Client(client.ApiClient):
+    """Renews its login before each request. The library has a hook only for tokens."""
+
+    login: "Loader | None" = None  # None: the pod's account, whose token the library reads again
+    _retired: ClientSession | None = None
+
+    async def param_serialize(self, *request: Any, **more: Any) -> Any:
+        if self.login is not None:
+            await self.login.refresh(self)
+        return await super().param_serialize(*request, **more)
+
+    async def show(self, cert_file: str, key_file: str) -> None:
+        """Later requests get new connections: the API server checks the certificate of a connection
+        again at each request. Those under way keep theirs. Raises OSError."""
+        rest = self.rest_client
+        rest.ssl_context.load_cert_chain(cert_file, key_file)
+        await self._close_retired()
+        self._retired, rest.pool_manager = rest.pool_manager, None
+
+    async def close(self) -> None:
+        await self._close_retired()
+        await super().close()  # type: ignore[no-untyped-call]  # the library has no types
+
+    async def _close_retired(self) -> None:
+        if self._retired is not None:
+            await self._retired.close()
 
 
 class Loader(KubeConfigLoader):
@@ -55,21 +85,27 @@ class Loader(KubeConfigLoader):
                 written = data(found, None, data_key_name=name, base64_file_content=False)
                 setattr(self, field, written.as_file())
         expires = found.get("expirationTimestamp")
-        self._expires = datetime.fromisoformat(expires) if token and expires else None
+        self._expires = datetime.fromisoformat(expires) if expires else None
         return True
 
-    async def refresh(self, configuration: Any) -> None:
-        """The client calls it before each request. Raises CannotLogIn."""
+    async def refresh(self, api: Client) -> None:
+        """Raises CannotLogIn."""
+        configuration: Any = api.configuration
         if "tokenFile" in self._user:  # such a token is rotated, for example by a kubelet
             with suppress(ConfigException):  # while the file is replaced, the last token is valid
                 await self._load_authentication()
                 configuration.api_key["BearerToken"] = self.token
             return
-        async with self._login:  # other requests wait for the new token
+        async with self._login:  # other requests wait for the new credential
             if self._expires is None or datetime.now(UTC) < self._expires:
                 return
             try:
                 await self.load_from_exec_plugin()
-            except ConfigException as error:
+                # The library has one file for each content.
+                if getattr(self, "cert_file", None) != configuration.cert_file:
+                    await api.show(self.cert_file, self.key_file)
+                    configuration.cert_file = self.cert_file
+            except (ConfigException, OSError) as error:
                 raise CannotLogIn(f"cannot log in again: {error}") from error
-            configuration.api_key["BearerToken"] = self.token
+            if hasattr(self, "token"):
+                configuration.api_key["BearerToken"] = self.token
