@@ -92,7 +92,7 @@ class HealthChecker:
             return ProbeResult("has exited")
         if check.health.exec is not None:
             return await self._run(journal, check, check.health.exec.command)
-        return await probe(check.health, generation, self._pod_ip)
+        return await probe(check.health, generation, self._pod_ip, as_kubelet=bool(check.probe))
 
     async def _run(self, journal: Journal, check: Check, words: list[str]) -> ProbeResult:
         """Only the launcher can run a command in the app's container."""

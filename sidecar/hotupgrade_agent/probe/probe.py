@@ -33,9 +33,17 @@ def generation_of(status: LauncherStatus, number: int) -> ProcessGeneration | No
     return next((g for g in status.generations if g.number == number), None)
 
 
-async def probe(health: Health, generation: ProcessGeneration, pod_ip: str = "") -> ProbeResult:
+async def probe(
+    health: Health, generation: ProcessGeneration, pod_ip: str = "", *, as_kubelet: bool = False
+) -> ProbeResult:
     """Any kind but exec. Without a probe: a connection to each TCP socket. pod_ip: the host in
-    requests, as in a kubelet's probes."""
+    requests, as in a kubelet's probes. as_kubelet: the kubelet sends this probe, too."""
+    generation = _own_family_first(generation, pod_ip)
+    if as_kubelet and ":" in pod_ip and _is_only_for_ipv4(health.port, generation):
+        # It would answer on loopback, but neither the kubelet nor a client could reach it.
+        return ProbeResult(
+            f"listens on port {health.port} only for IPv4, but the pod's address is {pod_ip}"
+        )
     if health.grpc is not None:
         # Imported here: other pods need no memory for HTTP/2. It does not count for the timeout.
         from hotupgrade_agent.probe import grpc_probe  # noqa: PLC0415
@@ -79,6 +87,18 @@ def evaluate(expect: Expect, status: int, body: bytes) -> ProbeResult:
         if value != wanted:
             return ProbeResult(f"answered that {path} is {value!r:.100}, expected {wanted!r}")
     return ProbeResult()
+
+
+def _own_family_first(generation: ProcessGeneration, pod_ip: str) -> ProcessGeneration:
+    """A server may have a socket for each family on one port. The first one is probed."""
+    sockets = sorted(generation.sockets, key=lambda s: s.address.startswith("[") != (":" in pod_ip))
+    return msgspec.structs.replace(generation, sockets=sockets) if pod_ip else generation
+
+
+def _is_only_for_ipv4(port: int | None, generation: ProcessGeneration) -> bool:
+    return {s.address for s in generation.sockets if port and s.has_port(port)} == {
+        f"0.0.0.0:{port}"
+    }
 
 
 def _tcp_sockets(generation: ProcessGeneration) -> list[SocketStatus]:
