@@ -16,6 +16,7 @@ MAX_KEPT_BYTES = 32 << 10  # decoded, they take up to ten times as much
 MAX_SERVERS = 2  # of a process, and as many for UDP; preflight asks whether there are several
 MAX_KNOWN = 50_000
 REVIEW_SECONDS = 12 * 3600.0  # then the token is reviewed again
+NO_VALID_TOKEN = "its token is missing or not valid; it may have expired, and the kubelet renews it"  # noqa: S105  (no secret)
 
 
 def read_status(raw: bytes) -> AgentStatus:
@@ -51,8 +52,10 @@ class AgentIdentity:
         if known is not None and known.certificate == certificate and now < known.until:
             return ""
         uid = await self._reviewer.pod_uid(answer.token) if answer.token else ""
+        if not uid:
+            return NO_VALID_TOKEN
         if uid != answer.pod_uid:
-            return f"its token is of pod {uid or 'none'}"
+            return f"its token is of pod {uid}"
         self._known.pop(uid, None)
         if len(self._known) >= MAX_KNOWN:
             del self._known[next(iter(self._known))]

@@ -24,6 +24,7 @@ from hotupgrade_operator.limits import memory, open_files
 # An idle agent is called every 125 ms for each agent of the fleet.
 KEPT_SECONDS, KEPT_SECONDS_EACH = 900.0, 0.25
 BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
+MAY_NOT_TRUST = "if that lasts, it probably trusts another CA: docs/install.md#certificates"
 
 
 class KeptConnections:
@@ -127,7 +128,13 @@ class AgentConnections:
                 if not error.unanswered:
                     raise  # else the agent has closed it meanwhile
         connection = await connect(address, context, self._large)
-        return connection, await connection.exchange(request)
+        try:
+            return connection, await connection.exchange(request)
+        except CannotExchange as error:
+            if not error.unanswered:
+                raise
+            # In TLS 1.3, the client's handshake ends before the server checks its certificate.
+            raise CannotExchange(f"{error}; {MAY_NOT_TRUST}", unanswered=True) from error
 
     def _close_expired(self, now: float) -> None:
         while self._idle:
