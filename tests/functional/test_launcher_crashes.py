@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -112,6 +113,17 @@ def test_first_crash_in_a_pod_ends_the_launcher_unless_an_upgrade_is_under_way(m
             assert versions(f"http://127.0.0.1:{port}/") == {"v1"}
         else:
             assert launcher.process.wait(15) == 128 + signal.SIGKILL
+
+
+def test_helper_with_the_apps_socket_does_not_keep_the_container_of_a_pod_running(tmp_path):
+    app = f"""import os, socket, time
+listener = socket.create_server(("127.0.0.1", {free_port()}))
+time.sleep(2 if os.fork() else 60)"""
+    run = [launcher_binary(), "run", "--socket", tmp_path / "socket", "--ready-timeout", "1s"]
+    run += ["--on-exit", "restart-in-upgrade", "--", sys.executable, "-c", app]
+    env = os.environ | {"HOTUPGRADE_IMAGE": "web:1"}
+    done = subprocess.run(run, env=env, capture_output=True, text=True, timeout=120, check=False)
+    assert (done.returncode, "went to the background" in done.stderr) == (0, False)
 
 
 @pytest.mark.parametrize("alone", [True, False])

@@ -57,13 +57,19 @@ func (l *Launcher) handleMainExit(g *process.Generation) {
 	g.Reaped = false
 	table, weight := l.generations, g.Weight
 	l.withdrawWeightLocked(g) // first, because the checks below may take milliseconds
-	mayBeDaemon := !g.Stopped && !table.Stopping && reaper.Succeeded(g.Status) && g.Exit == ""
+	mayBeDaemon := !g.Stopped && !table.Stopping && reaper.Succeeded(g.Status) && g.Exit == "" && l.mayGoToBackground(g)
 	if table.AdoptNextMainLocked(g) || mayBeDaemon && l.mode.AdoptDaemonLocked(g) || table.AwaitLeftoversLocked(g, func() { l.endLocked(g) }) {
 		g.Weight = weight
 		l.sockets.UpdateLocked()
 		return
 	}
 	l.endLocked(g)
+}
+
+// mayGoToBackground is true in a pod only during the app's start. Later, a helper that the app has left must not keep the
+// container running.
+func (l *Launcher) mayGoToBackground(g *process.Generation) bool {
+	return !l.config.InPod() || g.ListenedAt.IsZero() || time.Since(g.ListenedAt) < l.config.Handoff.Ready
 }
 
 // withdrawWeightLocked steers all new connections to the other process generations, if one of them has weight.
