@@ -94,7 +94,7 @@ def test_every_page_that_code_and_messages_name_exists() -> None:
         link.decode()
         for name in sources
         for link in re.findall(
-            rb"(?<![\w/.])docs/[\w/-]+\.md(?:#[a-z-]+)?", (ROOT / name).read_bytes()
+            rb"(?<![\w/.])docs/[\w/-]+\.md(?:#[a-z0-9-]+)?", (ROOT / name).read_bytes()
         )
     }
     assert named
