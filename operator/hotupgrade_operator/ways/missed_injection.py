@@ -75,7 +75,7 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
 
     if _waits(wanted, status, pod, now):
         return found(Replacement.BACKING_OFF).told_as(REPLACES)
-    if not _has_begun(last) and can_roll_all(wanted, pods):
+    if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         return found(Replacement.DUE, last.token if last.token.startswith(TOKEN) else token)
     step = next_pods(wanted, pods, _available(wanted, now), is_first=not _has_begun(last))

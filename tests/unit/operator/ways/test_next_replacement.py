@@ -179,6 +179,13 @@ def test_recreate_does_not_stop_all_pods_at_once():
     assert ([len(pods) for _, pods in run(w)], w.rolls) == ([1, 1, 1], [])
 
 
+def test_only_pod_of_recreate_is_never_deleted_because_its_successor_would_start_at_once():
+    w = until_first_step(workload(missed=range(3), strategy={"type": "Recreate"}))
+    w.seen = dataclasses.replace(w.seen, pods=(w.find("web-2"),))
+    w.change_workload(replicas=1)
+    assert (len(run(w)), len(w.rolls)) == (1, 1)
+
+
 @pytest.mark.parametrize(("surge", "steps"), [(1, [(DETACH, ["web-1"])]), (0, [])])
 def test_pod_with_an_agent_is_never_deleted(surge, steps):
     w = workload(missed=(), **rolling(maxSurge=surge, maxUnavailable=1))
