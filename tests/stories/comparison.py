@@ -45,9 +45,10 @@ class PodView:
 
 
 class Scaling(NamedTuple):
-    """reading: in percent of the requested CPU."""
+    """reading and target: in percent of the requested CPU."""
 
     reading: int
+    target: int
     wanted_pods: int
 
 
@@ -116,10 +117,12 @@ def _differences(enabled: View, plain: View) -> Iterator[tuple[Rule, str]]:
 
 
 def _is_same_scaling(enabled: Scaling | None, plain: Scaling | None) -> bool:
-    """The added containers may change the reading by a tenth."""
+    """The added containers may change the reading by a tenth. It counts in relation to the target,
+    which a person may have adjusted."""
     if enabled is None or plain is None:
         return enabled == plain
-    is_near = abs(enabled.reading - plain.reading) * 10 <= plain.reading
+    own, right = enabled.reading * plain.target, plain.reading * enabled.target
+    is_near = abs(own - right) * 10 <= right
     return is_near and enabled.wanted_pods == plain.wanted_pods
 
 

@@ -1,5 +1,7 @@
 """One of the two workloads of a story between releases: what happens to it, and what it shows."""
 
+import re
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,7 +23,8 @@ from tests.stories.judge import Answer
 from tests.stories.player import Stage, new_namespace
 
 AUTOSCALER = "horizontalpodautoscaler"
-TARGET_PERCENT, IDLE_CPU = 70, "1m"
+ADVICE = re.compile(r"kubectl \w+ hpa .*")
+TARGET_PERCENT, CPU_OF_AGENT, CPU_OF_TWIN = 70, "2m", "1m"
 REQUESTS = 20  # all of them go to the same of two pods once in 500,000 times
 LOG_PREFIX = "ledger: "
 
@@ -80,8 +83,9 @@ class Side:
         """The app uses the CPU that it requests, and the other containers are idle."""
 
         def usage(container: Object) -> Object:
-            is_app = container["name"] == NAME
-            return {"cpu": container["resources"]["requests"]["cpu"] if is_app else IDLE_CPU}
+            if container["name"] == NAME:
+                return {"cpu": container["resources"]["requests"]["cpu"]}
+            return {"cpu": CPU_OF_AGENT if container["name"] == AGENT_CONTAINER else CPU_OF_TWIN}
 
         shape = self._story.shape
         self._stage.usage[self.namespace.name] = usage
@@ -89,15 +93,12 @@ class Side:
         self.namespace.create(cpu_autoscaler(shape.kind, NAME, TARGET_PERCENT, shape.pods, most))
 
     def follow_advice(self) -> bool:
-        """Lets the autoscaler read only the app's container, if `Preflight` asks for that."""
+        """Changes the autoscaler with the commands that `Preflight` has for it, if it has any."""
         findings = self.namespace.status(NAME).preflight if self.enabled else []
-        if not any("ContainerResource" in each.message for each in findings):
-            return False
-        (metric, *_) = self.namespace.get(AUTOSCALER, NAME)["spec"]["metrics"]
-        own = {**metric.get("resource", {}), "container": NAME}
-        spec = {"metrics": [{"type": "ContainerResource", "containerResource": own}]}
-        self._cluster.patch(AUTOSCALER, self.namespace.name, NAME, {"spec": spec})
-        return True
+        advice = [found[0] for each in findings if (found := ADVICE.search(each.message))]
+        for command in (each for commands in advice for each in commands.split(" && ")):
+            self._cluster.kubectl(*shlex.split(command)[1:])
+        return bool(advice)
 
     # What it shows.
 
@@ -178,8 +179,11 @@ class Side:
 
     def _scaling(self) -> Scaling | None:
         found = self._cluster.get(AUTOSCALER, self.namespace.name, NAME) or {}
-        reading = utilization(found)
-        return None if reading is None else Scaling(reading, found["status"]["desiredReplicas"])
+        if (reading := utilization(found)) is None:
+            return None
+        (metric,) = found["spec"]["metrics"]
+        target = (metric.get("resource") or metric["containerResource"])["target"]
+        return Scaling(reading, target["averageUtilization"], found["status"]["desiredReplicas"])
 
     def _pods(self) -> dict[str, Object]:
         """By UID, in the order of their names. Without those that terminate."""

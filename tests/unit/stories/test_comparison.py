@@ -69,16 +69,18 @@ def test_only_whether_none_some_or_all_requests_fail_counts(enabled, plain, diff
 @pytest.mark.parametrize(
     ("scaling", "differs"),
     [
-        (Scaling(90, 2), False),
-        (Scaling(110, 2), False),
-        (Scaling(89, 2), True),
-        (Scaling(111, 2), True),
-        (Scaling(100, 1), True),
+        (Scaling(90, 70, 2), False),
+        (Scaling(110, 70, 2), False),
+        (Scaling(89, 70, 2), True),
+        (Scaling(111, 70, 2), True),
+        (Scaling(100, 70, 1), True),
+        (Scaling(50, 35, 2), False),
+        (Scaling(100, 35, 2), True),
         (None, True),
     ],
 )
 def test_autoscaler_decides_the_same_from_a_reading_within_a_tenth(scaling, differs):
-    found = differences(View((), scaling=scaling), View((), scaling=Scaling(100, 2)))
+    found = differences(View((), scaling=scaling), View((), scaling=Scaling(100, 70, 2)))
     assert set(found) == ({Rule.SAME_SCALING} if differs else set())
 
 
@@ -96,7 +98,7 @@ def test_autoscaler_decides_the_same_from_a_reading_within_a_tenth(scaling, diff
         (Expected(0, is_reachable=False), View((PodView(), SERVING), Failed.SOME), True),
         (Expected(0, is_reachable=False), View((SERVING, SERVING), Failed.SOME), False),
         (Expected(0, wanted_pods=2), View((SERVING,)), False),
-        (Expected(0, wanted_pods=2), View((SERVING,), scaling=Scaling(100, 2)), True),
+        (Expected(0, wanted_pods=2), View((SERVING,), scaling=Scaling(100, 70, 2)), True),
     ],
 )
 def test_plain_workload_is_at_rest_when_its_endpoints_and_requests_follow(expected, view, is_met):
