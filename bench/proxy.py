@@ -1,5 +1,5 @@
-"""The rate of an nginx that connects to its back end for each request: the launcher checks each
-`connect`. `python -m bench.proxy` measures only this."""
+"""The rate of an nginx that connects to its back end for each request, between upgrades.
+`python -m bench.proxy` measures only this."""
 
 import statistics
 import tempfile
@@ -21,7 +21,7 @@ GOAL = 0.97
 @dataclass(frozen=True)
 class ProxyRates:
     """plain: requests a second without the launcher. The others are ratios to it. untrapped: the
-    launcher does not check `connect`."""
+    launcher's filter does not look at `connect`."""
 
     plain: float
     launcher: Ratio

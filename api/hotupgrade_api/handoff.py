@@ -180,12 +180,12 @@ class Handoff(Wire, frozen=True, kw_only=True):
     exclude_ports: Annotated[list[Port], msgspec.Meta(max_length=64)] = []
     """Ports that are not handed over: each process binds them itself. Applies to new pods."""
     exclude_unix_sockets: bool = False
-    """Unix sockets are not handed over, and the launcher does not slow down the removal of files.
+    """Unix sockets are not handed over, and the launcher never looks at the removal of files.
     Applies to new pods."""
     calls_itself: bool = True
     """If the program calls its own port or other servers in its container, its own version answers.
-    Each connection that the program opens takes some 20 µs longer. Set false for proxies that open
-    thousands of connections a second and make no such calls. Applies to new pods."""
+    For that, the launcher traces the program during a release. Set false if that slows it down too
+    much, or if it makes no such calls and ptrace is forbidden. Applies to new pods."""
     restart_in_place: bool = False
     """Between releases, the launcher restarts a crashed app once in ten minutes, and connections
     wait for it. Kubernetes does not see that crash, and runs neither startup probe nor postStart

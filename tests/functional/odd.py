@@ -1,7 +1,9 @@
 """Requests to the servers in servers/odd, what they report, and their state."""
 
 import json
+import signal
 import socket
+import time
 from contextlib import closing
 from pathlib import Path
 from typing import Any
@@ -35,8 +37,28 @@ def answer_of(connection: socket.socket) -> str:
 
 
 def state_of(pid: int) -> str:
-    """The state's letter; proc_pid_stat(5)."""
-    return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+    """The state's letter; proc_pid_stat(5). After SIGSTOP it is T, also for a traced process."""
+    letter = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]
+    return "T" if letter == "t" and _stays_stopped(pid) else letter
+
+
+def _stays_stopped(pid: int) -> bool:
+    """A traced thread also stops at each system call. A signal is then pending, or it goes on."""
+
+    def look() -> list[str]:
+        threads = sorted(Path(f"/proc/{pid}/task").glob("*/status"))
+        lines = [line for thread in threads for line in thread.read_text().splitlines()]
+        return [line for line in lines if line.startswith(("State", "ShdPnd", "voluntary"))]
+
+    try:
+        before = look()
+        time.sleep(0.05)
+        after = look()
+    except (FileNotFoundError, ProcessLookupError):  # a thread has ended
+        return False
+    states = {line.split()[1] for line in after if line.startswith("State")}
+    pending = [int(line.split()[1], 16) for line in after if line.startswith("ShdPnd")]
+    return before == after and states == {"t"} and not pending[0] >> (signal.SIGSTOP - 1) & 1
 
 
 def upgrade(launcher: LauncherProcess, version: str = "v2") -> None:

@@ -42,6 +42,12 @@ TWO_PROCESSES = (
     "work. If the app uses these as its ID (an ID generator, an election), or must not run "
     "twice (a scheduler), add --overlap Never."
 )
+INTERRUPTED_CALLS = (
+    "A signal can make bind, listen and a few setsockopt calls of the app fail with EINTR, unless "
+    "it uses SA_RESTART as Go and Java do. spec.handoff.activation avoids that for a program that "
+    "supports it. If the node forbids ptrace, connect and unlink can fail so, too. To avoid that, "
+    "set spec.handoff.callsItself: false and excludeUnixSockets: true."
+)
 NEW_BASE = "Public images often have a new base image. For those, add --scope Image."
 ADDS_CONTAINERS = (
     "adds ephemeral containers. To restore such a pod from a backup, install hotupgrade first, or "
@@ -202,7 +208,8 @@ def what_goes_hot(found: Planned) -> list[str]:
         lines += _about_the_stop(facts, planned)
     elif spec.handoff.checks_overlap:
         lines += [TWO_PROCESSES, _about_signs(facts)]
-    return lines + _about_backups(facts, planned)
+    is_trapped = spec.handoff.activation is None and spec.handoff.signal is None
+    return lines + _about_backups(facts, planned) + [INTERRUPTED_CALLS] * is_trapped
 
 
 def _about_signs(facts: Facts) -> str:

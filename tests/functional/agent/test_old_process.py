@@ -12,7 +12,7 @@ from tests.functional.launcher_process import free_port, go_server, until
 @contextmanager
 def pod_with_peer(folder, use, *options):
     """The peer is also the Kubernetes API."""
-    with socket.create_server(("127.0.0.1", 0)) as peer:
+    with socket.create_server(("127.0.0.77", 0)) as peer:  # no other test has used it before
         host, port = peer.getsockname()
         env = {"PEER": f"{host}:{port}", "PEER_USE": use}
         env |= {"KUBERNETES_SERVICE_HOST": host, "KUBERNETES_SERVICE_PORT": str(port)}
@@ -33,14 +33,17 @@ def upgrade(pod, artifacts, handoff, **more):
     )
 
 
-@pytest.mark.parametrize(
-    ("use", "options", "kept"), [("brief", (), 0), ("pool", ("--calls-itself=false",), 1)]
-)
-def test_destinations_are_reported(tmp_path, use, options, kept):
-    with pod_with_peer(tmp_path, use, *options) as (pod, port):
+def test_open_connections_are_reported(tmp_path):
+    with pod_with_peer(tmp_path, "pool", "--calls-itself=false") as (pod, port):
         found = first(pod)
         assert (found["connectsTo"], found["callsKubernetes"]) == ([port], True)
-        assert found.get("outgoing", 0) >= kept
+        assert found["outgoing"] >= 1
+
+
+def test_brief_connection_at_the_start_is_reported(tmp_path):
+    """The ports include those of other tests, because a closed connection has no owner."""
+    with pod_with_peer(tmp_path, "brief") as (pod, _):
+        until("the report", lambda: first(pod).get("callsKubernetes"))
 
 
 @pytest.mark.parametrize(("use", "asked"), [("worker", False), ("pool", True)])

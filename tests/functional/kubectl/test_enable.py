@@ -77,6 +77,7 @@ async def test_hot_upgrade_is_written_before_the_label_and_only_once(operated, f
     assert done.code == 0, done.error
     assert "Goes hot: a new image of app" in done.output
     assert "a new image of logs" in done.output
+    assert "spec.handoff.callsItself: false" in done.output
     spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
     assert (spec["container"], spec["command"]) == ("app", SERVER)
     assert (spec["artifact"], spec["strategy"]) == ({"source": {"oci": {}}}, {"earlyStart": {}})

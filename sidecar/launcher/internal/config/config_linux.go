@@ -145,7 +145,7 @@ func newFlags(getenv func(string) string) (*Config, *flag.FlagSet) {
 	flags.Func("reopen-signal", "`SIGNAL`: makes the app open its log files again; `reopen` sends it, and so does the end of an old process", c.setReopenSignal)
 	flags.Var(&c.Peers, "peer-uid", "`UIDS`: who may send commands beside root and the launcher's own, or any ("+cmdsocket.PeersVariable+")")
 	flags.Var(&c.Exclude, "exclude", "`ADDRESSES`: ports or addresses that are not handed over: 9090, 9000-9099, 127.0.0.1:9090, unix:/PATH, unix:*")
-	flags.BoolVar(&c.CallsItself, "calls-itself", c.CallsItself, "the app may call its own port or other servers of its container, and its own version answers; =false saves each connection that it opens some 20 µs")
+	flags.BoolVar(&c.CallsItself, "calls-itself", c.CallsItself, "the app may call its own port or other servers of its container, and its own version answers; with =false, the launcher never looks at its connections")
 	return c, flags
 }
 

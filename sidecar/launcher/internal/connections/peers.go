@@ -1,6 +1,7 @@
 package connections
 
 import (
+	"maps"
 	"net/netip"
 	"os"
 	"slices"
@@ -35,6 +36,8 @@ type Peers struct {
 	second  int64 // in which reads addresses were read
 	reads   int
 	countAt time.Time // when the next count is due
+	// others has the destinations of other programs, while closed connections count. Otherwise it is nil.
+	others map[netip.AddrPort]bool
 }
 
 // Seen returns what is known.
@@ -64,19 +67,43 @@ func (p *Peers) Connects(now time.Time, read func() netip.AddrPort) {
 	}
 }
 
+// CountClosed makes Count take closed connections for the app's, too, until end is called. Call it before the app starts.
+//
+// An app may register with a service by one short request, and its connect is not trapped. The kernel does not say whose a closed
+// connection was. So a destination does not count if it was used before, or if another program is connected to it.
+func (p *Peers) CountClosed() (end func()) {
+	others := map[netip.AddrPort]bool{}
+	add := func(c sockdiag.Connection) { others[c.Remote] = true }
+	_ = sockdiag.EachConnection(add)
+	sockdiag.EachClosed(add)
+	set := func(to map[netip.AddrPort]bool) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.others = to
+	}
+	set(others)
+	return func() { set(nil) }
+}
+
 // Count looks at the open connections, unless it has done so recently. That also works if connect is not trapped. If the kernel
 // refuses, a process that has connected anywhere is taken to keep a connection.
 func (p *Peers) Count(find func() Server) {
 	began := time.Now()
 	p.mu.Lock()
-	isDue := !began.Before(p.countAt)
+	isDue, withClosed := !began.Before(p.countAt), p.others != nil
 	p.mu.Unlock()
 	if !isDue {
 		return
 	}
-	open, err := find().outgoing()
+	server := find()
+	open, foreign, err := server.outgoing()
+	var closed []netip.AddrPort
+	if withClosed {
+		closed = server.closedOutgoing()
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.addClosedLocked(closed, foreign)
 	for _, c := range open {
 		p.addLocked(c.Remote)
 	}
@@ -84,6 +111,20 @@ func (p *Peers) Count(find func() Server) {
 		p.seen.Kept = max(p.seen.Kept, min(len(p.seen.Ports), 1))
 	}
 	p.countAt = began.Add(max(minCountPause, countPauseRatio*time.Since(began)))
+}
+
+func (p *Peers) addClosedLocked(closed []netip.AddrPort, foreign []sockdiag.Connection) {
+	if p.others == nil {
+		return
+	}
+	for _, c := range foreign {
+		p.others[c.Remote] = true
+	}
+	for _, to := range closed {
+		if !p.others[to] {
+			p.addLocked(to)
+		}
+	}
 }
 
 // addLocked reports whether the port is new. It replaces the slice, so that a copy of Destinations needs no lock.
@@ -108,8 +149,9 @@ var kubernetesAPI = sync.OnceValue(func() netip.AddrPort {
 	return netip.AddrPortFrom(ip, uint16(port))
 })
 
-// outgoing returns the connections that the server has opened to others.
-func (s Server) outgoing() (open []sockdiag.Connection, err error) {
+// outgoing returns the connections that the server has opened to others, and those that other programs have.
+func (s Server) outgoing() (own, foreign []sockdiag.Connection, err error) {
+	var open []sockdiag.Connection
 	listening := Listening()
 	err = sockdiag.EachConnection(func(c sockdiag.Connection) {
 		if s.opens(c, listening) {
@@ -117,10 +159,28 @@ func (s Server) outgoing() (open []sockdiag.Connection, err error) {
 		}
 	})
 	if len(open) == 0 { // the descriptors of a server without any need not be read
-		return nil, err
+		return nil, nil, err
 	}
 	held := s.held()
-	return slices.DeleteFunc(open, func(c sockdiag.Connection) bool { return !held[c.Inode] }), err
+	for _, c := range open {
+		if held[c.Inode] {
+			own = append(own, c)
+		} else {
+			foreign = append(foreign, c)
+		}
+	}
+	return own, foreign, err
+}
+
+// closedOutgoing returns the destinations of closed connections that the server may have opened.
+func (s Server) closedOutgoing() []netip.AddrPort {
+	listening, found := Listening(), map[netip.AddrPort]bool{}
+	sockdiag.EachClosed(func(c sockdiag.Connection) {
+		if s.opens(c, listening) && c.Remote.Port() != portOfDNS {
+			found[c.Remote] = true
+		}
+	})
+	return slices.Collect(maps.Keys(found))
 }
 
 // opens reports whether a connection of the server is neither an accepted one, nor one to the server itself.

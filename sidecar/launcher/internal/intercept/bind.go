@@ -64,6 +64,9 @@ func (c call) slotReplacement(a sockaddr.Address, inode uint64, registrations []
 	p, options := c.process, c.process.Options.Of(inode)
 	a.V6Only = a.IP == netip.IPv6Unspecified() && sockopt.IsSetOr(options, sockopt.Option{Level: unix.IPPROTO_IPV6, Name: unix.IPV6_V6ONLY}, sockopt.V6OnlyDefault())
 	a.Device = sockopt.Device(options)
+	if a.Kind == sockaddr.UDP && c.sockets.HasUnconnectedUDP(a) {
+		c.followUntilConnect()
+	}
 	multipath := a.Kind == sockaddr.TCP && c.isMultipath()
 	return replacement{
 		call: c, registrations: registrations, startsServing: a.Kind.Datagrams(),

@@ -31,13 +31,12 @@ func (c call) connect() (answered bool, rest func()) {
 	if c.process.hasUDP {
 		c.sockets.ConnectsUDP(c.place())
 	}
-	now := time.Now()
-	c.process.Peers.Connects(now, func() netip.AddrPort {
+	c.received(false)
+	c.process.Peers.Connects(time.Now(), func() netip.AddrPort {
 		to, _ := c.destination()
 		return netip.AddrPortFrom(to.IP, to.Port)
 	})
 	if c.sockets.IsAlone() {
-		c.process.connects.record(now)
 		return false, nil
 	}
 	to, err := c.connectAddress()
@@ -45,6 +44,7 @@ func (c call) connect() (answered bool, rest func()) {
 		return false, nil
 	}
 	route := c.sockets.RouteTo(to)
+	c.received(!route.IsZero())
 	if route.IsZero() || route.Optional && procfs.Filtered() { // under a seccomp profile it takes several times longer
 		return false, nil
 	}

@@ -17,6 +17,7 @@ func (DefaultSockets) Lookup(uint64) (isSlot, listening bool)           { return
 func (DefaultSockets) SetOption(uint64, sockopt.Setting) bool           { return false }
 func (DefaultSockets) HasSlots() bool                                   { return false }
 func (DefaultSockets) SlotAt(int) (uint64, bool)                        { return 0, false }
+func (DefaultSockets) HasUnconnectedUDP(sockaddr.Address) bool          { return false }
 func (DefaultSockets) PlacedUDP(procfs.Descriptor)                      {}
 func (DefaultSockets) ConnectsUDP(procfs.Descriptor)                    {}
 func (DefaultSockets) IsAlone() bool                                    { return true }

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -16,6 +15,7 @@ import (
 	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/seccomp"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockopt"
@@ -50,6 +50,8 @@ type Sockets interface {
 	// returns its inode.
 	SlotAt(fd int) (notListening uint64, found bool)
 
+	// HasUnconnectedUDP reports whether the process generation serves UDP on the address. Its next socket may be for one client.
+	HasUnconnectedUDP(a sockaddr.Address) bool
 	// PlacedUDP reports that a UDP slot has reached its place.
 	PlacedUDP(at procfs.Descriptor)
 	// ConnectsUDP reports that the socket at that place is about to be connected. Usually it is no slot.
@@ -83,6 +85,8 @@ type Process struct {
 	PID        int         // of the first process
 	Image      spawn.Image // that it executes
 	WhyNoTrace string      // why its threads cannot be traced; "" if they can
+	// Marked has the calls that are trapped only while the process is followed; see follow.go.
+	Marked []uint32
 	// Options has what the app has set on sockets that it has not bound yet.
 	Options sockopt.Recorder
 	// Peers has where the app has connected.
@@ -90,9 +94,9 @@ type Process struct {
 
 	listener atomic.Int64
 	serving  atomic.Bool
+	party    *ptrace.Party
 	holders  procfs.Holders
 	hasUDP   bool // it got a UDP slot from this launcher
-	connects burst
 }
 
 // inFlight is read-locked from the receipt of a call until its answer.
@@ -136,7 +140,7 @@ func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 	var background sync.WaitGroup
 	defer background.Wait()
 	var n seccomp.Notification
-	for p.connects.receive(listener, &n) || receive(raw, &n) {
+	for receive(raw, &n) {
 		rest := p.newCall(listener, n, sockets, files).handle()
 		if rest == nil {
 			inFlight.RUnlock()
@@ -154,19 +158,13 @@ func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 func receive(listener syscall.RawConn, n *seccomp.Notification) bool {
 	received := false
 	err := listener.Read(func(fd uintptr) (done bool) {
-		received, done = receiveWithin(0, int(fd), n)
+		inFlight.RLock()
+		if received, done = seccomp.Receive(int(fd), n); !received {
+			inFlight.RUnlock()
+		}
 		return done
 	})
 	return received && err == nil
-}
-
-// receiveWithin is seccomp.Receive. If it has received a call, inFlight is read-locked.
-func receiveWithin(patience time.Duration, listener int, n *seccomp.Notification) (received, done bool) {
-	inFlight.RLock()
-	if received, done = seccomp.Receive(listener, n, patience); !received {
-		inFlight.RUnlock()
-	}
-	return received, done
 }
 
 // A call is one trapped call of one thread.

@@ -26,6 +26,7 @@ func (c call) listen() (answered bool) {
 	if err != nil || !c.valid() {
 		return false
 	}
+	ptrace.EndRest(int(c.thread)) // it may call itself next
 	isSlot, err := c.sockets.Listen(inode, int(int32(c.args[1])))
 	switch {
 	case !isSlot:
@@ -58,7 +59,10 @@ func (c call) answerAndStartServing() {
 		c.answer(nil)
 		return
 	}
-	defer beginTracing()()
+	trace(func() { c.answerAndIgnore(signals) })
+}
+
+func (c call) answerAndIgnore(signals []unix.Signal) {
 	thread, err := ptrace.Seize(int(c.thread))
 	c.answer(nil)
 	if err != nil {

@@ -3,7 +3,6 @@ package intercept
 import (
 	"errors"
 	"fmt"
-	"runtime"
 
 	"golang.org/x/sys/unix"
 
@@ -49,7 +48,7 @@ func (r replacement) run() (answered bool, err error) {
 	case procfs.Sandboxed(r.thread):
 		whyNoTrace = errors.New("the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
 	default:
-		if answered, err = r.replaceByTracing(); answered {
+		if trace(func() { answered, err = r.replaceByTracing() }); answered {
 			return true, err
 		}
 		whyNoTrace = err
@@ -96,7 +95,6 @@ func (r replacement) decline(why error) {
 // replaceByTracing stops the thread at the end of its call, and has it replace the descriptor. If the call was not answered,
 // nothing was done.
 func (r replacement) replaceByTracing() (answered bool, err error) {
-	defer beginTracing()()
 	var signals []unix.Signal
 	if r.startsServing { // before the stop, during which all signals are blocked
 		signals = r.signalsToIgnore()
@@ -163,14 +161,10 @@ func copyReceivedOptions(from, to int) error {
 	return nil
 }
 
-// beginTracing prepares the goroutine for ptrace(2), which accepts requests only from the thread that attached.
-func beginTracing() (end func()) {
-	resume := reaper.Pause()
-	runtime.LockOSThread()
-	return func() {
-		runtime.UnlockOSThread()
-		resume()
-	}
+// trace calls a function that uses ptrace(2).
+func trace(do func()) {
+	defer reaper.Pause()()
+	ptrace.Do(do)
 }
 
 // unlessExited drops an error that only means that the thread was killed meanwhile.

@@ -55,6 +55,8 @@
 //     on only after the previous container's launcher has ended. Nothing is restarted in a gap.
 //  15. In a gap, new clients wait on a parking slot, and are never forwarded. They leave it at the release, or are reset past
 //     the wait limit.
+//  16. A process generation that serves alone is not traced, except briefly at a bind or listen. Its connect and unlink do not
+//     reach the launcher, unless the launcher cannot trace at all.
 //
 // # Locks
 //
@@ -71,5 +73,6 @@
 //  5. Launcher.mu
 //
 // No other lock is held while one of these is taken. A giver waits for the taker's mu while it holds its own; see
-// pairing.Pair.TurnLocked.
+// pairing.Pair.TurnLocked. A function in ptrace.Do may take mu, so a holder of mu waits for the follower only with a timeout, or
+// after reaper.Pause.
 package launcher

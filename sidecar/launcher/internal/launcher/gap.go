@@ -89,6 +89,7 @@ func (l *Launcher) parkLocked(g *process.Generation, h protocol.Handoff) (err er
 		logging.Event("parked", "generation", g.Number)
 	}
 	l.sockets.WaitUntilLocked(l.gap.beganAt.Add(h.MaxWait))
+	l.generations.AwaitFollowingLocked(g)
 	err = errors.Join(err, l.sockets.SteerLocked())
 	l.pair.ParkedLocked()
 	return err

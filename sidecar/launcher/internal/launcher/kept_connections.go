@@ -27,7 +27,7 @@ func (l *Launcher) moveConnectionsLocked(h protocol.Handoff, generations ...*pro
 		case g.Weight == 100:
 			g.Mover.Cancel()
 		case h.MovesConnections() && g.Alive() && isTraceable(g):
-			target := func() connections.Server { return l.serverOf(g) }
+			target := func() connections.Server { return l.generations.ServerOf(g) }
 			g.Mover.Begin(g.Number, target)
 			if g.Weight > 0 {
 				g.Mover.Balance(g.Number, target, func() int { return l.weightOf(g) })

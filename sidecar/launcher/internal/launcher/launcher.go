@@ -126,6 +126,7 @@ func (l *Launcher) ChangedLocked() {
 	close(l.changed)
 	l.changed = make(chan struct{})
 	l.generations.UpdateSharesLocked(l.mode.ShareLocked)
+	l.generations.FollowLocked()
 	if l.manager != nil {
 		l.manager.Report(l.conditionLocked())
 	}

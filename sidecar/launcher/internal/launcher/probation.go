@@ -5,7 +5,6 @@ import (
 
 	"hotupgrade.io/launcher/internal/connections"
 	"hotupgrade.io/launcher/internal/logging"
-	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -25,7 +24,7 @@ func (l *Launcher) measureUsage() {
 	u, all := active[0], procfs.Processes()
 	l.mu.Lock()
 	c := connections.Comparison{
-		Old: l.serverLocked(u.Old, all), New: l.serverLocked(u.New, all),
+		Old: l.generations.ServerLocked(u.Old, all), New: l.generations.ServerLocked(u.New, all),
 		Flipped: u.State == protocol.UpgradeFlipped, MaxIdle: time.Since(u.beganAt) + usedBefore,
 	}
 	meter, isWarm := u.meter, c.Flipped && u.Old != nil && u.Old.State == protocol.ProcessWarm
@@ -53,22 +52,8 @@ func (l *Launcher) countOutgoing() {
 	isAtRest := g != nil && g.State == protocol.ProcessServing && !g.Remote && len(l.upgrades.active()) == 0
 	l.mu.Unlock()
 	if isAtRest {
-		g.Calls.Peers.Count(func() connections.Server { return l.serverOf(g) })
+		g.Calls.Peers.Count(func() connections.Server { return l.generations.ServerOf(g) })
 	}
-}
-
-func (l *Launcher) serverOf(g *process.Generation) connections.Server {
-	all := procfs.Processes()
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.serverLocked(g, all)
-}
-
-func (l *Launcher) serverLocked(g *process.Generation, all []procfs.Stat) connections.Server {
-	if g == nil || !g.Alive() {
-		return connections.Server{}
-	}
-	return connections.Server{PIDs: g.PIDsIn(all), Endpoints: l.sockets.TrackerLocked(&g.Owner).Endpoints, Sockets: g.Measured.Sockets}
 }
 
 // retireLocked drains the old process generation, and leaves the upgrade open. A rollback then starts the old version again.

@@ -84,6 +84,8 @@ func (l *Launcher) exec(file, client *os.File) error {
 		return err
 	}
 	defer unix.Close(stateFD)
+	l.generations.StopFollowingLocked()
+	defer l.generations.FollowLocked()
 	return reexec.Exec(file, stateFD, clientFD, kept)
 }
 
@@ -163,6 +165,7 @@ func (l *Launcher) resumeLocked(s state) error {
 		}
 	}
 	l.sockets.ResumeLocked()
+	l.generations.FollowLocked()
 	for _, u := range l.upgrades {
 		if u.New == nil {
 			continue

@@ -31,9 +31,10 @@ import (
 	"hotupgrade.io/launcher/internal/spawn"
 )
 
-// reservedThreads bounds the threads that block at one time: a start, a measurement, the holder of mu, the log's writer, and
-// the calls and the drain of each process generation. All other goroutines wait for the poller or a lock, without a thread.
-const reservedThreads = 8
+// reservedThreads bounds the threads that block at one time: a start, a measurement, the holder of mu, the log's writer, the
+// calls and the drain of each process generation, and two for following the app. All other goroutines wait for the poller or a
+// lock, without a thread.
+const reservedThreads = 10
 
 // exitCannotRun is a shell's exit code for a command that cannot be executed.
 const exitCannotRun = 126

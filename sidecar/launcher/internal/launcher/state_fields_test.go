@@ -71,6 +71,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		reflect.TypeFor[Launcher](): {
 			"container pair mode generations sockets upgrades commands superseded restarts sequence",
 			"config clock manager trimmer spawnLocked fork replaceListeners exitCode exitedElsewhere starting mu changed " + // created again
+				"firstStart " + // only for the container's first process
 				"signalled gap", // prevent a reexec
 		},
 		reflect.TypeFor[upgrade](): {
@@ -99,12 +100,13 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 			"Owner Spec Executable Calls Notify Mover LongSlices Stopped Drain Reaped Status Exit NextMain Lineage groups forkedAt pidFiles cpuSeconds startCPU accepted",
 			"ExecDone StartError Gone " + // a reexec waits for the exec
 				"QuitAt KilledAt DumpsCore stop startMeasuredAt " + // matter only briefly
+				"following " + // begins again
 				"connections Measured", // measured again
 		},
 		reflect.TypeFor[process.Drain]():   {"Handoff BeganAt EmptyAt SignalledAt MS Cut Retired", ""},
 		reflect.TypeFor[process.Lineage](): {"Epoch Successors Handle RetiredAt", "Awaited savedHandle savedTarget"},
 		reflect.TypeFor[intercept.Process](): {
-			"Generation PID Image WhyNoTrace listener Options Peers", "serving holders hasUDP connects", // known again at the next call
+			"Generation PID Image WhyNoTrace Marked listener Options Peers", "serving party holders hasUDP", // known again at the next call
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},

@@ -140,6 +140,10 @@ func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherErr
 	table.ResetSlicesLocked(u.New)
 	newWeight, oldWeight := u.New.Weight, u.Old.Weight
 	u.New.Weight, u.Old.Weight = weight, 100-weight-others
+	attaching := time.Now()
+	table.AwaitFollowingLocked(u.Old)
+	table.AwaitFollowingLocked(u.New)
+	began = began.Add(time.Since(attaching)) // users notice nothing of that
 	if err := l.sockets.SteerLocked(); err != nil {
 		u.New.Weight, u.Old.Weight = newWeight, oldWeight
 		return protocol.Refusal(protocol.CodeBusy, "cannot set the weight now: %s", err.Error())

@@ -49,7 +49,7 @@ func (set *Set) checkSharingLocked(owner *Owner, a sockaddr.Address, options Opt
 		}
 		set.freeClosedLocked(owner, g)
 		g.dropUnusedParking()
-		if !g.hasSlotOf(owner) || g.wasUnlinked() {
+		if !g.hasSlotOf(owner) || g.isFreeToBind() {
 			continue
 		}
 		wanted := g.sharingOf(at, options)

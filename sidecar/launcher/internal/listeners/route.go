@@ -53,6 +53,26 @@ func (b Borrower) IsAlone() bool {
 	return !b.set.Owners.OtherIsStartingLocked(b.owner)
 }
 
+// MayMissOwnLocked reports whether an address has listeners, and none of them is the owner's.
+func (set *Set) MayMissOwnLocked(owner *Owner) bool {
+	for _, g := range set.groups {
+		if len(g.order) > 0 && g.listenerOf(owner) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+// IsLeftParkedLocked reports whether the clients of an address still wait after a release.
+func (set *Set) IsLeftParkedLocked() bool {
+	for _, g := range set.groups {
+		if isLeftParked(g.order) {
+			return true
+		}
+	}
+	return false
+}
+
 // RouteTo implements intercept.Sockets.
 func (b Borrower) RouteTo(to sockaddr.Address) Route {
 	route, _ := b.FindListener(to)

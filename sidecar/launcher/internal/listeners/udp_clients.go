@@ -25,6 +25,14 @@ const (
 // isUndecided reports whether the socket may be for one client. No client is steered to it meanwhile.
 func (s *slot) isUndecided() bool { return s.owner != nil && !s.boundAt.IsZero() }
 
+// HasUnconnectedUDP implements intercept.Sockets.
+func (b Borrower) HasUnconnectedUDP(a sockaddr.Address) bool {
+	b.set.Lock.Lock()
+	defer b.set.Lock.Unlock()
+	g := b.set.groups[a]
+	return g != nil && g.hasUnconnected(b.owner)
+}
+
 // PlacedUDP implements intercept.Sockets. It restarts the timeout, because the app could not connect the socket before.
 func (b Borrower) PlacedUDP(at procfs.Descriptor) {
 	b.set.Lock.Lock()

@@ -33,6 +33,8 @@ type unixPath struct {
 	parked     bool        // the path leads to a parking slot
 	unlinked   bool        // the only owner called unlink, and the launcher kept the path
 	atRisk     bool        // a process that cannot be inspected called unlink while the path existed
+	guarded    bool        // an unlink that the launcher does not see is undone; see GuardPathsLocked
+	restored   bool        // that has happened since the last bind
 	forwarding atomic.Bool // forwarded connections wait for room in the queue of the path's slot
 }
 
@@ -108,6 +110,7 @@ func (p *unixPath) create(number int, options Options, mode uint32) (int, error)
 	if err := p.openFolder(); err != nil {
 		return -1, err
 	}
+	p.restore() // the app may call chmod on the path
 	stat, missing, err := p.stat(p.base)
 	if err != nil {
 		return -1, err
@@ -136,7 +139,7 @@ func (p *unixPath) create(number int, options Options, mode uint32) (int, error)
 		p.remove(f.name)
 		return -1, errors.Join(fmt.Errorf("cannot bind %v: %w", p.address, err), unix.Close(fd))
 	}
-	p.files[number], p.unlinked = f, false
+	p.files[number], p.unlinked, p.restored = f, false, false
 	return fd, nil
 }
 
@@ -164,10 +167,10 @@ func (p *unixPath) bind(name string, options Options) (int, error) {
 // reuse accepts only the slot at the path, and only for an owner with weight. The queued clients wait for that owner.
 func (p *unixPath) reuse(s *slot, owner *Owner) bool {
 	f := p.files[s.number]
-	if owner.Weight == 0 || f.inode != p.current {
+	if owner.Weight == 0 || f.inode != p.current || p.isMissing() {
 		return false
 	}
-	p.unlinked = false
+	p.unlinked, p.restored = false, false
 	if _, missing, err := p.stat(f.name); err != nil || !missing {
 		return err == nil
 	}
@@ -260,6 +263,7 @@ func (p *unixPath) linkTo(number int) error {
 		_ = unix.Fchownat(p.folder, f.name, int(stat.Uid), int(stat.Gid), unix.AT_SYMLINK_NOFOLLOW)
 		err = p.chmod(f.name, stat.Mode&0o7777)
 	}
+	p.restored = p.restored || missing
 	link := p.hiddenName("link")
 	p.remove(link)
 	if err == nil {
@@ -297,19 +301,31 @@ func (p *unixPath) isCurrent() bool {
 	return err == nil && !missing && stat.Ino == p.current
 }
 
-// wasRenamed reports whether the app renamed the path after bind. HAProxy binds a temporary name, and renames it to the
-// public one. Its next process uses another temporary name.
-func (p *unixPath) wasRenamed() bool {
+// wasRenamed reports whether the app renamed the path after bind, or removed it between upgrades. HAProxy binds a temporary
+// name, and renames it to the public one. Its next process uses another temporary name.
+func (p *unixPath) wasRenamed() bool { return p.isMissing() && !p.isLost() }
+
+// isMissing reports whether the path is gone after the launcher has created it.
+func (p *unixPath) isMissing() bool {
 	if p.current == 0 || p.folder < 0 {
 		return false
 	}
 	_, missing, err := p.stat(p.base)
-	return err == nil && missing && !p.isLost()
+	return err == nil && missing
+}
+
+// restore puts a lost path back, as the user that the thread has.
+func (p *unixPath) restore() {
+	for _, f := range p.files {
+		if f.inode == p.current && p.isLost() {
+			p.restored = unix.Linkat(p.folder, f.name, p.folder, p.base, 0) == nil
+		}
+	}
 }
 
 // isLost reports whether the app removed the path unnoticed. Unlike after a rename, the hidden name is then the only link.
 func (p *unixPath) isLost() bool {
-	if !p.atRisk {
+	if !p.atRisk && !p.guarded || p.folder < 0 {
 		return false
 	}
 	if _, missing, err := p.stat(p.base); err != nil || !missing {

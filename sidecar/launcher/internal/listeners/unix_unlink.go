@@ -11,7 +11,8 @@ import (
 )
 
 // Servers unlink the path of their Unix socket before bind and at their exit. During an upgrade they would remove the path
-// of the other process generation. So the launcher answers such a call without carrying it out.
+// of the other process generation. So the launcher answers such a call without carrying it out. Between upgrades it
+// usually does not see the call, and the path is gone until the next bind.
 
 // ProtectedNames implements intercept.Sockets.
 func (b Borrower) ProtectedNames() (names []string) {
@@ -61,6 +62,26 @@ func (b Borrower) UnlinksUnknownFile() {
 	b.set.paths.startLocked()
 }
 
+// GuardPathsLocked says whether paths must be put back after an unlink that was not trapped, because the launcher could not
+// follow a process. If such a call is likely, the paths are checked all the time, and otherwise whenever the launcher steers.
+func (set *Set) GuardPathsLocked(guards, isLikely bool) {
+	set.paths.guards = false
+	for _, g := range set.groups {
+		p, ok := g.transport.(*unixPath)
+		if !ok || !p.guarded && !guards {
+			continue
+		}
+		if !guards {
+			set.paths.restoreLocked(g)
+		}
+		p.guarded = guards && !g.isPrivate() && (p.guarded || p.folder >= 0 && p.isCurrent())
+		set.paths.guards = set.paths.guards || p.guarded && isLikely
+	}
+	if set.paths.guards {
+		set.paths.startLocked()
+	}
+}
+
 // isPrivate reports whether the path contains a process ID, and only one owner has it.
 func (g *group) isPrivate() bool {
 	var owner *Owner
@@ -79,6 +100,12 @@ func (g *group) wasUnlinked() bool {
 	return ok && p.unlinked
 }
 
+// isFreeToBind reports whether a bind would succeed without the launcher, although the owner has a socket on the path.
+func (g *group) isFreeToBind() bool {
+	p, ok := g.transport.(*unixPath)
+	return ok && (p.unlinked || p.restored || p.isMissing())
+}
+
 // wasRenamed reports whether the app renamed the path, so that no client can reach the address.
 func (g *group) wasRenamed() bool {
 	p, ok := g.transport.(*unixPath)
@@ -90,18 +117,19 @@ const (
 	pathInterval      = 2 * time.Millisecond
 )
 
-// A pathWatcher restores paths that were removed by a process that cannot be inspected. Without CAP_SYS_PTRACE, the launcher
+// A pathWatcher restores paths that were removed by a process that cannot be followed or inspected. Without CAP_SYS_PTRACE, the launcher
 // cannot read which file a server unlinks after it has changed its user.
 type pathWatcher struct {
-	set   *Set
-	until time.Time
+	set     *Set
+	until   time.Time
+	guards  bool // it goes on after that
+	running bool
 }
 
 // startLocked watches for pathWatchDuration from now.
 func (w *pathWatcher) startLocked() {
-	running := time.Now().Before(w.until)
-	w.until = time.Now().Add(pathWatchDuration)
-	if !running {
+	if w.until = time.Now().Add(pathWatchDuration); !w.running {
+		w.running = true
 		go w.run()
 	}
 }
@@ -116,11 +144,16 @@ func (w *pathWatcher) check() (more bool) {
 	w.set.Lock.Lock()
 	defer w.set.Lock.Unlock()
 	for _, g := range w.set.groups {
-		if p, ok := g.transport.(*unixPath); ok && p.isLost() && !w.set.Owners.StoppingLocked() {
-			if err := g.steer(); err != nil {
-				logging.Event("cannot put a path back", "error", err.Error())
-			}
+		w.restoreLocked(g)
+	}
+	w.running = w.guards || time.Now().Before(w.until)
+	return w.running
+}
+
+func (w *pathWatcher) restoreLocked(g *group) {
+	if p, ok := g.transport.(*unixPath); ok && p.isLost() && !w.set.Owners.StoppingLocked() {
+		if err := g.steer(); err != nil {
+			logging.Event("cannot put a path back", "error", err.Error())
 		}
 	}
-	return time.Now().Before(w.until)
 }

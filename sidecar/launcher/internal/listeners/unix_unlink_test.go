@@ -13,7 +13,7 @@ func TestLostPathIsRestoredUnlessRenamed(t *testing.T) {
 	for _, renamed := range []bool{false, true} {
 		g := pathGroup(t, 100, 0)
 		set := newTestSet(t, g)
-		set.paths.until = time.Now().Add(time.Hour) // so that no watcher starts
+		set.paths.running = true // so that no watcher starts
 		set.Borrower(g.slots[0].owner).UnlinksUnknownFile()
 		var err error
 		if renamed {
@@ -64,5 +64,39 @@ func TestUnlinkedPathCanBeReboundAndIsRemovedAtClose(t *testing.T) {
 	set.queues.check(time.Now().Add(time.Second))
 	if _, err := os.Stat(g.address.Path); !os.IsNotExist(err) {
 		t.Errorf("Stat returned %v, want the path removed with the last listener", err)
+	}
+}
+
+func TestUnseenUnlinkIsUndoneOnlyWhilePathsAreGuarded(t *testing.T) {
+	for _, guarded := range []bool{false, true} {
+		g := pathGroup(t, 100, 0)
+		set := newTestSet(t, g)
+		set.GuardPathsLocked(guarded, false)
+		if err := os.Remove(g.address.Path); err != nil {
+			t.Fatal(err)
+		}
+		set.GuardPathsLocked(false, false)
+		if _, err := os.Stat(g.address.Path); (err == nil) != guarded {
+			t.Errorf("guarded = %v: Stat returned %v", guarded, err)
+		}
+	}
+}
+
+// The app may keep its old socket open until it has bound the new one, and call chmod on the path before its listen.
+func TestPathCanBeReboundAfterAnUnseenUnlink(t *testing.T) {
+	for _, guarded := range []bool{false, true} {
+		g := pathGroup(t, 100)
+		set, app := newTestSet(t, g), g.slots[0].owner
+		g.slots[0].place = procfs.Descriptor{PID: uint32(procfs.Self), FD: g.slots[0].fd}
+		set.GuardPathsLocked(guarded, false)
+		if err := os.Remove(g.address.Path); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := set.Borrower(app).Bind(g.address, nil, procfs.Descriptor{}); err != nil {
+			t.Fatalf("guarded = %v: %v", guarded, err)
+		}
+		if _, err := os.Stat(g.address.Path); err != nil {
+			t.Errorf("guarded = %v: %v", guarded, err)
+		}
 	}
 }

@@ -58,14 +58,32 @@ func (m *transparent) needsNotifyLocked() bool {
 func (m *transparent) PrepareLocked(g *process.Generation) (options spawn.Options, forked func(), err error) {
 	g.Calls.WhyNoTrace = m.whyNoTrace
 	options = spawn.Options{
-		Trap: m.traps, Calls: seccomp.Wanted{Removals: !m.Config.Exclude.CoverUnix(), Connections: m.Config.CallsItself},
+		Trap: m.traps, Calls: seccomp.Wanted{Removals: !m.Config.Exclude.CoverUnix(), Connections: m.Config.CallsItself, OnlyMarked: m.canFollow()},
 		LongSlices: g.Weight == 0 && !m.Sockets.IsParkedLocked(),
+	}
+	if options.Trap && options.Calls.OnlyMarked {
+		g.Calls.Marked, options.BeforeExec = options.Calls.Calls(), func() { m.followBeforeExec(g) }
+	}
+	if g.Calls.MarksConnect() && g.Weight > 0 && m.Config.InPod() { // its start is not followed, and an operator asks
+		m.Generations.WatchStartLocked(g)
 	}
 	if m.Manager == nil && !m.needsNotifyLocked() {
 		return options, func() {}, nil
 	}
 	options.Env, err = m.openNotifyLocked(g)
 	return options, func() { m.serveNotifyLocked(g) }, err
+}
+
+// canFollow reports whether a child can be traced before its exec. Until then it has the launcher's memory.
+func (m *transparent) canFollow() bool { return m.whyNoTrace == "" && procfs.StartedDumpable() }
+
+func (m *transparent) followBeforeExec(g *process.Generation) {
+	err := m.Generations.FollowBeforeExec(g)
+	m.Lock.Lock()
+	defer m.Lock.Unlock()
+	if err != nil && g.Weight == 0 {
+		m.Core.RollBackLocked(g, protocol.RollbackNotHotCapable, "the new process cannot be tried apart from the old one: "+err.Error())
+	}
 }
 
 // RunsUntrappedLocked counts the app as serving at once, because nothing will show when it listens.

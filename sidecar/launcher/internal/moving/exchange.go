@@ -3,7 +3,6 @@ package moving
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
@@ -42,19 +41,19 @@ type held struct {
 
 // whileStopped runs work while all threads of the process are stopped. Otherwise a thread could close a descriptor, and get its
 // number again for another file.
-func whileStopped(pid int, work func(ptrace.Caller) error) error {
+func whileStopped(pid int, work func(ptrace.Caller) error) (err error) {
 	defer intercept.Pause()() // a thread cannot stop while its trapped call is being handled
 	defer reaper.Pause()()
 	defer kernelfile.Hurry()()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
-	process, err := ptrace.StopProcess(pid)
-	if err != nil {
-		return err
-	}
-	defer process.Resume()
-	defer process.ShareProcessor()()
-	return work(process)
+	ptrace.Do(func() {
+		var process *ptrace.Process
+		if process, err = ptrace.StopProcess(pid); err == nil {
+			defer process.Resume()
+			defer process.ShareProcessor()()
+			err = work(process)
+		}
+	})
+	return err
 }
 
 // exchange replaces sockets of a stopped process. After an error, each descriptor has either its socket or the replacement,

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"time"
 
@@ -46,10 +45,13 @@ func CheckListeners(pids []int, inodes []uint64) error {
 // function list returns the processes that may hold one. Trapped calls and the reaper must be paused.
 //
 // All holders are stopped at the same time, so that none forks a child with the old socket.
-func ReplaceListeners(list func() []procfs.Stat, sockets map[uint64]int) error {
+func ReplaceListeners(list func() []procfs.Stat, sockets map[uint64]int) (err error) {
 	defer kernelfile.Hurry()()
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	ptrace.Do(func() { err = replaceListeners(list, sockets) })
+	return err
+}
+
+func replaceListeners(list func() []procfs.Stat, sockets map[uint64]int) error {
 	inodes, stopped := slices.Collect(maps.Keys(sockets)), map[int]*ptrace.Process{}
 	var group ptrace.Group
 	defer group.Resume()

@@ -42,6 +42,7 @@ func (t *Table) StopLocked(g *Generation, s unix.Signal) {
 	if g.Drain.SignalledAt.IsZero() {
 		t.RecordStopLocked(g, s)
 		g.Drain.SignalledAt = time.Now()
+		t.AwaitFollowingLocked(g)
 		g.Signal(s)
 		g.Signal(unix.SIGCONT)
 	}

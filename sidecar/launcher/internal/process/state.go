@@ -42,6 +42,7 @@ type GenerationState struct {
 	Remote         bool                  `json:"Remote,omitempty"`
 	LongSlices     bool                  `json:"LongTurns,omitempty"`
 	WhyNoTrace     string                `json:"Untraced"`
+	Marked         []uint32              `json:"Marked,omitempty"`
 	Drain          drainState            `json:"Drain"`
 	DrainMS        float64               `json:"DrainMS"`
 	CPUSeconds     float64               `json:"CPU"`
@@ -153,7 +154,7 @@ func (g *Generation) save(kept *savedstate.Descriptors) (GenerationState, error)
 		Drain: drainState{program.HandoffState(g.Drain.Handoff), g.Drain.BeganAt, g.Drain.EmptyAt, g.Drain.SignalledAt, g.Drain.Cut, g.Drain.Retired}, DrainMS: g.Drain.MS,
 		CPUSeconds: g.cpuSeconds, StartCPU: g.startCPU, Accepted: g.accepted, NextMain: g.NextMain, ForkedAt: g.forkedAt, Groups: g.groups,
 		NotifyStatus: g.Notify.Status, ExtendedUntil: g.Notify.ExtendedUntil, ReloadingUntil: g.Notify.ReloadingUntil, Notify: g.Notify.Save(kept, !g.Alive()),
-		WhyNoTrace: g.Calls.WhyNoTrace, Listener: kept.Keep(g.Calls.Listener()), Moved: g.Mover.Moved.Load(), Peers: peersState(g.Calls.Peers.Seen()),
+		WhyNoTrace: g.Calls.WhyNoTrace, Marked: g.Calls.Marked, Listener: kept.Keep(g.Calls.Listener()), Moved: g.Mover.Moved.Load(), Peers: peersState(g.Calls.Peers.Seen()),
 	}
 	if g.Executable.ByDescriptor {
 		s.Executable.Path = byDescriptor
@@ -196,7 +197,7 @@ func (s GenerationState) Restore() *Generation {
 	g.Mover.Moved.Store(s.Moved)
 	g.Calls.Peers.Restore(connections.Destinations(s.Peers))
 	g.Notify.Status, g.Notify.ExtendedUntil, g.Notify.ReloadingUntil = s.NotifyStatus, s.ExtendedUntil, s.ReloadingUntil
-	g.Calls.PID, g.Calls.Image, g.Calls.WhyNoTrace = s.PID, image, s.WhyNoTrace
+	g.Calls.PID, g.Calls.Image, g.Calls.WhyNoTrace, g.Calls.Marked = s.PID, image, s.WhyNoTrace, s.Marked
 	g.Calls.SetListener(s.Listener)
 	close(g.ExecDone)
 	if !g.Alive() {

@@ -16,6 +16,9 @@ import (
 // dumpable is the process's dumpable flag at startup. It is 1 if other processes of its user may inspect it.
 var dumpable, _ = unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0)
 
+// StartedDumpable reports whether processes of this one's user may trace it.
+func StartedDumpable() bool { return dumpable == 1 }
+
 // stayDumpable restores the dumpable flag. The kernel clears it for the whole process when a thread changes its user,
 // and does not set it again when the thread changes back; see PR_SET_DUMPABLE(2const). Other processes then lose access
 // to /proc/PID. A cron job could not write to the container's log at /proc/1/fd/1, and an app could not execute a file

@@ -7,10 +7,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parentOf returns the parent of a process. It returns 0 if there is none, or if the process cannot be a descendant of
-// this one. /proc may hide processes (hidepid, systemd's ProtectProc=), so parentOf falls back to a pidfd, which
+// ParentOf returns the parent of a process. It returns 0 if there is none, or if the process cannot be a descendant of
+// this one. /proc may hide processes (hidepid, systemd's ProtectProc=), so ParentOf falls back to a pidfd, which
 // reports the parent since Linux 6.13.
-func parentOf(pid int) (int, error) {
+func ParentOf(pid int) (int, error) {
 	s, statErr := parseStat(statOf(pid))
 	if statErr == nil {
 		return s.Parent, nil

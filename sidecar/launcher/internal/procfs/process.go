@@ -99,7 +99,7 @@ func Descends(pid, ancestor int) bool {
 		if pid == ancestor {
 			return true
 		}
-		parent, err := parentOf(pid)
+		parent, err := ParentOf(pid)
 		if err != nil {
 			return true
 		}

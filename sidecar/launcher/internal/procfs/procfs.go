@@ -35,8 +35,13 @@ func seccompFilters(process string) int {
 }
 
 // Catches reports whether the process has a handler for the signal; proc_pid_status(5), SigCgt.
-func Catches(pid int, s unix.Signal) bool {
-	mask, _ := strconv.ParseUint(statusOf(strconv.Itoa(pid), "SigCgt:"), 16, 64)
+func Catches(pid int, s unix.Signal) bool { return inMask(pid, "SigCgt:", s) }
+
+// Blocks reports whether a thread blocks the signal.
+func Blocks(tid int, s unix.Signal) bool { return inMask(tid, "SigBlk:", s) }
+
+func inMask(pid int, field string, s unix.Signal) bool {
+	mask, _ := strconv.ParseUint(statusOf(strconv.Itoa(pid), field), 16, 64)
 	return mask&(1<<(s-1)) != 0
 }
 

@@ -196,6 +196,9 @@ func (p *Process) Resume() {
 		p.caller, t.whileLate = nil, nil
 		t.Release()
 	}
+	if following.lends { // the follower handles their stops, and they may be waiting for another of its threads
+		p.stopping = nil
+	}
 	for len(p.stopping) > 0 {
 		pause(time.Millisecond)
 		p.collect()

@@ -1,7 +1,6 @@
 package ptrace
 
 import (
-	"runtime"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,8 +15,11 @@ const reraiseTimeout = 2 * time.Second
 // again, to die of it. SignalOnce discards that second signal, as the kernel does for process 1. With any other handler it
 // returns before the handler runs. If the process cannot be traced, nothing is sent.
 func SignalOnce(pid int, s unix.Signal) (sent, discarded bool) {
-	runtime.LockOSThread()
-	defer runtime.UnlockOSThread()
+	Do(func() { sent, discarded = signalOnce(pid, s) })
+	return sent, discarded
+}
+
+func signalOnce(pid int, s unix.Signal) (sent, discarded bool) {
 	t, err := Seize(pid)
 	if err != nil {
 		return false, false

@@ -49,19 +49,35 @@ type Thread struct {
 // Seize starts to trace a thread that is waiting in a trapped call. The thread stops after the call is answered, before
 // its next instruction. With WAIT_KILLABLE_RECV, the interrupt does not end the wait.
 func Seize(tid int) (*Thread, error) {
-	err := unix.PtraceSeize(tid)
+	if !following.lend(tid) {
+		if err := seize(tid, 0); err != nil {
+			return nil, err
+		}
+	}
+	return &Thread{tid: tid}, nil
+}
+
+// seize attaches to a thread with the options of PTRACE_SETOPTIONS, and makes it stop.
+func seize(tid int, options uintptr) error {
+	attach := func() error {
+		if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_SEIZE, uintptr(tid), 0, options, 0, 0); errno != 0 {
+			return errno
+		}
+		return nil
+	}
+	err := attach()
 	if errors.Is(err, unix.EPERM) && os.Geteuid() == 0 { // the server switched to another user, and CAP_SYS_PTRACE is missing
 		var user procfs.Credentials
 		if user, err = procfs.CredentialsOf(uint32(tid)); err == nil {
-			err = user.WithRealUser(func() error { return unix.PtraceSeize(tid) })
+			err = user.WithRealUser(attach)
 		}
 	}
 	if err != nil {
-		return nil, fmt.Errorf("cannot trace the app: %w", err)
+		return fmt.Errorf("cannot trace the app: %w", err)
 	}
 	// This fails only if the thread was killed, which Stop detects.
 	_ = unix.PtraceInterrupt(tid)
-	return &Thread{tid: tid}, nil
+	return nil
 }
 
 // Stop waits for the stop that Seize requested. The thread's signals are then blocked until Release.
@@ -203,5 +219,8 @@ func (t *Thread) Release() {
 
 // detach resumes a stopped thread with a signal, or with none if that is 0.
 func detach(tid int, s unix.Signal) {
+	if following.takesBack(tid, s) {
+		return
+	}
 	_, _, _ = unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_DETACH, uintptr(tid), 0, uintptr(s), 0, 0)
 }

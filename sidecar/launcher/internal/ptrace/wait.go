@@ -86,7 +86,10 @@ func (t *Thread) waitWith(options int) (unix.WaitStatus, error) {
 		// This takes only a stop, and does not block: the thread may have been killed since.
 		err = unix.Waitid(unix.P_PID, t.tid, &info, unix.WSTOPPED|unix.WNOHANG|unix.WALL|unix.WNOTHREAD, nil)
 		if err == nil && info.Signo != 0 {
-			return unix.WaitStatus(*(*int32)(unsafe.Add(unsafe.Pointer(&info), statusOffset))<<8 | 0x7f), nil
+			status := unix.WaitStatus(*(*int32)(unsafe.Add(unsafe.Pointer(&info), statusOffset))<<8 | 0x7f)
+			if !following.absorbs(t.tid, status) {
+				return status, nil
+			}
 		}
 	}
 }

@@ -79,7 +79,7 @@ func TestOtherThreadsAndProcessesRunWhileACallCannotBeInterrupted(t *testing.T) 
 	go func() { // the call ends only when the rest has run
 		var n seccomp.Notification
 		for got, done := false, false; !got && !done; time.Sleep(time.Millisecond) {
-			got, done = seccomp.Receive(listener, &n, 0)
+			got, done = seccomp.Receive(listener, &n)
 		}
 		other.mustAnswer()
 		a.until("the other threads are released", func() bool { return tracedThreads(a.pid) == 1 })

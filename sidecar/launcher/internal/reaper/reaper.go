@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -35,6 +36,18 @@ func Pause() (resume func()) {
 	return reaping.Unlock
 }
 
+var observer atomic.Pointer[func(pid int, status unix.WaitStatus)]
+
+// Observe makes Reap report every status that it collects, also of traced threads. It is for a tracer that cannot call Pause,
+// and must not block. nil ends that.
+func Observe(report func(pid int, status unix.WaitStatus)) { observer.Store(&report) }
+
+func observe(pid int, status unix.WaitStatus) {
+	if report := observer.Load(); report != nil && *report != nil {
+		(*report)(pid, status)
+	}
+}
+
 // Reap collects all children that have exited, and calls exited for each.
 func Reap(exited func(pid int, status unix.WaitStatus)) {
 	defer Pause()()
@@ -45,8 +58,10 @@ func Reap(exited func(pid int, status unix.WaitStatus)) {
 		case errors.Is(err, unix.EINTR):
 		case err != nil || pid <= 0:
 			return
-		case status.Stopped(): // a thread that was traced
+		case status.Stopped(): // a thread that is traced
+			observe(pid, status)
 		default:
+			observe(pid, status)
 			deliver(pid, status)
 			exited(pid, status)
 		}

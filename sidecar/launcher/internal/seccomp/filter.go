@@ -26,14 +26,30 @@ func auditArch() uint32 {
 
 // Wanted selects the optional calls that a filter traps.
 type Wanted struct {
-	// Removals traps unlink, to follow the paths of Unix sockets. A filter sees only the address of a path, so this
-	// slows down every file removal in the app. It cannot be enabled later, at the first Unix socket: a process can
-	// have only one filter with a listener, and a later filter could only defer to a tracer of the whole app.
+	// Removals traps unlink, to keep the paths of Unix sockets. A filter sees only the address of a path.
 	Removals bool
-	// Connections traps connect. This slows down every outgoing connection for the lifetime of the app.
+	// Connections traps connect.
 	Connections bool
+	// OnlyMarked traps those two only if their unused sixth argument is Mark. Otherwise each of them is slower for the lifetime
+	// of the app, and a signal can end it with EINTR until the launcher has received it; see seccomp_do_user_notification in
+	// kernel/seccomp.c. A filter can be neither removed nor overruled by a later one, and a process can have only one listener.
+	OnlyMarked bool
 	// OnlyConnections traps connect and no other call, for a client of the app.
 	OnlyConnections bool
+}
+
+// Mark is a value that no register has by chance.
+const Mark = 0xd6b3_5e91_c47a_28f5
+
+// Calls returns the numbers of the optional calls.
+func (w Wanted) Calls() (calls []uint32) {
+	if w.Removals {
+		calls = unlinkCalls()
+	}
+	if w.Connections {
+		calls = append(calls, unix.SYS_CONNECT)
+	}
+	return calls
 }
 
 // Filter returns a filter that traps bind, listen, getsockopt of SO_ACCEPTCONN, and setsockopt of the given options. It
@@ -48,15 +64,19 @@ func Filter(options []sockopt.Option, wanted Wanted) []unix.SockFilter {
 		a.RetIf(bpf.JeqK, unix.SYS_CONNECT, unix.SECCOMP_RET_USER_NOTIF)
 		a.Far("allow")
 	}
-	calls := []uint32{unix.SYS_BIND, unix.SYS_LISTEN}
-	if wanted.Removals {
-		calls = append(calls, unlinkCalls()...)
-	}
-	if wanted.Connections {
-		calls = append(calls, unix.SYS_CONNECT)
-	}
-	for _, nr := range calls {
-		a.RetIf(bpf.JeqK, nr, unix.SECCOMP_RET_USER_NOTIF)
+	a.RetIf(bpf.JeqK, unix.SYS_BIND, unix.SECCOMP_RET_USER_NOTIF)
+	a.RetIf(bpf.JeqK, unix.SYS_LISTEN, unix.SECCOMP_RET_USER_NOTIF)
+	for _, nr := range wanted.Calls() {
+		next := fmt.Sprint("after call ", nr)
+		a.SkipUnless(bpf.JeqK, nr, next)
+		if wanted.OnlyMarked { // both architectures are little-endian
+			a.Op(bpf.LdWordAbs, argsOffset+40)
+			a.SkipUnless(bpf.JeqK, Mark&0xffff_ffff, "allow")
+			a.Op(bpf.LdWordAbs, argsOffset+44)
+			a.SkipUnless(bpf.JeqK, Mark>>32, "allow")
+		}
+		a.Op(bpf.RetK, unix.SECCOMP_RET_USER_NOTIF)
+		a.Label(next)
 	}
 	a.JumpIf(bpf.JeqK, unix.SYS_GETSOCKOPT, "getsockopt", "setsockopt")
 	a.Label("getsockopt")

@@ -39,7 +39,7 @@ func decide(t *testing.T, code []unix.SockFilter, d Data) uint32 {
 	t.Helper()
 	words := map[uint32]uint32{0: uint32(d.NR), 4: d.arch}
 	for i, arg := range d.Args {
-		words[argsOffset+uint32(i)*8] = uint32(arg)
+		words[argsOffset+uint32(i)*8], words[argsOffset+uint32(i)*8+4] = uint32(arg), uint32(arg>>32)
 	}
 	var a uint32
 	for at := 0; at < len(code); at++ {
@@ -70,6 +70,20 @@ func TestFilterTrapsTheseCallsAndNoOthers(t *testing.T) {
 	trapsOnly(t, Filter(sockopt.Trapped(), Wanted{}), sockets)
 	trapsOnly(t, Filter(sockopt.Trapped(), Wanted{Connections: true}), append(slices.Clone(sockets), own.connect))
 	trapsOnly(t, Filter(sockopt.Trapped(), Wanted{Removals: true}), append(append(sockets, own.unlinkat), otherTrapped[runtime.GOARCH]...))
+}
+
+func TestMarkedCallsAreTrappedOnlyWithTheWholeMark(t *testing.T) {
+	own, wanted := kernelNumbers[runtime.GOARCH], Wanted{Removals: true, Connections: true, OnlyMarked: true}
+	code := Filter(sockopt.Trapped(), wanted)
+	trapsOnly(t, code, []uint32{own.bind, own.listen})
+	for nr := range uint32(600) {
+		for _, value := range []uint64{Mark, Mark ^ 1, Mark ^ 1<<32} {
+			trapped := decide(t, code, Data{NR: int32(nr), arch: own.arch, Args: [6]uint64{5: value}}) == unix.SECCOMP_RET_USER_NOTIF
+			if want := nr == own.bind || nr == own.listen || value == Mark && slices.Contains(wanted.Calls(), nr); trapped != want {
+				t.Errorf("call %d with %#x is trapped: %v", nr, value, trapped)
+			}
+		}
+	}
 }
 
 func trapsOnly(t *testing.T, code []unix.SockFilter, always []uint32) {

@@ -7,7 +7,6 @@ package seccomp
 
 import (
 	"fmt"
-	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -72,9 +71,9 @@ func EnableSyncWakeUp(fd int) {
 }
 
 // Receive reads one trapped call. got reports whether it read one. done is false if the caller should wait for the next
-// call. Receive waits for at most patience, which must be short: Go's runtime does not run another goroutine in its place.
-func Receive(fd int, n *Notification, patience time.Duration) (got, done bool) {
-	timeout := unix.NsecToTimespec(int64(max(patience, 0))) // the kernel counts it down
+// call. Receive does not block.
+func Receive(fd int, n *Notification) (got, done bool) {
+	var timeout unix.Timespec
 	for {
 		poll := unix.PollFd{Fd: int32(fd), Events: unix.POLLIN}
 		ready, _, errno := unix.RawSyscall6(unix.SYS_PPOLL, uintptr(unsafe.Pointer(&poll)), 1, uintptr(unsafe.Pointer(&timeout)), 0, 0, 0)

@@ -18,6 +18,9 @@ import (
 const (
 	sockDiagByFamily = 20
 	tcpEstablished   = 1
+	tcpFinWait1      = 4
+	tcpFinWait2      = 5
+	tcpTimeWait      = 6
 	tcpClose         = 7 // the state of an unconnected UDP socket
 	tcpListen        = 10
 	protocolAt       = unix.SizeofNlMsghdr + 1  // sdiag_protocol
@@ -76,6 +79,17 @@ func EachConnection(fn func(Connection)) error {
 	each := func(c Connection, _ []byte) { fn(c) }
 	_ = eachWithAttributes(unix.AF_INET6, each)
 	return eachWithAttributes(unix.AF_INET, each)
+}
+
+// EachClosed calls fn for each connection that this side has closed first, for about a minute. Its owner is no longer known.
+func EachClosed(fn func(Connection)) {
+	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
+		_ = query(func(message []byte) {
+			if len(message) >= diagMessageBytes {
+				fn(Connection{Local: sourceIn(message), Remote: addressIn(message, diagRemote, diagRemotePort)})
+			}
+		}, diagRequest(family, tcpFinWait1, tcpFinWait2, tcpTimeWait))
+	}
 }
 
 // EachWithSegments is like EachEstablished, and adds how many segments with data the connection has received.

@@ -28,7 +28,8 @@ func (i Image) CorrectName(pid int) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
-		err := ptrace.SetName(pid, filepath.Base(i.Argv[0]))
+		var err error
+		ptrace.Do(func() { err = ptrace.SetName(pid, filepath.Base(i.Argv[0])) })
 		if !errors.Is(err, ptrace.ErrStillTraced) { // otherwise this thread exits, and the kernel detaches the process
 			runtime.UnlockOSThread()
 		}

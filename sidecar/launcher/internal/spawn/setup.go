@@ -40,12 +40,13 @@ type setup struct {
 	socket       int    // the child's end of the socket pair
 	temporary    []int  // descriptors that the parent closes after the fork
 	pidReads     int    // how often the child reads its process ID from the socket
+	beforeExec   func() // if not nil, the child waits for one more byte
 	whyUntrapped string // applies if the child sends reportUntrapped
 }
 
 // newSetup takes ownership of the second socket. It returns the setup also with an error.
 func newSetup(image Image, options Options, pair [2]int) (*setup, error) {
-	s := &setup{socket: pair[1], temporary: []int{pair[1]}}
+	s := &setup{socket: pair[1], temporary: []int{pair[1]}, beforeExec: options.BeforeExec}
 	path, files := image.Path, slices.Clone(options.Files)
 	if image.ByDescriptor {
 		files = append(files, image.File.Fd())
@@ -262,6 +263,9 @@ func (s *setup) exec(path string, image Image, variables []string, activated boo
 		env[len(env)-1-len(withPID)+i] = &entry[0]
 		s.must("cannot ask for the process id", unix.SYS_READ, uintptr(s.socket), s.script.At(unsafe.Pointer(&entry[len(variable)])), maxPIDDigits)
 		s.pidReads++
+	}
+	if s.beforeExec != nil {
+		s.must("cannot wait for the launcher", unix.SYS_READ, uintptr(s.socket), s.script.At(unsafe.Pointer(new(byte))), 1)
 	}
 	mask := SignalMask()
 	s.must("cannot set the signals that are blocked", unix.SYS_RT_SIGPROCMASK, unix.SIG_SETMASK, s.script.At(unsafe.Pointer(&mask)), 0, forkexec.SignalSetBytes)

@@ -32,6 +32,7 @@ type Options struct {
 	Output     *os.File       // for its standard output and error; nil: the launcher's
 	LongSlices bool           // see package sched
 	Fork       Fork           // nil: (*forkexec.Script).Start
+	BeforeExec func()         // if not nil, AwaitExec calls it while the child waits to execute its program
 }
 
 // Fork starts a process that runs the script.
@@ -93,6 +94,10 @@ func (c Child) AwaitExec() (listener int, whyUntrapped string, err error) {
 	}
 	if listener = onlyDescriptor(oob[:oobn]); listener != netfd.None {
 		seccomp.EnableSyncWakeUp(listener)
+	}
+	if c.setup.beforeExec != nil {
+		c.setup.beforeExec()
+		_ = unix.Send(c.socket, []byte{0}, unix.MSG_NOSIGNAL)
 	}
 	if n, _, err = receive(raw, buffer, nil); err == nil && n > 0 { // a successful exec closes the socket instead
 		if listener != netfd.None {

@@ -12,6 +12,7 @@ import client_sockets  # noqa: F401
 import descriptors  # noqa: F401
 import exclusive  # noqa: F401
 import forwarder  # noqa: F401
+import interrupted  # noqa: F401
 import listener_options  # noqa: F401
 import listeners  # noqa: F401
 import multicast  # noqa: F401

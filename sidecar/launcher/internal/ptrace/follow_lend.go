@@ -1,0 +1,99 @@
+package ptrace
+
+import (
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// A thread has only one tracer. So the follower lends a thread to Seize, and takes it back in the place of the detach. The
+// thread makes no call unseen in between.
+
+type lending int
+
+const (
+	notLent  lending = iota
+	stopping         // it is brought to a stop at which a thread that was just seized may be
+	lent
+)
+
+// Do calls trace on an OS thread that can trace any thread of the app. Followed threads wait meanwhile, so it must not wait
+// for one that it has not seized. Nothing else may reap processes in that time.
+func Do(trace func()) {
+	f := &following
+	f.mu.Lock()
+	if !f.running {
+		f.elsewhere.RLock()
+		f.mu.Unlock()
+		defer f.elsewhere.RUnlock()
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		trace()
+		return
+	}
+	done := make(chan struct{})
+	f.addLocked(func() {
+		defer close(done)
+		setSignalFlag(unix.SIGCHLD, saNoChildStop, false) // see waitFor
+		f.lends = true
+		trace()
+		f.lends = false
+		setSignalFlag(unix.SIGCHLD, saNoChildStop, true)
+		for _, t := range f.threads { // those that have not stopped in time
+			t.lending = notLent
+		}
+	})
+	f.mu.Unlock()
+	<-done
+}
+
+// lend makes a thread stop, if the follower traces it.
+func (f *follower) lend(tid int) bool {
+	if !f.lends {
+		return false
+	}
+	if unix.PtraceInterrupt(tid) != nil {
+		delete(f.threads, tid)
+		return false
+	}
+	t := f.threads[tid]
+	if t == nil {
+		t = f.adopt(tid, nil)
+	}
+	t.lending = stopping
+	return true
+}
+
+// absorbs handles a stop that a thread would not have had if it were not followed, and makes the thread stop again.
+func (f *follower) absorbs(tid int, status unix.WaitStatus) bool {
+	if !f.lends {
+		return false
+	}
+	t := f.threads[tid]
+	if t == nil || t.lending != stopping {
+		return false
+	}
+	if isEvent(status) || status>>16 == 0 && status.StopSignal() != callStop {
+		t.lending = lent
+		_ = unix.PtraceSetOptions(tid, unix.PTRACE_O_TRACESYSGOOD)
+		return false
+	}
+	f.observe(t, status)
+	t.interruptAtStart()
+	_ = unix.PtraceSyscall(tid, 0)
+	return true
+}
+
+// takesBack resumes a stopped thread with a signal, if it is followed.
+func (f *follower) takesBack(tid int, signal unix.Signal) bool {
+	if !f.lends || f.threads[tid] == nil {
+		return false
+	}
+	t := f.threads[tid]
+	t.lending, t.inCall = notLent, false
+	_ = unix.PtraceSetOptions(tid, followOptions)
+	f.observeCall(t)     // on arm64 it may be at the start of its own call
+	t.interruptAtStart() // so that it looks for signals first, as after a detach
+	f.resume(t, unix.PTRACE_SYSCALL, signal)
+	return true
+}
