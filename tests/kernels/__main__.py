@@ -13,28 +13,30 @@ from tests.kernels import debian, guest, programs
 from tests.kernels.architectures import AMD64, ARM64, Architecture
 
 FUNCTIONAL = "tests/functional/test_launcher"
-ALL_TESTS = (
-    "tests/kernels",
+INJECTED_CALLS = "tests/kernels/test_injected_calls.py"
+SERVERS = "tests/kernels/test_servers.py"  # the launcher traces an app only from Linux 5.19
+# These use programs of the host.
+HOST_TESTS = (
+    "tests/kernels/test_pod_memory.py",
+    "tests/kernels/test_self_test.py",
     f"{FUNCTIONAL}_upgrades.py::test_no_request_fails_during_upgrades[go]",
     f"{FUNCTIONAL}_memory.py",
     f"{FUNCTIONAL}_limits.py::test_launcher_survives_the_process_limit_and_upgrades_later",
 )
-# These use only the programs that are built for the guest.
-PORTABLE_TESTS = ("tests/kernels/test_injected_calls.py", "tests/kernels/test_servers.py")
 
 
 @dataclass(frozen=True)
 class Kernel:
     release: str  # of Debian
-    architecture: Architecture = AMD64
-    tests: Sequence[str] = ALL_TESTS
+    architecture: Architecture
+    tests: Sequence[str]
 
 
 KERNELS = {
-    "bullseye": Kernel("bullseye"),  # Linux 5.10
-    "bookworm": Kernel("bookworm"),  # 6.1
-    "trixie": Kernel("trixie"),  # 6.12
-    "arm64": Kernel("trixie", ARM64, PORTABLE_TESTS),
+    "bullseye": Kernel("bullseye", AMD64, (INJECTED_CALLS, *HOST_TESTS)),  # Linux 5.10
+    "bookworm": Kernel("bookworm", AMD64, (INJECTED_CALLS, SERVERS, *HOST_TESTS)),  # 6.1
+    "trixie": Kernel("trixie", AMD64, (INJECTED_CALLS, SERVERS, *HOST_TESTS)),  # 6.12
+    "arm64": Kernel("trixie", ARM64, (INJECTED_CALLS, SERVERS)),
 }
 
 
