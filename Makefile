@@ -148,7 +148,7 @@ cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with K
 
 ##@ Long tests, which CI does not run
 
-LONG := test-release test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+LONG := test-release test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
 test-long: FUZZTIME := 20s
 test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
@@ -190,6 +190,9 @@ OLDEST := followed_image whole_image stop_first_image restart init_containers st
 e2e-oldest: cluster-build  ## runs each way of delivery on the oldest supported Kubernetes; needs root and micromamba
 	$(BIN)/python -m tests.cluster.conda kubernetes-server
 	HOTUPGRADE_CLUSTER_OLDEST=1 $(IN_OWN_CLUSTER) tests/e2e/oldest.py $(OLDEST:%=tests/e2e/test_%.py)
+
+e2e-ipv6: cluster-build  ## runs each way of delivery in a cluster that has only IPv6; needs root
+	HOTUPGRADE_CLUSTER_IPV6=1 $(IN_OWN_CLUSTER) tests/e2e/ipv6.py
 
 e2e-cgroup2: packages-kernels cluster-build  ## runs both scopes, stop first and the memory limit on a node with cgroup v2, under qemu; needs root on x86_64
 	$(BIN)/python -m tests.kernels.cluster $(ARGS)
