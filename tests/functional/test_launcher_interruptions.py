@@ -8,13 +8,19 @@ import pytest
 
 from tests.functional.interruptions import ask, request
 from tests.functional.launcher_process import (
+    FILTERED,
     LauncherProcess,
+    Load,
+    free_pair,
     free_port,
+    listens,
     odd_server,
     replaced,
     until,
 )
 from tests.functional.odd import QUICK, read, reported
+from tests.installed import installed
+from tests.nginx_config import answering, nginx_config
 
 CALLS = ("connect", "unlink")
 RATE = 2000  # signals a second; with a trap, one of some dozen calls fails
@@ -110,3 +116,31 @@ def test_busy_process_with_users_is_let_go(tmp_path: Path) -> None:
         launcher.must("weight", "50")
         until("the end of the tracing", lambda: not any(map(is_traced, launcher.pids())))
         assert "follows a busy process no longer" in until("the log", launcher.log.read_text)
+
+
+@pytest.mark.parametrize(
+    ("options", "under"),
+    [((), FILTERED), (("--stop-first",), ()), (("--kept-connections", "move"), FILTERED)],
+    ids=["side-by-side", "stop-first", "move"],
+)
+@pytest.mark.long_cases("stop-first", "move")
+def test_proxy_with_a_timer_signal_fails_no_request(
+    options: tuple[str, ...], under: tuple[str, ...], tmp_path: Path
+) -> None:
+    port, config = free_pair(), tmp_path / "nginx.conf"
+    url, behind = f"http://127.0.0.1:{port}/", f"127.0.0.1:{port + 1}"
+    passing = f"listen 127.0.0.1:{port}; location / {{ proxy_pass http://{behind}; }}"
+    servers = f"{passing} }} server {{ {answering(behind)}"
+    config.write_text(f"timer_resolution 5ms; {nginx_config(tmp_path, servers, daemon='off')}")
+    command = [installed("nginx"), "-c", str(config), "-e", str(tmp_path / "error.log")]
+    with LauncherProcess(
+        tmp_path, command, ["--stop-signal", "SIGQUIT", *QUICK], under=under
+    ) as launcher:
+        until("the proxy", lambda: listens("127.0.0.1", port) and listens("127.0.0.1", port + 1))
+        load = Load(url)
+        for _ in range(3):
+            launcher.must("upgrade", *options, "--probe", url)
+            until("one process", lambda: len(launcher.pids()) == 1)
+            until("promotion", lambda: launcher.status()["upgrade"]["state"] == "promoted")
+        report = load.stop()
+    assert report["failed"] == 0, report

@@ -63,12 +63,13 @@ type followedThread struct {
 	lending lending
 	routed  map[unix.Signal]unix.Siginfo // of the signals that route has sent on to it
 
-	call     uint64 // the number of the call that it is in
-	args     [6]uint64
-	inCall   bool
-	isMarked bool
-	cutShort bool // the follower has interrupted the call before it could wait
-	bulk     int  // see restsAfter
+	call      uint64 // the number of the call that it is in
+	args      [6]uint64
+	inCall    bool
+	isMarked  bool
+	cutShort  bool // the follower has interrupted the call before it could wait
+	restUntil time.Time
+	bulk      int // see restsAfter
 }
 
 // A follower is the launcher's thread that traces all followed threads. It exists only while there are any.

@@ -248,20 +248,27 @@ const (
 	bulkCalls   = 5000 // before the first rest
 	sampleCalls = 16   // between two rests
 	otherWeighs = 20   // as much as so many bulk calls, so that the start of an interpreter is no bulk
-	restTime    = 5 * time.Millisecond
+	pageWeighs  = 20   // the same for a call of pageWrites. A runtime that loads its code makes none.
+	// A rest lasts so many times as long as the sample before it. On a busy machine, each stop waits for a processor.
+	restRatio        = 10
+	minRest, maxRest = 5 * time.Millisecond, 100 * time.Millisecond
 )
 
+var pageWrites = []uint64{unix.SYS_PWRITE64, unix.SYS_PWRITEV, unix.SYS_SYNC_FILE_RANGE}
+
 var bulk = []uint64{
-	unix.SYS_READ, unix.SYS_PREAD64, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_WRITE, unix.SYS_PWRITE64, unix.SYS_WRITEV, unix.SYS_PWRITEV,
-	unix.SYS_LSEEK, unix.SYS_FADVISE64, unix.SYS_SYNC_FILE_RANGE, unix.SYS_FUTEX, unix.SYS_SCHED_YIELD,
+	unix.SYS_READ, unix.SYS_PREAD64, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_WRITE, unix.SYS_WRITEV,
+	unix.SYS_LSEEK, unix.SYS_FADVISE64, unix.SYS_FUTEX, unix.SYS_SCHED_YIELD,
 	unix.SYS_MMAP, unix.SYS_MUNMAP, unix.SYS_MPROTECT, unix.SYS_MADVISE, unix.SYS_BRK,
 }
 
-// restsAfter counts the call that has ended, and reports whether the thread now runs free for restTime. Any stop ends that.
+// restsAfter counts the call that has ended, and reports whether the thread now runs free for a while. Any stop ends that.
 func (f *follower) restsAfter(t *followedThread) bool {
 	switch {
 	case t.call == unix.SYS_SOCKET:
 		t.bulk = 0
+	case slices.Contains(pageWrites, t.call):
+		t.bulk += pageWeighs
 	case !slices.Contains(bulk, t.call):
 		t.bulk = max(t.bulk-otherWeighs, 0)
 	default:
@@ -270,8 +277,12 @@ func (f *follower) restsAfter(t *followedThread) bool {
 	if t.bulk < bulkCalls {
 		return false
 	}
-	t.bulk -= sampleCalls
-	time.AfterFunc(restTime, func() {
+	rest := minRest
+	if sample := time.Since(t.restUntil); sample < maxRest { // otherwise this is its first rest, or it has waited in a call
+		rest = min(max(restRatio*sample, minRest), maxRest)
+	}
+	t.bulk, t.restUntil = bulkCalls-sampleCalls, time.Now().Add(rest)
+	time.AfterFunc(rest, func() {
 		f.add(false, func() {
 			if f.threads[t.tid] == t {
 				_ = unix.PtraceInterrupt(t.tid)
