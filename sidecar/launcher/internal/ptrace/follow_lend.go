@@ -84,6 +84,21 @@ func (f *follower) absorbs(tid int, status unix.WaitStatus) bool {
 	return true
 }
 
+// serveOthers handles the stops of the threads that are not lent. It does not block.
+func (f *follower) serveOthers() {
+	if !f.lends {
+		return
+	}
+	for tid, t := range f.threads {
+		if t.lending != notLent {
+			continue
+		}
+		if status, err := (&Thread{tid: tid}).waitWith(unix.WNOHANG); err == nil {
+			f.handleStop(tid, status)
+		}
+	}
+}
+
 // takesBack resumes a stopped thread with a signal, if it is followed.
 func (f *follower) takesBack(tid int, signal unix.Signal) bool {
 	if !f.lends || f.threads[tid] == nil {

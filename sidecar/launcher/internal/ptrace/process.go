@@ -122,6 +122,9 @@ func (p *Process) stopAll() error {
 			if time.Now().After(until) {
 				return ErrNotNow
 			}
+			if time.Until(until) < allStoppedTimeout-time.Millisecond { // in vfork(2), it waits for a child that may be followed
+				following.serveOthers()
+			}
 			pause(20 * time.Microsecond)
 		}
 	}
