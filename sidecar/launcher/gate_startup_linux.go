@@ -38,19 +38,27 @@ func (g gate) afterStartup() (applies bool, err error) {
 		return true, nil
 	}
 	s := g.startup
-	socket, err := os.Stat(s.socket)
-	if err != nil { // the container is about to start, or an upgrade restarts it
+	prefix := filepath.Join(filepath.Dir(s.socket), startedPrefix)
+	earlier, _ := filepath.Glob(prefix + "*")
+	// An upgrade restarts the container, and the pod must stay ready. After a crash it is unready while the container is down.
+	elsewhere := func() (bool, error) {
+		if g.kind == readiness && len(earlier) == 0 {
+			return false, errors.New("the app has not started")
+		}
 		return g.kind == readiness, nil
 	}
-	prefix := filepath.Join(filepath.Dir(s.socket), startedPrefix)
+	socket, err := os.Stat(s.socket)
+	if err != nil {
+		return elsewhere()
+	}
 	passed, age := fmt.Sprint(prefix, socket.ModTime().UnixNano()), time.Since(socket.ModTime())
-	if _, err := os.Stat(passed); err == nil {
+	if slices.Contains(earlier, passed) {
 		return true, nil
 	}
 	status := askStatus(s.socket, time.Now().Add(describeTimeout))
 	switch {
-	case partOf(status) != protocol.PartAlone, status == nil && g.kind == readiness: // the other container may have the app
-		return g.kind == readiness, nil
+	case partOf(status) != protocol.PartAlone, status == nil && g.kind == readiness:
+		return elsewhere()
 	case cameByUpgrade(status): // the agent has run the startup probe
 	case age < seconds(s.delay):
 		err = errors.New("its initialDelaySeconds are not over")
@@ -58,12 +66,12 @@ func (g gate) afterStartup() (applies bool, err error) {
 		err = s.ownProbe()
 	}
 	if err == nil {
-		earlier, _ := filepath.Glob(prefix + "*")
-		for _, file := range earlier {
-			_ = os.Remove(file) // it stays if it is another user's
+		if os.WriteFile(passed, nil, 0o444) == nil { // otherwise the probe runs again
+			for _, file := range earlier {
+				_ = os.Remove(file) // it stays if it is another user's
+			}
 		}
-		_ = os.WriteFile(passed, nil, 0o444) // otherwise the probe runs again
-		return g.kind == readiness, nil      // a success ends the kubelet's count of failed liveness probes
+		return g.kind == readiness, nil // a success ends the kubelet's count of failed liveness probes
 	}
 	if g.kind == liveness && age < seconds(s.limit) {
 		return false, nil

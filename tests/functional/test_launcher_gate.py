@@ -154,3 +154,10 @@ def test_process_that_an_upgrade_has_brought_counts_as_started(store):
         until("it serves", lambda: launcher.states() == ["serving"])
         launcher.must("upgrade")
         assert after_startup(store, launcher, "--delay=3600") == [(0, "own\n")] * 2
+
+
+def test_pod_is_not_ready_before_its_launcher_runs_unless_the_app_has_started_before(store):
+    words = ("readiness", f"--startup={json.dumps(['--', 'true'])}")
+    assert gate(store, *words) == (1, "hotupgrade-launcher: the app has not started\n")
+    (store / "started-1").touch()
+    assert gate(store, *words) == (0, "")

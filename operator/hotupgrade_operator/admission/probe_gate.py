@@ -43,7 +43,7 @@ ADDED = {
     "failureThreshold": 2,
     "timeoutSeconds": 60,
 }
-ONCE = f"--once={layout.SOCKET_DIR}/passed"  # the volume is emptied when the node restarts
+ONCE = f"--once={layout.SOCKET_DIR}/passed"  # only in pods of earlier releases
 UNREACHABLE = f"--unreachable={layout.SOCKET_DIR}/{layout.UNREACHABLE_FILE}"
 STARTUP_OPTION = "--startup="  # startup_gate.py
 AFTER_KIND = len(GATE) + 1  # the place of the first option in a gate's command
@@ -83,7 +83,6 @@ def with_gate(pod: Object) -> Object:
         put_gate(named, container, name)
     if agent.get(READINESS) and READINESS not in record.probes:  # it is the app's startup probe
         agent[READINESS] |= {key: ADDED[key] for key in ("periodSeconds", "failureThreshold")}
-        command_of(agent[READINESS]).insert(AFTER_KIND + 1, ONCE)
     if not (own := app.get(READINESS) or agent.get(READINESS)):
         (agent if record.twin else app)[READINESS] = copy.deepcopy(ADDED)
     elif record.has_peers and _seconds_to_fail(own) > SLOW_SECONDS:

@@ -11,6 +11,7 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_operator.admission.launcher_command import END, gate_of
 from hotupgrade_operator.admission.probe_gate import (
     AFTER_KIND,
+    EXTRA_SECONDS,
     STARTUP_OPTION,
     add_probe_program,
     as_json,
@@ -33,7 +34,8 @@ from hotupgrade_operator.kube.default_probes import expanded
 from hotupgrade_operator.kube.resource import Object
 
 GRACE = "terminationGracePeriodSeconds"
-# For an app without a liveness probe. It fails only if the startup probe has used up its time.
+LIMIT = "--limit="
+# For an app without a liveness or readiness probe. It fails only because of the startup probe.
 ADDED = {"periodSeconds": 5, "failureThreshold": 2, "timeoutSeconds": 60}
 
 
@@ -58,14 +60,26 @@ def with_startup_in_gates(pod: Object) -> Object:
     if not command_of(startup):
         add_probe_program(named, app)
     _run_first(app[LIVENESS], startup, _option(startup, app, remote=False))
-    if READINESS in record.probes:  # otherwise the agent's readiness probe is the startup probe
+    hook = command_of((app.get("lifecycle") or {}).get("postStart"))
+    hook = hook if hook[: len(READY)] == READY else []
+    if READINESS in record.probes:
         if not record.stop_first:
             put_gate(named, agent, READINESS)
-        _run_first(agent[READINESS], startup, _option(startup, app, remote=True))
-        hook = command_of((app.get("lifecycle") or {}).get("postStart"))
-        if hook[: len(READY)] == READY:
-            hook.insert(len(READY) + 1, _option(startup, app, remote=False))
+        hook.insert(len(READY) + 1, _option(startup, app, remote=False))
+    else:
+        period = agent[READINESS].get("periodSeconds") or 10
+        agent[READINESS] = {"exec": {"command": gate_of(READINESS)}, **ADDED}
+        agent[READINESS]["periodSeconds"] = period
+        _shorten(hook, max(period, startup.get("timeoutSeconds") or 1) * ADDED["failureThreshold"])
+    _run_first(agent[READINESS], startup, _option(startup, app, remote=True))
     return {**pod, "spec": spec}
+
+
+def _shorten(hook: list[str], seconds_to_fail: int) -> None:
+    """The postStart hook keeps the kubelet from reporting a restart. So it waits only until the
+    readiness probe has failed, and not for the startup probe's whole time."""
+    if at := next((at for at, word in enumerate(hook) if word.startswith(LIMIT)), 0):
+        hook[at] = f"{LIMIT}{min(seconds_to_fail + EXTRA_SECONDS, MAX_INT32)}"
 
 
 def _run_first(gated: Object, startup: Object, option: str) -> None:
@@ -77,7 +91,7 @@ def _run_first(gated: Object, startup: Object, option: str) -> None:
 def _option(startup: Object, app: Object, remote: bool) -> str:
     """remote: for the agent's container, which cannot run a command of the app by itself."""
     options = [f"--socket={layout.SOCKET_PATH}", f"--delay={startup.get(DELAY) or 0}"]
-    options.append(f"--limit={seconds_to_start(startup)}")
+    options.append(f"{LIMIT}{seconds_to_start(startup)}")
     words = gate_words(STARTUP, startup, app)[AFTER_KIND:]
     if END in words:
         options += [f"--remote={startup.get('timeoutSeconds') or 1}"] * remote

@@ -61,7 +61,7 @@ def test_agent_has_the_readiness_probe_and_all_can_be_removed(probe, names):
     assert app["livenessProbe"]["exec"]["command"][1:3] == ["gate", "liveness"]
     words = agent["readinessProbe"]["exec"]["command"]
     assert words[1:3] == ["gate", "readiness"]
-    assert any(word.startswith("--once=") for word in words) is (names == ("startupProbe",))
+    assert any(word.startswith("--startup=") for word in words) is ("startupProbe" in names)
     assert agent["readinessProbe"].get("failureThreshold", 3) <= 3
     assert inject_again(after) == after
     assert without_empty(without_injection(after)["spec"]) == before["spec"]

@@ -106,10 +106,11 @@ def test_probes_move_and_the_dark_probe_keeps_them():
     assert app["lifecycle"]["preStop"] == sleep["preStop"]
 
 
-def test_startup_probe_alone_keeps_a_new_pod_unready_and_never_fails_later():
-    startup = {**STARTUP, "terminationGracePeriodSeconds": 1}
+def test_startup_probe_that_the_gate_cannot_send_keeps_a_new_pod_unready_and_never_fails_later():
+    other_host = {"tcpSocket": {"port": 8080, "host": "db"}}
+    startup = {**STARTUP, **other_host, "terminationGracePeriodSeconds": 1}
     _, _, agent = parts(inject(served(startupProbe=startup), WHOLE))
-    expected = {"tcpSocket": {"port": 8080}, "periodSeconds": 5, "failureThreshold": 2**31 - 1}
+    expected = {**other_host, "periodSeconds": 5, "failureThreshold": 2**31 - 1}
     assert agent["readinessProbe"] == expected
 
 
@@ -123,7 +124,7 @@ def get(**action):
         ({}, None),
         (get(host="10.0.0.1"), None),
         ({"readinessProbe": READY}, ["--limit=7", "--path=/ready"]),
-        ({"startupProbe": STARTUP}, ["--limit=60"]),
+        ({"startupProbe": STARTUP}, ["--limit=15"]),
         (get(scheme="HTTPS"), ["--limit=31"]),
         ({"readinessProbe": {"grpc": {"port": 8080}}}, ["--limit=31"]),
         (
@@ -221,10 +222,9 @@ def test_pod_that_cannot_have_a_twin_is_injected_without_one(before, change, why
     assert inject_again(after) == after
 
 
-@pytest.mark.parametrize("name", ["readinessProbe", "startupProbe"])
-def test_launcher_that_serves_runs_a_probe_of_kind_exec(name):
+def test_launcher_that_serves_runs_a_probe_of_kind_exec():
     probe = {"exec": {"command": ["sh", "-c", "ping $(DB) $$(date)"]}, "timeoutSeconds": 4}
-    before = pod(env=[{"name": "DB", "value": "shop"}], **{name: probe})
+    before = pod(env=[{"name": "DB", "value": "shop"}], readinessProbe=probe)
     after = inject(before, WHOLE)
     app, _, agent = parts(after)
     words = agent["readinessProbe"]["exec"]["command"]
@@ -232,7 +232,7 @@ def test_launcher_that_serves_runs_a_probe_of_kind_exec(name):
     hook = app["lifecycle"]["postStart"]["exec"]["command"]
     assert (hook[2:4], hook[-1]) == (["--ready", "0"], "ping shop $(date)")
     assert inject_again(after) == after
-    assert without_injection(after)["spec"]["containers"][0][name] == probe
+    assert without_injection(after)["spec"]["containers"][0]["readinessProbe"] == probe
 
 
 def test_burstable_pod_has_a_twin_in_an_old_cluster():
