@@ -13,7 +13,7 @@ from tests.e2e.cluster import WAIT_SECONDS, until
 from tests.stories import accidents
 from tests.stories.between import Between, Incident, Probe
 from tests.stories.between_workload import FAILURES_OF_LIVENESS, PERIOD_SECONDS
-from tests.stories.comparison import Expected, Failed, View, differences
+from tests.stories.comparison import Expected, Failed, View, differences, hidden_during_a_start
 from tests.stories.judge import Entry, Faults, Rule, data_faults
 from tests.stories.player import Played, Stage, timeline
 from tests.stories.side import Side
@@ -104,7 +104,8 @@ class BetweenPlayer:
         with self._held_start():
             self._each(lambda side: side.tell(request))
             self._restarts += 1
-            self._compare(incident, Expected(self._restarts, ready=False))
+            later = hidden_during_a_start(self._story)
+            self._compare(incident, Expected(self._restarts, ready=False), later=later)
         self._compare(f"the recovery from {incident}", Expected(self._restarts))
 
     def _lose_route(self) -> None:
@@ -127,10 +128,16 @@ class BetweenPlayer:
             file.unlink()
 
     def _compare(
-        self, after: str, expected: Expected, *, starts: bool = False, advised: bool = False
+        self,
+        after: str,
+        expected: Expected,
+        *,
+        starts: bool = False,
+        advised: bool = False,
+        later: frozenset[Rule] = frozenset(),
     ) -> None:
         """Raises Differs. starts: the pods start, which takes longer than any other step.
-        advised: a person does what `Preflight` says about the autoscaler."""
+        advised: a person does what `Preflight` says about the autoscaler. later: not compared."""
         seconds = self._stage.patience + WAIT_SECONDS * starts
         for rest in (0, REST_SECONDS):
             time.sleep(rest)
@@ -142,9 +149,9 @@ class BetweenPlayer:
                 if advised and self._tested.follow_advice():
                     self._note("a person changes the autoscaler")
                     advised = False
-                return not differences(view, plain)
+                return not differences(view, plain, later)
 
-            self._judge(after, self._await(self._tested, is_same, seconds), plain)
+            self._judge(after, self._await(self._tested, is_same, seconds), plain, later)
         self._note(f"the same after {after}: {plain}")
         self._each(Side.remember_readiness)
 
@@ -156,8 +163,10 @@ class BetweenPlayer:
             time.sleep(REQUEST_PAUSE_SECONDS)
         self._judge(after, *(View((), Failed.of(each)) for each in successes.values()))
 
-    def _judge(self, after: str, tested: View, plain: View) -> None:
-        if found := differences(tested, plain):
+    def _judge(
+        self, after: str, tested: View, plain: View, later: frozenset[Rule] = frozenset()
+    ) -> None:
+        if found := differences(tested, plain, later):
             self._note(f"different after {after}:\n    {tested}\n    plain: {plain}")
             raise Differs({rule: f"after {after}, {seen}" for rule, seen in found.items()})
 

@@ -1,11 +1,13 @@
 """Pure: what Kubernetes and clients see of a workload, and how that differs from a plain one."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence, Set
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
+from tests.stories.between import Between, Trait
 from tests.stories.judge import Faults, Rule
+from tests.stories.story import Scope
 
 
 class Failed(StrEnum):
@@ -21,12 +23,13 @@ class Failed(StrEnum):
 
 
 class Exit(NamedTuple):
-    """last_line: of the app, in `kubectl logs --previous`."""
+    """last_line: of the app, in `kubectl logs --previous`. None if the kubelet has removed that
+    container: its garbage collection does so if it runs between a creation and a start."""
 
     code: int
     reason: str
     message: str
-    last_line: str
+    last_line: str | None
 
 
 @dataclass(frozen=True)
@@ -89,16 +92,23 @@ class Expected:
 
 OF_A_POD: dict[Rule, Callable[[PodView], object]] = {
     Rule.SAME_RESTARTS: lambda pod: {"app": pod.restarts, "others": pod.other_restarts},
-    Rule.SAME_EXIT: lambda pod: pod.last_exit,
     Rule.SAME_READINESS: lambda pod: {"ready": pod.ready, "changed": pod.ready_changed},
     Rule.SAME_ENDPOINTS: lambda pod: {"listed as ready": pod.is_endpoint},
     Rule.SAME_ANSWERS: lambda pod: pod.answer,
 }
 
 
-def differences(enabled: View, plain: View) -> Faults:
-    """With the first evidence of each."""
-    return dict(reversed(list(_differences(enabled, plain))))
+def differences(enabled: View, plain: View, later: Set[Rule] = frozenset()) -> Faults:
+    """With the first evidence of each. later: these rules are left to the next comparison."""
+    found = [(rule, seen) for rule, seen in _differences(enabled, plain) if rule not in later]
+    return dict(reversed(found))
+
+
+def hidden_during_a_start(story: Between) -> frozenset[Rule]:
+    """With scope Image, a postStart hook keeps a restarted pod unready until its readiness probe
+    has had the time to fail. The kubelet reports no restart meanwhile: docs/pods.md."""
+    hook_waits = story.shape.scope is Scope.IMAGE and Trait.PATIENT in story.traits
+    return frozenset({Rule.SAME_RESTARTS, Rule.SAME_EXIT} if hook_waits else ())
 
 
 def _differences(enabled: View, plain: View) -> Iterator[tuple[Rule, str]]:
@@ -110,10 +120,18 @@ def _differences(enabled: View, plain: View) -> Iterator[tuple[Rule, str]]:
         for rule, part in OF_A_POD.items():
             if part(pod) != part(other):
                 yield rule, _both(f"pod {place}", part(pod), part(other))
+        if not _is_same_exit(pod.last_exit, other.last_exit):
+            yield Rule.SAME_EXIT, _both(f"pod {place}", pod.last_exit, other.last_exit)
     if enabled.failed is not plain.failed:
         yield Rule.SAME_REQUESTS, _both("failed", enabled.failed, plain.failed)
     if not _is_same_scaling(enabled.scaling, plain.scaling):
         yield Rule.SAME_SCALING, _both("autoscaler", enabled.scaling, plain.scaling)
+
+
+def _is_same_exit(enabled: Exit | None, plain: Exit | None) -> bool:
+    if enabled and plain and None in (enabled.last_line, plain.last_line):
+        return enabled._replace(last_line=None) == plain._replace(last_line=None)
+    return enabled == plain
 
 
 def _is_same_scaling(enabled: Scaling | None, plain: Scaling | None) -> bool:

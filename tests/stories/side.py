@@ -26,7 +26,7 @@ AUTOSCALER = "horizontalpodautoscaler"
 ADVICE = re.compile(r"kubectl \w+ hpa .*")
 TARGET_PERCENT, CPU_OF_AGENT, CPU_OF_TWIN = 70, "2m", "1m"
 REQUESTS = 20  # all of them go to the same of two pods once in 500,000 times
-LOG_PREFIX = "ledger: "
+LOG_PREFIX, LOG_IS_REMOVED = "ledger: ", "unable to retrieve container logs"
 
 
 @dataclass(frozen=True)
@@ -169,7 +169,8 @@ class Side:
         path = f"/api/v1/namespaces/{self.namespace.name}/pods/{raw['metadata']['name']}/log"
         log = self._api.text(f"{path}?container={NAME}&previous=true") or ""
         own = [line for line in log.splitlines() if line.startswith(LOG_PREFIX)]
-        return Exit(ended["exitCode"], ended["reason"], ended.get("message", ""), "".join(own[-1:]))
+        last_line = None if log.startswith(LOG_IS_REMOVED) else "".join(own[-1:])
+        return Exit(ended["exitCode"], ended["reason"], ended.get("message", ""), last_line)
 
     def _endpoints(self) -> set[str]:
         """The UIDs of the ready ones."""

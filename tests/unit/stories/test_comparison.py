@@ -4,7 +4,17 @@ from dataclasses import replace
 
 import pytest
 
-from tests.stories.comparison import Exit, Expected, Failed, PodView, Scaling, View, differences
+from tests.stories.between import Between
+from tests.stories.comparison import (
+    Exit,
+    Expected,
+    Failed,
+    PodView,
+    Scaling,
+    View,
+    differences,
+    hidden_during_a_start,
+)
 from tests.stories.judge import Rule
 
 CRASH = Exit(2, "Error", "v2 exits", "ledger: v2 exits")
@@ -42,6 +52,25 @@ def test_same_pods_do_not_differ(pod):
 )
 def test_each_difference_of_a_pod_breaks_its_rule(change, rule):
     assert broken_rules(replace(RECOVERED, **change), RECOVERED) == {rule}
+
+
+def test_log_that_the_kubelet_has_removed_excuses_only_the_log():
+    removed = replace(RECOVERED, last_exit=CRASH._replace(last_line=None))
+    assert not broken_rules(removed, RECOVERED)
+    assert not broken_rules(RECOVERED, removed)
+    other = replace(RECOVERED, last_exit=CRASH._replace(code=1))
+    assert broken_rules(removed, other) == {Rule.SAME_EXIT}
+
+
+@pytest.mark.parametrize(
+    ("shape", "may_hide"),
+    [("Image, exec patient", True), ("Image, exec", False), ("Path, exec patient", False)],
+)
+def test_only_a_hook_that_still_waits_may_hide_a_restart(shape, may_hide):
+    later = hidden_during_a_start(Between.parse(f"between StatefulSet 1 database {shape}: crash"))
+    hidden = replace(RESTARTING, restarts=0, last_exit=None)
+    assert (not differences(View((hidden,)), View((RESTARTING,)), later)) is may_hide
+    assert Rule.SAME_READINESS in differences(View((SERVING,)), View((RESTARTING,)), later)
 
 
 def test_pod_that_is_gone_differs():
