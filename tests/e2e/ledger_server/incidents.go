@@ -64,6 +64,10 @@ func awaitDependency() {
 	count, _ := strconv.Atoi(os.Getenv("FAILED_STARTS"))
 	for try := range count {
 		if version == "1" && os.Mkdir(filepath.Join(folder, fmt.Sprint("waited-", try)), 0o777) == nil {
+			// Repeated quick exits without a use of the network are the launcher's sign of a program that must be process 1.
+			if try > 0 {
+				_, _ = net.Dial("tcp", "127.0.0.1:1")
+			}
 			time.Sleep(step)
 			exit(1, "gives-up")
 		}
