@@ -28,7 +28,7 @@ from tests.worlds.world import World, world
 Object = dict[str, Any]
 
 
-@pytest.fixture(params=[r for r in RELEASED if (r / "annotated").exists()], ids=lambda r: r.name)
+@pytest.fixture(params=RELEASED, ids=lambda path: path.name)
 def annotated(request: pytest.FixtureRequest) -> Path:
     release: Path = request.param
     return release / "annotated"

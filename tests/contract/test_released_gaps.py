@@ -28,8 +28,10 @@ HOLD_STATES = {
 }
 
 
-def with_each(*names):
+def with_each(*names, having="Pod.json"):
+    """Since format 5, the pod of `halt-image` is a new one, whose agent has no journal."""
     found = [each / name for each in RELEASED if (each / "gap-path").exists() for name in names]
+    found = [folder for folder in found if (folder / having).exists()]
     return pytest.mark.parametrize("folder", found, ids=lambda path: "/".join(path.parts[-2:]))
 
 
@@ -65,7 +67,7 @@ def test_pod_is_known_to_stop_first(folder):
     assert record.stop_first
 
 
-@with_each(*GAPS, *HALTS)
+@with_each(*GAPS, *HALTS, having="Journal.json")
 def test_version_that_may_have_changed_data_is_known(folder, store):
     stored = msgspec.json.decode((folder / "HotUpgrade.json").read_bytes(), type=HotUpgradeObject)
     assert stored.read_status().started.revision == store.journal().reported.revision
@@ -79,7 +81,7 @@ def test_gap_is_still_open(folder, store):
     assert store.journal().in_gap
 
 
-@with_each(*HALTS)
+@with_each(*HALTS, having="Journal.json")
 def test_halted_pod_keeps_the_failed_version(store):
     failed = store.journal().reported
     assert (failed.state, failed.stop_first.started) == (PodState.FAILED, True)

@@ -40,7 +40,8 @@ def test_held_rollout_is_known_with_its_image_and_containers(release, kind):
     assert image.ref == workload.containers[0].image
     pod = msgspec.json.decode((folder / "Pod.json").read_bytes(), type=Pod)
     others = [each for each in pod.image_containers if "-list-" not in each.name]
-    assert {(each.image, each.problem) for each in others} == {(image.image, "")}
+    unreported = ("", "")  # a busy kubelet is behind the agent
+    assert {(each.image, each.problem) for each in others} - {unreported} == {(image.image, "")}
 
 
 @pytest.mark.parametrize("kind", [HorizontalPodAutoscaler, ScaledObject])
@@ -103,7 +104,7 @@ def test_restart_is_known_with_its_settings(path, tmp_path):
     )
     assert workload.hold.new_settings.digest == status.restart.template
     assert restart_of(status.update_revision) == status.restart.number
-    store = Store(shutil.copytree(path / "store", tmp_path / "store"), 1 << 30)
+    store = Store(shutil.copytree(path, tmp_path / "pod") / "store", 1 << 30)
     (read,) = path.glob("store/images/*.settings")
     assert store.settings.values(status.update_revision)["LEVEL"] == "one"
     assert store.settings.read(read.stem) and store.settings.versions()

@@ -5,6 +5,7 @@ It needs a cluster of its own for each commit, which the variable RELEASE names.
 
 import os
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -154,7 +155,8 @@ def test_upgrades_go_on_and_no_pod_is_replaced(cluster, images, artifacts, tmp_p
         begun = under_way.deploy_all(cluster, LedgerImages(images)) if stops_first else []
         for each in begun:
             namespace.at_end.enter_context(each.namespace.at_end)
-            each.begin()
+        with ThreadPoolExecutor() as threads:
+            list(threads.map(under_way.UnderWay.begin, begun))
         loads = {app: Load(namespace, app.name, rate=5) for app in every}
         deploy_chart(namespace, CHART, names.TAG, "--reset-then-reuse-values")
         paused = [app for app in every if app.state == "paused"]

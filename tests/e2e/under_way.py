@@ -14,7 +14,7 @@ from tests.e2e.pod import Pod
 from tests.stories.judge import Answer, data_faults
 from tests.stories.story import App, Flaw, Shape
 
-SECONDS = 300.0
+SECONDS = 600.0  # before a halt, the version is tried again, and its pod is replaced
 NO_TIMEOUT = 3600  # seconds; Helm replaces the operator meanwhile
 V1, V2, V3 = map(Answer, (1, 2, 3))
 
