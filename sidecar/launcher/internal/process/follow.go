@@ -13,8 +13,9 @@ import (
 // generation, or a parking slot. Between upgrades the kernel gets them directly.
 
 const (
-	// followTimeout bounds the wait for the follower with the lock held. The follower may be waiting for the lock, in a bind.
-	followTimeout = 250 * time.Millisecond
+	// followTimeout bounds the wait for the follower with the lock held. It is long, because a busy node delays the follower.
+	// But the wait ends after busyTimeout if the follower may be waiting for the lock, in a bind.
+	followTimeout, busyTimeout = 5 * time.Second, 250 * time.Millisecond
 	// A child shares the launcher's memory until its exec, and cannot be traced while a thread of the launcher acts as another user.
 	attachTries, attachPause = 50, 10 * time.Millisecond
 )
@@ -57,14 +58,18 @@ func (t *Table) AwaitFollowingLocked(g *Generation) {
 		return
 	}
 	g.following.attached = nil
-	timer := time.NewTimer(followTimeout)
-	defer timer.Stop()
-	select {
-	case err := <-attached:
-		if err != nil {
-			logging.Event("cannot follow a process", "generation", g.Number, "error", err.Error())
+	for until := time.Now().Add(followTimeout); ; {
+		select {
+		case err := <-attached:
+			if err != nil {
+				logging.Event("cannot follow a process", "generation", g.Number, "error", err.Error())
+			}
+			return
+		case now := <-time.After(busyTimeout):
+			if ptrace.IsBusy() || now.After(until) {
+				return
+			}
 		}
-	case <-timer.C:
 	}
 }
 

@@ -2,6 +2,7 @@ package ptrace
 
 import (
 	"runtime"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -17,9 +18,16 @@ const (
 	lent
 )
 
+var doing atomic.Int32
+
+// IsBusy reports whether Do is being called. Party.Follow takes effect only after that.
+func IsBusy() bool { return doing.Load() > 0 }
+
 // Do calls trace on an OS thread that can trace any thread of the app. Followed threads wait meanwhile, so it must not wait
 // for one that it has not seized. Nothing else may reap processes in that time.
 func Do(trace func()) {
+	doing.Add(1)
+	defer doing.Add(-1)
 	f := &following
 	f.mu.Lock()
 	if !f.running {
