@@ -81,7 +81,7 @@ def test_no_request_is_answered_by_two_versions(
             upgrade(launcher, f"v{number}")
         report = load.stop()
     assert report["failed"] == 0, report
-    assert all(len(set(answer.split())) == 1 for answer in report["versions"]), report
+    assert all(len(set(answer.split())) == 1 for answer in report["versions"]), str(report)
 
 
 @pytest.mark.parametrize("behaviour", ["calls_a_port", "calls_a_path", "calls_its_own_port"])

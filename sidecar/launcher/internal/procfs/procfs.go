@@ -104,6 +104,9 @@ func statusOf(process, field string) string {
 	return ""
 }
 
+// IsRunnable reports whether a thread runs, or waits for a processor.
+func IsRunnable(tid int) bool { return strings.HasPrefix(statusOf(strconv.Itoa(tid), "State:"), "R") }
+
 // ThreadEnded reports whether a thread is gone, or only waits to be reaped.
 func ThreadEnded(tid int) bool {
 	state := statusOf(strconv.Itoa(tid), "State:")

@@ -60,6 +60,7 @@ type followedProcess struct {
 type followedThread struct {
 	tid     int
 	process *followedProcess // nil if the thread is let go at its next stop
+	isNew   bool             // it has not stopped since attach
 	lending lending
 	routed  map[unix.Signal]unix.Siginfo // of the signals that route has sent on to it
 
@@ -98,30 +99,35 @@ const (
 	ringInterval = 200 * time.Microsecond
 	// linger is how long the follower stays without a thread, so that it does not start anew for each client of a UDP server.
 	linger = time.Second
+	// firstStopTimeout bounds the wait for a thread that gets no processor.
+	firstStopTimeout = 3 * time.Second
 
 	followOptions = unix.PTRACE_O_TRACESYSGOOD | unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK |
 		unix.PTRACE_O_TRACEEXEC
 )
 
 // Follow begins to follow the processes, or changes the effort. It does not block. The channel gets the result when no thread
-// can begin a call unseen. After an error, the other processes are followed. One that has another Party stays there.
+// executes a call unseen. After an error, the other processes are followed. One that has another Party stays there.
 func (p *Party) Follow(pids []int, effort Effort) <-chan error {
-	return p.begin(effort, func() error { return following.attachAll(p, pids) })
+	return p.begin(effort, func(done chan<- error) {
+		err := following.attachAll(p, pids)
+		following.afterFirstStops(p, time.Now().Add(firstStopTimeout), func() { done <- err })
+	})
 }
 
 // FollowThread is Follow for one thread, with the effort NextCall.
 func (p *Party) FollowThread(tid int) <-chan error {
-	return p.begin(NextCall, func() error {
+	return p.begin(NextCall, func(done chan<- error) {
 		_, err := following.attach(tid, &followedProcess{party: p})
-		return err
+		done <- err
 	})
 }
 
-func (p *Party) begin(effort Effort, attach func() error) <-chan error {
+func (p *Party) begin(effort Effort, attach func(done chan<- error)) <-chan error {
 	done := make(chan error, 1)
 	following.add(true, func() {
 		p.effort, p.budget = effort, newBudget(time.Now())
-		done <- attach()
+		attach(done)
 	})
 	return done
 }
@@ -317,6 +323,18 @@ func (f *follower) attachAll(p *Party, pids []int) (failed error) {
 	return failed
 }
 
+// afterFirstStops calls done once no thread runs that has not stopped yet. On a busy machine, such a thread may have lost its
+// processor in the middle of a connect. One that sleeps is not waited for, because it may be waiting for the launcher.
+func (f *follower) afterFirstStops(p *Party, until time.Time, done func()) {
+	for tid, t := range f.threads {
+		if t.isNew && t.process != nil && t.process.party == p && time.Now().Before(until) && procfs.IsRunnable(tid) {
+			time.AfterFunc(ringInterval, func() { f.add(true, func() { f.afterFirstStops(p, until, done) }) })
+			return
+		}
+	}
+	done()
+}
+
 // attach makes a thread stop before its next call.
 func (f *follower) attach(tid int, process *followedProcess) (isNew bool, err error) {
 	if t := f.threads[tid]; t != nil {
@@ -332,7 +350,7 @@ func (f *follower) attach(tid int, process *followedProcess) (isNew bool, err er
 			return false, err
 		}
 	}
-	f.threads[tid] = &followedThread{tid: tid, process: process}
+	f.threads[tid] = &followedThread{tid: tid, process: process, isNew: true}
 	return true, nil
 }
 

@@ -34,6 +34,7 @@ func (f *follower) handleStop(tid int, status unix.WaitStatus) {
 
 // observe handles a stop. It returns the signal that the thread is about to receive, and the request that lets it go on.
 func (f *follower) observe(t *followedThread, status unix.WaitStatus) (signal unix.Signal, request int) {
+	t.isNew = false
 	switch event := int(status >> 16); {
 	case status.StopSignal() == callStop:
 		if f.observeCall(t) {
