@@ -17,7 +17,7 @@ from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import single_pod
-from tests.e2e.namespace import AS_OPERATOR, Namespace
+from tests.e2e.namespace import AS_OPERATOR, OPERATOR_USER, Namespace
 
 METADATA = "the operator may change only"
 REFUSED: dict[str, tuple[Object, str]] = {
@@ -69,7 +69,7 @@ def test_operator_may_detach_no_pod_without_a_hot_upgrade_and_evict_none(confine
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}}
     create = ("create", f"--raw=/api/v1/namespaces/{confined.name}/pods/p/eviction", "-f", "-")
     with pytest.raises(AssertionError, match='cannot create resource "pods/eviction"'):
-        confined.cluster.kubectl(*create, *AS_OPERATOR, stdin=json.dumps(eviction))
+        confined.cluster.kubectl(*create, f"--as={OPERATOR_USER}", stdin=json.dumps(eviction))
 
 
 def test_administrator_is_not_restricted(confined: Namespace) -> None:
