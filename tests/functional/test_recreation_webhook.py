@@ -68,6 +68,16 @@ async def test_workload_stays_as_it_is_if_it_adopts_no_such_pod(pods):
     assert await annotations(workload("StatefulSet"), *pods) is None
 
 
+async def test_daemon_set_counts_its_templates_on_from_those_of_its_pods():
+    async with webhook() as asked:
+        for name, generation in (("web-x", "7"), ("web-y", "2")):
+            made = pod(name, "", {"pod-template-generation": generation})
+            await asked.server.put(kind_of("pods"), "default", made)
+        response = await asked.review(workload("DaemonSet"), RECREATE_PATH)
+    counted = {"deprecated.daemonset.template.generation": "8"}
+    assert values(response) == {"/metadata/annotations": counted}
+
+
 async def test_token_of_the_manifest_stays():
     made = workload("StatefulSet", **{ANNOTATION_ROLLED: "saved"})
     assert await annotations(made, pod("web-0")) is None

@@ -2,7 +2,7 @@
 
 After `kubectl delete --cascade=orphan`, a workload is created again from its manifest. That lacks
 the annotation with which the operator once started a rolling update. The controller would take the
-template for a new one, and replace every pod.
+template for a new one, and replace every pod. A DaemonSet also counts its templates on.
 """
 
 import logging
@@ -18,9 +18,12 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.kube.labels import LabelSelector, is_value
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH, Owner, other_workload
 from hotupgrade_operator.kube.resource import LabelledMetadata, Object, ObjectName
+from hotupgrade_operator.kube.single_pod import TEMPLATE_GENERATION
 from hotupgrade_operator.validation.workload import APPS
 
 log = logging.getLogger("hotupgrade.operator")
+
+ANNOTATION_GENERATION = "deprecated.daemonset.template.generation"
 
 
 class _Annotations(msgspec.Struct, frozen=True):
@@ -49,6 +52,7 @@ class _Spec(msgspec.Struct):
 
 class _Name(msgspec.Struct):
     name: Name = ""
+    annotations: dict[str, str] | None = None
 
 
 class _Workload(msgspec.Struct):
@@ -57,11 +61,13 @@ class _Workload(msgspec.Struct):
     spec: _Spec
 
 
-def with_token_of(pods: Iterable[ExistingPod], workload: Object) -> Object:
+def continuing(pods: Iterable[ExistingPod], workload: Object) -> Object:
     """The workload to store. pods: those with the label of its HotUpgrade."""
     new = msgspec.convert(workload, _Workload)
     ref = WorkloadRef(api_version=APPS, kind=new.kind, name=new.metadata.name)
     own = [pod.metadata for pod in pods if _is_adopted(pod.metadata, new.spec.selector, ref)]
+    if new.kind == "DaemonSet":
+        workload = _with_later_generation(workload, own)
     latest = max(own, key=lambda pod: _recency(pod, ref), default=_Metadata())
     if new.spec.template.metadata.annotations.token or not latest.annotations.token:
         return workload
@@ -70,6 +76,22 @@ def with_token_of(pods: Iterable[ExistingPod], workload: Object) -> Object:
     notes = {**notes, ANNOTATION_ROLLED: latest.annotations.token}
     template = {**template, "metadata": {**template["metadata"], "annotations": notes}}
     return {**workload, "spec": {**spec, "template": template}}
+
+
+def _with_later_generation(daemon_set: Object, pods: Iterable[_Metadata]) -> Object:
+    """A new DaemonSet counts its templates from 1. When it reaches the number in a pod's label, it
+    takes that pod for updated, and the hold of that release would never end: IsPodUpdated in
+    k8s.io/kubernetes/pkg/controller/daemon/util."""
+
+    def number(text: str) -> int:
+        return int(text[:18]) if text.isdecimal() else 1
+
+    notes = daemon_set["metadata"].get("annotations") or {}
+    highest = max((number(pod.labels.get(TEMPLATE_GENERATION, "")) for pod in pods), default=1)
+    if highest <= max(number(notes.get(ANNOTATION_GENERATION, "")), 1):
+        return daemon_set
+    notes = {**notes, ANNOTATION_GENERATION: str(highest + 1)}
+    return {**daemon_set, "metadata": {**daemon_set["metadata"], "annotations": notes}}
 
 
 def _is_adopted(pod: _Metadata, selector: LabelSelector, ref: WorkloadRef) -> bool:
@@ -101,7 +123,7 @@ class RecreationWebhook:
                 pods = await self._cluster.list_pods((request.namespace, name), ExistingPod)
         except ApiError as error:
             log.warning("cannot list the pods of %s/%s: %s", request.namespace, name, error)
-        operations = changes(request.object, with_token_of(pods, request.object))
+        operations = changes(request.object, continuing(pods, request.object))
         if operations:
             log.info("audit: a new workload keeps the pods of %s/%s", request.namespace, name)
         return allowed(request, operations)
