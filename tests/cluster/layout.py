@@ -1,14 +1,17 @@
 """The paths and addresses of a cluster."""
 
 import ipaddress
+import os
 from dataclasses import dataclass
 from pathlib import Path
 
+IPV6_VARIABLE = "HOTUPGRADE_CLUSTER_IPV6"  # if set, node, pods and Services have only IPv6
+IPV6 = bool(os.environ.get(IPV6_VARIABLE))
 NODE = "node1"
-NODE_ADDRESS = "172.31.255.1"
-POD_NETWORK = "10.244.0.0/16"
-NODE_POD_NETWORK = "10.244.0.0/24"
-SERVICE_NETWORK = "10.96.0.0/16"
+NODE_ADDRESS = "fd00:31::1" if IPV6 else "172.31.255.1"
+POD_NETWORK = "fd00:244::/56" if IPV6 else "10.244.0.0/16"
+NODE_POD_NETWORK = "fd00:244::/64" if IPV6 else "10.244.0.0/24"
+SERVICE_NETWORK = "fd00:96::/112" if IPV6 else "10.96.0.0/16"
 API_PORT = 6443
 API_SERVICE_ADDRESS = str(ipaddress.ip_network(SERVICE_NETWORK)[1])
 ETCD_URL = "http://127.0.0.1:2379"
@@ -17,6 +20,11 @@ DATA_VARIABLE = "HOTUPGRADE_CLUSTER"  # in the command's environment: the data d
 EARLY_VARIABLE = "HOTUPGRADE_CLUSTER_EARLY"  # if set, the command itself waits for Layout.ready
 CONTAINERD_SOCKET = Path("/run/cluster/containerd.sock")  # /run is private to the cluster
 OLDEST_VARIABLE = "HOTUPGRADE_CLUSTER_OLDEST"  # if set, it has the oldest supported Kubernetes
+
+
+def host_port(address: str, port: int) -> str:
+    """As in a URL."""
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
 @dataclass(frozen=True)

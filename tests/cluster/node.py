@@ -11,6 +11,7 @@ from tests.cluster.images.names import PAUSE
 from tests.cluster.layout import (
     CONTAINERD_SOCKET,
     FIRST,
+    IPV6,
     NODE,
     NODE_ADDRESS,
     OLDEST_VARIABLE,
@@ -32,12 +33,15 @@ SHORT_BACK_OFF, DEFAULT_BACK_OFF = "1s", "5m0s"
 OLDEST_GATES = {"KubeletCrashLoopBackOffMax": True}  # later versions have it by default
 NETWORK = (
     "ip link set lo up",
+    # Otherwise each address is unusable for its first second.
+    *["sysctl -qw net.ipv6.conf.default.accept_dad=0"] * IPV6,
     "ip link add node type bridge",
-    f"ip address add {NODE_ADDRESS}/32 dev node",
+    f"ip address add {NODE_ADDRESS} dev node",
     "ip link set node up",
-    "ip route add default dev node",
-    "sysctl -qw net.ipv4.ip_forward=1",
-    "sysctl -qw net.bridge.bridge-nf-call-iptables=1",  # apply filters to connections between pods
+    f"ip -{6 if IPV6 else 4} route add default dev node",
+    f"sysctl -qw net.{'ipv6.conf.all.forwarding' if IPV6 else 'ipv4.ip_forward'}=1",
+    # Apply filters to connections between pods.
+    f"sysctl -qw net.bridge.bridge-nf-call-{'ip6tables' if IPV6 else 'iptables'}=1",
     f"hostname {NODE}",
 )
 
@@ -134,7 +138,7 @@ def _pod_network(layout: Layout, host: Host) -> dict[str, object]:
         "type": "host-local",
         "dataDir": str(layout.data / "cni-addresses"),
         "ranges": [[{"subnet": host.pod_network}]],
-        "routes": [{"dst": "0.0.0.0/0"}],
+        "routes": [{"dst": "::/0" if IPV6 else "0.0.0.0/0"}],
     }
     bridge = {
         "type": "bridge",

@@ -11,6 +11,7 @@ import msgspec
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.launcher_messages import ProcessGeneration
 from hotupgrade_api.pod_layout import AGENT_PORT
+from tests.cluster.layout import host_port
 from tests.e2e.cluster import Cluster
 from tests.e2e.namespace import OPERATOR_NAMESPACE
 from tests.e2e.node import Process, processes_of
@@ -41,7 +42,7 @@ def agent_status(pod: Pod, certificate: bytes) -> AgentStatus:
         with tempfile.NamedTemporaryFile() as file:
             Path(file.name).write_bytes(certificate)
             context.load_cert_chain(file.name)
-    url = f"https://{pod.address}:{AGENT_PORT}/v1/status"
+    url = f"https://{host_port(pod.address, AGENT_PORT)}/v1/status"
     with urllib.request.urlopen(url, context=context, timeout=10) as answer:
         return msgspec.json.decode(answer.read(), type=AgentStatus)
 

@@ -2,6 +2,7 @@
 
 from tests.cluster.images import artifacts, names
 from tests.cluster.images.catalogue import ARTIFACTS_PORT
+from tests.cluster.layout import host_port
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.namespace import Namespace
@@ -15,7 +16,7 @@ class Artifacts:
         serve = ["httpd", "-f", "-p", str(ARTIFACTS_PORT), "-h", "/artifacts"]
         namespace.apply(manifests.single_pod(NAME, names.ARTIFACTS, serve, "Always"))
         self.address = namespace.ready_pod(NAME).address
-        self._url = f"http://{self.address}:{ARTIFACTS_PORT}"
+        self._url = f"http://{host_port(self.address, ARTIFACTS_PORT)}"
 
     def spec(self, name: str, version: str) -> Object:
         """A value for spec.artifact. name: a file of tests/cluster/images/artifacts.py."""

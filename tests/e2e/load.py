@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import cache
 
 from tests.cluster.images import names
+from tests.cluster.layout import host_port
 from tests.e2e import manifests
 from tests.e2e.cluster import Cluster
 from tests.e2e.connection import in_network_of
@@ -63,7 +64,7 @@ class Load:
         They lose no request only with Move, and while no process is killed or rejected.
         client: a command that runs its arguments in the network of another pod."""
         self._name = f"{namespace.name}, {service}"
-        url = url or f"http://{namespace.service_address(service)}:80/"
+        url = url or f"http://{host_port(namespace.service_address(service), 80)}/"
         under = client or _as_client(namespace.cluster)
 
         def answers() -> bool:

@@ -1,4 +1,5 @@
-"""`make e2e-nodes`: one of two nodes is drained, tainted or lost in each phase of an upgrade.
+"""`make e2e-nodes`: one of two nodes is drained, tainted or lost in each phase of an upgrade,
+and drained between two releases.
 
 Kubernetes takes a minute to notice a lost node. So each test has an app for each phase.
 """
@@ -12,9 +13,12 @@ import pytest
 
 from tests.cluster import layout
 from tests.cluster.second_node import SecondNode
+from tests.e2e import manifests
 from tests.e2e.app import BROKEN, CANARY, FIRST, SECOND, App, pushed
-from tests.e2e.cluster import TIMEOUT, Cluster, until
+from tests.e2e.cluster import TIMEOUT, Cluster, Object, until
+from tests.e2e.load import Load
 from tests.e2e.registry import pull_secret
+from tests.e2e.release import DEPLOYMENT, await_operator
 
 STAYS, GOES = layout.FIRST.name, layout.SECOND.name
 ONE_ON_EACH_NODE = {
@@ -142,3 +146,55 @@ def test_upgrades_end_without_the_node_and_its_pods_catch_up(trouble, namespace,
     replaced = {each.name for each in apps if not staying[each.name] <= set(each.answers())}
     # Only a rolling update takes the pod of a lost node from a Deployment.
     assert replaced == ({before.name, window.name} if trouble == "loss" else set())
+
+
+def budget(name: str) -> Object:
+    spec = {"minAvailable": 1, "selector": {"matchLabels": {"app": name}}}
+    kind = {"apiVersion": "policy/v1", "kind": "PodDisruptionBudget"}
+    return {**kind, "metadata": {"name": name}, "spec": spec}
+
+
+def test_drain_moves_upgraded_pods_and_the_operator_and_fails_no_request(
+    namespace, operator, images, node
+):
+    """No release is under way. The successors are created while the operator moves, too."""
+    copied = App(namespace, pushed(images), name="copied")
+    twin = replace(copied, name="twin", scope="Image")
+    apps = (copied, twin, replace(twin, name="keeper", kind="StatefulSet"))
+    cluster = namespace.cluster
+
+    def release(version):
+        for app in apps:
+            wanted, workload = app.manifests(version)
+            pod = workload["spec"]["template"]["spec"]
+            # Also a plain pod must serve on until kube-proxy has dropped it.
+            pod["containers"][0]["lifecycle"] = {"preStop": {"sleep": {"seconds": 8}}}
+            pod["terminationGracePeriodSeconds"] = 20
+            namespace.apply(wanted, workload, manifests.service(app.name), budget(app.name))
+        for app in apps:
+            app.until_all_run(version)
+
+    def has_agents():
+        return all(pod.revision for app in apps for pod in namespace.pods(app.name))
+
+    namespace.apply(pull_secret())
+    cluster.kubectl("cordon", STAYS)
+    try:
+        operator.kubectl("rollout", "restart", DEPLOYMENT)
+        await_operator(cluster)
+        release(FIRST)
+    finally:
+        cluster.kubectl("uncordon", STAYS)
+    namespace.until("the agents run", has_agents)
+    before = [set(app.answers(GOES)) for app in apps]
+    release(SECOND)
+    assert [set(app.answers()) for app in apps] == before
+
+    loads = [Load(namespace, app.name, rate=5, client=["env"]) for app in apps]
+    with drained(cluster, node):
+        for app in apps:
+            app.until_all_run(SECOND)
+            assert not app.answers(GOES)
+    reports = [load.stop() for load in loads]
+    assert [(each.failed, set(each.versions)) for each in reports] == [(0, {SECOND})] * len(apps)
+    namespace.until("the agents run", has_agents)

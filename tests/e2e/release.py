@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.images import names
-from tests.cluster.layout import NODE_ADDRESS, OLDEST_VARIABLE
+from tests.cluster.layout import NODE_ADDRESS, OLDEST_VARIABLE, host_port
 from tests.e2e import manifests
 from tests.e2e.cluster import TIMEOUT, Cluster
 from tests.e2e.manifests import GO, Options
@@ -32,11 +32,11 @@ def install(cluster: Cluster, *more_values: str) -> Namespace:
     values += ["operator.resources.requests.cpu=150m"]  # its webhooks answer while pods start
     values += [f"analysis.prometheus.ports={{9090,{PROTECTED_PORT}}}"]
     values += [f"analysis.webhook.ports={{{GATE_PORT}}}"]
-    values += [f"analysis.webhook.allowedHosts={{{NODE_ADDRESS}:{GATE_PORT}}}"]
+    values += [f"analysis.webhook.allowedHosts={{{host_port(NODE_ADDRESS, GATE_PORT)}}}"]
     values += ["failureLogs.enabled=true"]
     values += [] if os.environ.get(OLDEST_VARIABLE) else ["resize.enabled=true"]  # needs 1.34
     values += [f"notifications.ports={{{RECEIVER_PORT}}}"]
-    values += [f"notifications.allowedHosts={{{NODE_ADDRESS}:{RECEIVER_PORT}}}"]
+    values += [f"notifications.allowedHosts={{{host_port(NODE_ADDRESS, RECEIVER_PORT)}}}"]
     # Less than the defaults. On a busy machine, the gateway can be more than 4 seconds behind.
     values += ["gatewayAPI.propagationSeconds=6", "istio.propagationSeconds=6"]
     values += [f"image.operator.tag={_operator_tag()}", f"image.agent.tag={names.TAG}"]

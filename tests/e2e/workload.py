@@ -3,6 +3,7 @@
 import urllib.request
 
 from hotupgrade_api.resource_status import Condition
+from tests.cluster.layout import host_port
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import PORT, Options, Server
@@ -72,6 +73,6 @@ class Workload:
 
 def response(pod: Pod, path: str = "/") -> str:
     """The first line of a response of the pod, not through the Service."""
-    url = f"http://{pod.address}:{PORT}{path}"
+    url = f"http://{host_port(pod.address, PORT)}{path}"
     with urllib.request.urlopen(url, timeout=10) as answer:
         return str(answer.read().decode().partition("\n")[0])

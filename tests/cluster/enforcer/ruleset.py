@@ -1,4 +1,4 @@
-"""Pure: the ruleset for nft(8) that enforces all NetworkPolicies, for IPv4.
+"""Pure: the ruleset for nft(8) that enforces all NetworkPolicies, for the cluster's IP version.
 
 An isolated pod has a chain for each isolated direction, which returns for allowed connections and
 refuses the others at its end. A connection between two pods passes the chains of both, because
@@ -8,7 +8,9 @@ br_netfilter applies the rules of the IP layer to bridged packets.
 from collections.abc import Iterator
 
 from tests.cluster.enforcer.state import Object, Pod, State, selects
+from tests.cluster.layout import IPV6
 
+IP = "ip6" if IPV6 else "ip"
 TABLE = "network-policies"
 INGRESS, EGRESS = "Ingress", "Egress"
 # Reject, as some plugins do, so that tests need not wait for a timeout.
@@ -18,16 +20,18 @@ HOOKS = """\
   chain forward {{
     type filter hook forward priority filter; policy accept;
     ct state established,related accept
-    ip saddr vmap {{ {egress} }}
-    ip daddr vmap {{ {ingress} }}
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    {ip} saddr vmap {{ {egress} }}
+    {ip} daddr vmap {{ {ingress} }}
   }}
   chain input {{
     type filter hook input priority filter; policy accept;
     ct state established,related accept
-    ip saddr vmap {{ {egress} }}
+    icmpv6 type {{ nd-neighbor-solicit, nd-neighbor-advert }} accept
+    {ip} saddr vmap {{ {egress} }}
   }}
 """
-NO_ADDRESS = "0.0.0.0 : continue"  # a map must not be empty
+NO_ADDRESS = f"{'::' if IPV6 else '0.0.0.0'} : continue"  # a map must not be empty
 
 
 def ruleset(state: State) -> str:
@@ -49,7 +53,8 @@ def ruleset(state: State) -> str:
         )
         for direction in (EGRESS, INGRESS)
     }
-    hooks = HOOKS.format(egress=maps[EGRESS] or NO_ADDRESS, ingress=maps[INGRESS] or NO_ADDRESS)
+    egress, ingress = (maps[direction] or NO_ADDRESS for direction in (EGRESS, INGRESS))
+    hooks = HOOKS.format(ip=IP, egress=egress, ingress=ingress)
     head = f"add table inet {TABLE}\ndelete table inet {TABLE}\n"
     return f"{head}table inet {TABLE} {{\n{text}{hooks}}}\n"
 
@@ -59,7 +64,7 @@ def _render(name: str, rules: list[str]) -> str:
 
 
 def _name(direction: str, address: str) -> str:
-    return f"{direction.lower()}-{address.replace('.', '-')}"
+    return f"{direction.lower()}-{address.replace('.', '-').replace(':', '-')}"
 
 
 def _isolating(pod: Pod, direction: str, state: State) -> list[Object]:
@@ -74,7 +79,7 @@ def _isolating(pod: Pod, direction: str, state: State) -> list[Object]:
 
 def _chain(pod: Pod, direction: str, selecting: list[Object], state: State) -> Iterator[str]:
     other = "daddr" if direction == EGRESS else "saddr"
-    yield f"ip {other} {pod.address} return"  # a pod can always reach itself
+    yield f"{IP} {other} {pod.address} return"  # a pod can always reach itself
     for policy in selecting:
         for rule in policy["spec"].get(direction.lower(), []):
             peers = rule.get("to" if direction == EGRESS else "from", [])
@@ -92,17 +97,17 @@ def _peers(
     if not peers:
         yield "", None
         for pod in state.pods:
-            yield f"ip {other} {pod.address}", pod
+            yield f"{IP} {other} {pod.address}", pod
     for peer in peers:
         if block := peer.get("ipBlock"):
-            match = f"ip {other} {block['cidr']}"
+            match = f"{IP} {other} {block['cidr']}"
             if excluded := block.get("except"):
-                match += f" ip {other} != {{ {', '.join(excluded)} }}"
+                match += f" {IP} {other} != {{ {', '.join(excluded)} }}"
             yield match, None
             continue
         for pod in state.pods:
             if _is_peer(peer, pod, namespace, state):
-                yield f"ip {other} {pod.address}", pod
+                yield f"{IP} {other} {pod.address}", pod
 
 
 def _is_peer(peer: Object, pod: Pod, namespace: str, state: State) -> bool:
