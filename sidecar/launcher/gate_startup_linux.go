@@ -57,7 +57,7 @@ func (g gate) afterStartup() (applies bool, err error) {
 	}
 	status := askStatus(s.socket, time.Now().Add(describeTimeout))
 	switch {
-	case partOf(status) != protocol.PartAlone, status == nil && g.kind == readiness:
+	case partOf(status) != protocol.PartAlone:
 		return elsewhere()
 	case cameByUpgrade(status): // the agent has run the startup probe
 	case age < seconds(s.delay):

@@ -81,6 +81,12 @@ def test_kubelet_sees_a_first_failed_start_and_a_program_that_needs_pid_1_still_
     assert (first, later[-1]) == ([False], [False, True])
 
 
+def test_program_that_has_run_as_pid_1_gets_that_place_at_each_later_start(tmp_path):
+    (tmp_path / "socket.process-one").write_text("required\n")
+    late_dependency = ": </dev/tcp/127.0.0.1/5432; exit 3"
+    assert starts_in_pod(tmp_path, late_dependency, 2) == [[False, True]] * 2
+
+
 @pytest.mark.parametrize("needs", [": </dev/tcp/127.0.0.1/5432", "sleep 2.1"])
 def test_app_that_waits_for_a_dependency_does_not_take_the_launchers_place(tmp_path, needs):
     assert starts_in_pod(tmp_path, f"{needs}; exit 3", 3) == [[False]] * 3

@@ -28,14 +28,19 @@ class KubeletCalls:
         self._period = period
         self._counter: asyncio.Task[None] | None = None
 
-    async def answer(self, _: web.Request) -> web.Response:
+    async def answer(self, request: web.Request) -> web.Response:
+        # Somebody else's call would begin the count in a pod that the kubelet never calls.
+        if request.headers.get("User-Agent", "").startswith("kube-probe/"):
+            self.note_call()
+        return web.Response(text="ok\n")
+
+    def note_call(self) -> None:
         if self._counter is None:
             self._ending.unlink(missing_ok=True)  # of an earlier container
         else:
             self._counter.cancel()
         self._unreachable.unlink(missing_ok=True)
         self._counter = asyncio.create_task(self._count())
-        return web.Response(text="ok\n")
 
     async def _count(self) -> None:
         # Not one long sleep: after the agent was frozen, the waiting call must come first.

@@ -88,6 +88,9 @@ func (l *Launcher) endLocked(g *process.Generation) {
 		exit = g.StartError.Error()
 	}
 	g.End(exit)
+	if !g.ListenedAt.IsZero() {
+		processone.RuleOut(l.config)
+	}
 	l.generations.KillLeftoversLocked(g)
 	l.parkBeforeExitLocked(g)
 	l.sockets.ReleaseLocked(&g.Owner)

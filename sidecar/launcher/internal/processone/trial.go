@@ -38,18 +38,17 @@ var initNames = []string{"init", "runit", "runit-init", "openrc-init", "systemd"
 
 // A failedStart is what is known of an app that has exited before it bound an address.
 type failedStart struct {
-	number    int // 1 for the first one in this pod
-	ran       time.Duration
-	sentData  bool // some process of the pod used the network meanwhile
-	isInit    bool // by the name of its command
-	inPod     bool
-	hasPassed bool // an earlier trial
+	number   int // 1 for the first one in this pod
+	ran      time.Duration
+	sentData bool // some process of the pod used the network meanwhile
+	isInit   bool // by the name of its command
+	inPod    bool
 }
 
 // needsTrial reports whether the app is run again as process 1.
 func (f failedStart) needsTrial() bool {
 	switch {
-	case f.hasPassed || f.isInit:
+	case f.isInit:
 		return true
 	case !f.inPod: // nobody may start the container again
 		return f.number == 1
@@ -68,7 +67,6 @@ func WatchFirstStart(c config.Config) *FirstStart {
 	if procfs.Self != 1 || c.OnExit == config.RestartAlways || c.Mode == protocol.ModeActivation {
 		return nil
 	}
-	time.AfterFunc(checkWithin, func() { RuleOut(c) })
 	return &FirstStart{c, packetsSent()}
 }
 
@@ -80,22 +78,24 @@ func (s *FirstStart) RecordExit(g *process.Generation, hasBound bool) (needsTria
 	}
 	c, ran := s.config, time.Since(g.StartedAt)
 	// In a gap the app has run under the launcher before, and a reboot may have removed the marker.
-	if hasBound || !g.ListenedAt.IsZero() || c.Store != "" && gap.Read(c.Store) != nil {
+	if hasBound || c.Store != "" && gap.Read(c.Store) != nil {
 		RuleOut(c)
-		return false
-	}
-	if ran > checkWithin || !g.Status.Exited() || g.Status.ExitStatus() == 0 && !c.InPod() {
-		return false
 	}
 	marker := readMarker(c)
 	earlier, err := strconv.Atoi(marker)
-	if err != nil && marker != "" && marker != markerRequired {
+	switch {
+	case err != nil && marker != "" && marker != markerRequired, !g.Status.Exited(), g.Status.ExitStatus() == 0 && !c.InPod():
+		return false
+	case marker == markerRequired: // also after an entrypoint that has waited for long
+		return true
+	case ran > checkWithin: // it may be a worker, which has no listener
+		writeMarker(c, "0")
 		return false
 	}
 	writeMarker(c, strconv.Itoa(earlier+1))
 	return failedStart{
 		number: earlier + 1, ran: ran, sentData: packetsSent() != s.packets,
-		isInit: isInit(c.Argv), inPod: c.InPod() && c.Socket != "", hasPassed: marker == markerRequired,
+		isInit: isInit(c.Argv), inPod: c.InPod() && c.Socket != "",
 	}.needsTrial()
 }
 

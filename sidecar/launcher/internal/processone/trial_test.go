@@ -18,7 +18,6 @@ func TestTrialNeedsEvidence(t *testing.T) {
 		"it has called something":             {failedStart{inPod: true, number: 7, sentData: true}, false},
 		"the last resort":                     {failedStart{inPod: true, number: 8, sentData: true, ran: 5 * time.Second}, true},
 		"an init":                             {failedStart{inPod: true, number: 1, isInit: true, sentData: true}, true},
-		"it has run as process 1":             {failedStart{inPod: true, number: 1, hasPassed: true, sentData: true}, true},
 		"outside of a pod, at once":           {failedStart{number: 1, sentData: true}, true},
 		"outside of a pod, not a second time": {failedStart{number: 2}, false},
 	} {
