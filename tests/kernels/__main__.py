@@ -15,6 +15,12 @@ from tests.kernels.architectures import AMD64, ARM64, Architecture
 FUNCTIONAL = "tests/functional/test_launcher"
 INJECTED_CALLS = "tests/kernels/test_injected_calls.py"
 SERVERS = "tests/kernels/test_servers.py"  # the launcher traces an app only from Linux 5.19
+# The launcher changes registers for these. They need only Python.
+TRAPPED_CALLS = (
+    f"{FUNCTIONAL}_interruptions.py::test_no_call_is_trapped_before_or_after_an_upgrade",
+    f"{FUNCTIONAL}_interruptions.py::test_calls_that_an_upgrade_traps_are_repeated_after_a_signal",
+    f"{FUNCTIONAL}_own_servers.py::test_each_version_connects_to_its_own_servers",
+)
 # These use programs of the host.
 HOST_TESTS = (
     "tests/kernels/test_pod_memory.py",
@@ -36,7 +42,7 @@ KERNELS = {
     "bullseye": Kernel("bullseye", AMD64, (INJECTED_CALLS, *HOST_TESTS)),  # Linux 5.10
     "bookworm": Kernel("bookworm", AMD64, (INJECTED_CALLS, SERVERS, *HOST_TESTS)),  # 6.1
     "trixie": Kernel("trixie", AMD64, (INJECTED_CALLS, SERVERS, *HOST_TESTS)),  # 6.12
-    "arm64": Kernel("trixie", ARM64, (INJECTED_CALLS, SERVERS)),
+    "arm64": Kernel("trixie", ARM64, (INJECTED_CALLS, SERVERS, *TRAPPED_CALLS)),
 }
 
 
