@@ -60,6 +60,7 @@ type transportState struct {
 	Current  uint64                 `json:"Named"`
 	Files    []socketFileState      `json:"Files,omitempty"`
 	Unlinked bool                   `json:"Removed,omitempty"`
+	Guarded  bool                   `json:"Guarded,omitempty"` // no call is trapped during a reexec
 
 	// unixAbstract
 	Socket int `json:"Shared"`
@@ -185,6 +186,7 @@ func (g *group) saveTransport(kept *savedstate.Descriptors) *transportState {
 	switch t := g.transport.(type) {
 	case *unixPath:
 		saved.Folder, saved.Current, saved.Unlinked, saved.User = kept.Keep(t.folder), t.current, t.unlinked, savedstate.SaveCredentials(t.user)
+		saved.Guarded = t.guarded
 		for _, number := range slices.Sorted(maps.Keys(t.files)) {
 			saved.Files = append(saved.Files, t.files[number].save(number))
 		}
@@ -205,6 +207,7 @@ func (saved *transportState) restore(g *group, slots int) {
 	switch t := g.transport.(type) {
 	case *unixPath:
 		t.folder, t.current, t.unlinked, t.user = saved.Folder, saved.Current, saved.Unlinked, saved.User.Restore()
+		t.guarded = saved.Guarded
 		for _, f := range saved.Files {
 			t.files[f.Slot] = f.restore()
 		}

@@ -166,6 +166,19 @@ func TestFollowedAppObeysJobControl(t *testing.T) {
 	a.mustAnswer()
 }
 
+func TestWaitForALentMainThreadEndsWhenTheAppIsKilled(t *testing.T) {
+	a := startApp(t, "read")
+	a.follow(Always)
+	Do(func() {
+		thread := must(Seize(a.pid))
+		must(thread.wait())
+		must(0, unix.Kill(a.pid, unix.SIGKILL))
+		if _, err := thread.wait(); err != ErrThreadEnded {
+			t.Errorf("the wait returns %v", err)
+		}
+	})
+}
+
 func TestThreadIsFollowedAgainAfterBulkWork(t *testing.T) {
 	a, isMarked := startMarkedApp(t)
 	a.follow(UnlessBulk, unix.SYS_GETSID)

@@ -3,10 +3,13 @@ package ptrace
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/procfs"
 )
 
 // This file waits for the stops of a traced thread.
@@ -49,6 +52,10 @@ func (t *Thread) waitFor(limit time.Duration) (unix.WaitStatus, error) {
 		if status, err := t.waitWith(unix.WNOHANG); !errors.Is(err, errRunning) || waited > limit {
 			return status, err
 		}
+		// The kernel reports the exit of a main thread only after the others were reaped. Followed ones wait for the paused reaper.
+		if waited >= maxPoll && procfs.ThreadEnded(t.tid) {
+			return 0, ErrThreadEnded
+		}
 		pause(min(minPoll+waited/10, maxPoll))
 	}
 }
@@ -65,7 +72,12 @@ func pause(d time.Duration) {
 // wait waits for the next stop. It leaves the exit of a thread to the reaper. It waits only for tracees of this thread
 // (WNOTHREAD): when another thread calls exec, a traced main thread disappears without an event, and its pid then
 // belongs to a child that keeps running.
-func (t *Thread) wait() (unix.WaitStatus, error) { return t.waitWith(0) }
+func (t *Thread) wait() (unix.WaitStatus, error) {
+	if following.lends { // a blocking wait might not end at its exit
+		return t.waitFor(math.MaxInt64)
+	}
+	return t.waitWith(0)
+}
 
 // errRunning is returned by a wait with WNOHANG.
 var errRunning = errors.New("the thread has not stopped")
