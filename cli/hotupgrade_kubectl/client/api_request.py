@@ -120,7 +120,8 @@ def _reaching(what: str) -> Iterator[None]:
     try:
         yield
     except (aiohttp.ClientError, OSError, TimeoutError) as error:
-        raise CannotReach(f"cannot {what}: cannot reach the API server: {error}") from error
+        why = str(error) or f"no answer within {TIMEOUT_SECONDS:g} s"  # a timeout has no text
+        raise CannotReach(f"cannot {what}: cannot reach the API server: {why}") from error
 
 
 async def _response(api: Any, what: str, call: tuple[str, str], **more: Any) -> Any:
