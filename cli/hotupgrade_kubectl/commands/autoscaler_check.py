@@ -59,15 +59,16 @@ async def warnings(cluster: Cluster, enabled: Enabled) -> list[str]:
         resources=_agent_resources(admitted) if admitted else DEFAULT,
     )
     injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
-    for each in misreadings(found, ref, pod_size(plain, injected, has_keeper=enabled.stops_first)):
-        lines += [f"Warn: {each.advice}", f"    {each.command}"]
+    size = pod_size(plain, injected, enabled.spec.container, has_keeper=enabled.stops_first)
+    for each in misreadings(found, enabled.spec, size):
+        lines += [f"Warn: {each.advice}", *[f"    {each.command}"] * bool(each.command)]
     return lines
 
 
 async def _autoscalers(
     cluster: Cluster, ref: WorkloadRef
 ) -> tuple[list[ResourceAutoscaler], list[str]]:
-    """Those of the workload that measure whole pods, and a warning if some are unknown."""
+    """Those of the workload that measure CPU or memory, and a warning if some are unknown."""
     horizontal, scaled = list[StoredAutoscaler](), list[StoredAutoscaler]()
     lines = list[str]()
     try:

@@ -1,4 +1,4 @@
-"""The autoscalers that measure whole pods, kept up to date by watches.
+"""The autoscalers that measure CPU or memory, kept up to date by watches.
 
 kopf's watch has only metadata, by which a new spec looks like the new status that an autoscaler
 gets every 15 seconds.

@@ -41,7 +41,7 @@ class ReadingObserver:
         except ApiError as error:
             log.warning("%s/%s: cannot read the requests of a pod: %s", *seen.key, error)
         measured = self._measured.get(seen.key)  # it stays while the workload has no pods
-        return misreadings(found, ref, measured.size) if measured else ()
+        return misreadings(found, seen.spec, measured.size) if measured else ()
 
     def forget(self, key: ObjectKey) -> None:
         self._measured.pop(key, None)
@@ -59,7 +59,8 @@ class ReadingObserver:
             return
         if whole := await self._cluster.read_whole_pod(pod):
             plain = without_injection(whole)["spec"]
-            size = pod_size(plain, whole["spec"], has_keeper=newest.record.stop_first)
+            app = newest.record.container or plain["containers"][0]["name"]  # it may be lost
+            size = pod_size(plain, whole["spec"], app, has_keeper=newest.record.stop_first)
             self._measured[seen.key] = _Measured(occasion, size)
 
 

@@ -1,14 +1,14 @@
-"""An autoscaler that measures the CPU or memory of whole pods, and so also of added containers.
+"""An autoscaler that measures the CPU or memory of whole pods, or of one container.
 
-That is a HorizontalPodAutoscaler with a metric of type Resource, or a ScaledObject of KEDA with a
-trigger `cpu` or `memory` that names no container. KEDA makes such a metric of the trigger.
+That is a HorizontalPodAutoscaler with a metric of type Resource or ContainerResource, or a
+ScaledObject of KEDA with a trigger `cpu` or `memory`. KEDA makes such a metric of the trigger.
 """
 
 import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any, ClassVar
+from typing import ClassVar
 
 import msgspec
 
@@ -36,6 +36,7 @@ class Metric:
     # The target for pods without the added containers, if the user has adjusted `target` for them.
     # Nothing else tells such a target from one that is not adjusted.
     plain_target: Decimal | None = None
+    container: str = ""  # the only one that it measures; empty: the whole pod
 
     @property
     def annotation(self) -> str:
@@ -57,7 +58,7 @@ class Adjustment:
 
     metric: Metric
     target: str
-    container: str = ""  # the only one that it measures; empty: still the whole pod
+    container: str = ""  # the only one that it measures; empty: the whole pod
 
 
 @dataclass(frozen=True)
@@ -90,13 +91,14 @@ def _of_metric(change: Adjustment) -> Iterator[Operation]:
     target: dict[str, str | int] = {"type": AVERAGE_VALUE, "averageValue": change.target}
     if metric.is_utilization:
         target = {"type": UTILIZATION, "averageUtilization": int(change.target)}
-    yield {"op": "test", "path": f"{path}/resource/name", "value": metric.resource}
+    field = "containerResource" if metric.container else "resource"
+    yield {"op": "test", "path": f"{path}/{field}/name", "value": metric.resource}
     if change.container:
         source = {"name": metric.resource, "container": change.container, "target": target}
         value = {"type": "ContainerResource", "containerResource": source}
-        yield {"op": "replace", "path": path, "value": value}
     else:
-        yield {"op": "replace", "path": f"{path}/resource/target", "value": target}
+        value = {"type": "Resource", "resource": {"name": metric.resource, "target": target}}
+    yield {"op": "replace", "path": path, "value": value}
 
 
 def _of_trigger(change: Adjustment) -> Iterator[Operation]:
@@ -104,6 +106,8 @@ def _of_trigger(change: Adjustment) -> Iterator[Operation]:
     yield {"op": "test", "path": f"{path}/type", "value": change.metric.resource}
     if change.container:
         yield {"op": "add", "path": f"{path}/metadata/containerName", "value": change.container}
+    elif change.metric.container:
+        yield {"op": "remove", "path": f"{path}/metadata/containerName"}
     if change.target != change.metric.written:
         yield {"op": "replace", "path": f"{path}/metadata/value", "value": change.target}
 
@@ -116,17 +120,19 @@ class _MetricTarget(msgspec.Struct, frozen=True, rename="camel"):
 class _ResourceSource(msgspec.Struct, frozen=True):
     name: str = ""
     target: _MetricTarget = _MetricTarget()
+    container: str = ""
 
 
-class _MetricSpec(msgspec.Struct, frozen=True):
+class _MetricSpec(msgspec.Struct, frozen=True, rename="camel"):
     type: str = ""
     resource: _ResourceSource = _ResourceSource()
+    container_resource: _ResourceSource = _ResourceSource()
 
 
 class _Trigger(msgspec.Struct, frozen=True, rename="camel"):
     type: str = ""
     metric_type: str = ""
-    metadata: dict[str, Any] = {}
+    metadata: dict[str, str] = {}
 
 
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
@@ -144,7 +150,7 @@ class StoredAutoscaler(ObjectName, frozen=True):
     spec: _Spec = _Spec()
 
     def read(self) -> ResourceAutoscaler | None:
-        """None if it measures no whole pods."""
+        """None if it measures neither CPU nor memory."""
         metrics = tuple(filter(None, self._metrics()))
         found = ResourceAutoscaler(self.kind, *self.key, self.spec.scale_target_ref, metrics)
         return found if metrics else None
@@ -152,13 +158,15 @@ class StoredAutoscaler(ObjectName, frozen=True):
     def _metrics(self) -> Iterator[Metric | None]:
         raise NotImplementedError
 
-    def _metric(self, index: int, name: str, is_utilization: bool, target: object) -> Metric | None:
+    def _metric(
+        self, index: int, name: str, is_utilization: bool, target: object, container: str
+    ) -> Metric | None:
         amount = _amount(str(target), is_utilization)
         if name not in COMPUTE or amount is None:
             return None
         note = self.metadata.annotations.get(_annotation(name, is_utilization), "")
-        plain = _amount(note, is_utilization)
-        return Metric(index, name, is_utilization, amount, str(target), plain)
+        plain = None if container else _amount(note, is_utilization)
+        return Metric(index, name, is_utilization, amount, str(target), plain, container)
 
 
 class StoredHorizontal(StoredAutoscaler, frozen=True):
@@ -170,11 +178,10 @@ class StoredHorizontal(StoredAutoscaler, frozen=True):
             return
         for index, each in enumerate(self.spec.metrics):
             # The controller looks at which value is set, not at the target's type.
-            name, target = each.resource.name, each.resource.target
-            if each.type == "Resource" and target.average_value is not None:
-                yield self._metric(index, name, False, target.average_value)
-            elif each.type == "Resource":
-                yield self._metric(index, name, True, target.average_utilization)
+            source = each.resource if each.type == "Resource" else each.container_resource
+            is_utilization = source.target.average_value is None
+            target = source.target.average_value or source.target.average_utilization
+            yield self._metric(index, source.name, is_utilization, target, source.container)
 
 
 class StoredScaledObject(StoredAutoscaler, frozen=True):
@@ -184,9 +191,9 @@ class StoredScaledObject(StoredAutoscaler, frozen=True):
     def _metrics(self) -> Iterator[Metric | None]:
         for index, each in enumerate(self.spec.triggers):
             kind = each.metric_type or each.metadata.get("type")  # the latter: before KEDA 2.18
-            if kind in (UTILIZATION, AVERAGE_VALUE) and not each.metadata.get("containerName"):
-                value = each.metadata.get("value")
-                yield self._metric(index, each.type, kind == UTILIZATION, value)
+            if kind in (UTILIZATION, AVERAGE_VALUE):
+                value, container = each.metadata.get("value"), each.metadata.get("containerName")
+                yield self._metric(index, each.type, kind == UTILIZATION, value, container or "")
 
 
 KINDS: tuple[type[StoredAutoscaler], ...] = (StoredHorizontal, StoredScaledObject)

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from decimal import Decimal
 
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_operator.kube.pod_resources import pod_request
 from hotupgrade_operator.kube.qos import COMPUTE
 from hotupgrade_operator.kube.quantity import parse_quantity
@@ -31,7 +31,9 @@ class PodSize:
     plain_requests: Mapping[str, Decimal]
     requests: Mapping[str, Decimal]  # with the added containers
     added_use: Mapping[str, Decimal]
-    only_container: str  # that stands for the whole plain pod at all times; empty if none does
+    is_alone: bool  # the app's container stands for the whole plain pod
+    app: str  # its name
+    app_moves: bool  # a release runs it in the twin, and its own container is idle meanwhile
 
 
 @dataclass(frozen=True)
@@ -39,39 +41,58 @@ class Misreading:
     """Of one autoscaler."""
 
     problem: str
-    command: str  # for a shell
+    command: str  # for a shell; empty if no change of the autoscaler would do
 
     @property
     def advice(self) -> str:
+        if not self.command:
+            return f"{self.problem}. Set spec.autoscaling.mode to Hold, or use scope Path."
         return f"{self.problem}. To keep its behaviour, make this change, also in its manifest:"
 
 
-def pod_size(plain: Object, injected: Object, *, has_keeper: bool) -> PodSize:
+def pod_size(plain: Object, injected: Object, app: str, *, has_keeper: bool) -> PodSize:
     """plain, injected: the spec of one pod. has_keeper: its twin, if any, never runs the app."""
     own, has_twin = _running(plain), len(injected["containers"]) > len(plain["containers"])
-    # While the app runs in the twin, its own container is idle, and an autoscaler that measures
-    # only that one would remove pods.
-    is_alone = len(own) == 1 and not plain.get("resources") and (has_keeper or not has_twin)
     return PodSize(
         plain_requests=_requests(plain),
         requests=_requests(injected),
         added_use={name: USE_OF_AGENT[name] + has_twin * USE_OF_TWIN[name] for name in COMPUTE},
-        only_container=own[0]["name"] if is_alone else "",
+        is_alone=len(own) == 1 and not plain.get("resources"),
+        app=app,
+        app_moves=has_twin and not has_keeper,
     )
 
 
 def misreadings(
-    autoscalers: Iterable[ResourceAutoscaler], ref: WorkloadRef, size: PodSize
+    autoscalers: Iterable[ResourceAutoscaler], spec: HotUpgradeSpec, size: PodSize
 ) -> tuple[Misreading, ...]:
-    """autoscalers: of the namespace. ref, size: the workload, and each of its pods."""
-    found = []
+    """autoscalers: of the namespace. size: of each pod of the workload."""
+    found, is_held = [], spec.autoscaling.mode is AutoscalingMode.HOLD
     for each in sorted(autoscalers, key=lambda each: (each.kind, each.name)):
-        metrics = each.metrics if each.target.is_workload(ref) else ()
-        if wrong := {metric: why for metric in metrics if (why := _problem(metric, size))}:
+        metrics = each.metrics if each.target.is_workload(spec.workload_ref) else ()
+        of_app = [metric for metric in metrics if metric.container == size.app]
+        if of_app and size.app_moves and not is_held:
+            found.append(_of_idle_container(each, of_app, size))
+        of_pod = (metric for metric in metrics if not metric.container)
+        if wrong := {metric: why for metric in of_pod if (why := _problem(metric, size))}:
             problem = f"{each.kind} {each.name} also measures the containers that hotupgrade adds"
             command = each.command([_adjustment(metric, size) for metric in wrong])
             found.append(Misreading(f"{problem}: {'; '.join(wrong.values())}", command))
     return tuple(found)
+
+
+def _of_idle_container(
+    autoscaler: ResourceAutoscaler, metrics: list[Metric], size: PodSize
+) -> Misreading:
+    problem = (
+        f"{autoscaler.kind} {autoscaler.name} measures only container {size.app}, which is idle "
+        "while a release runs the app in the twin, so it may remove pods then"
+    )
+    # What sidecars use is not known, so no target for the whole pod can be computed with them.
+    requested = all(m.resource in size.plain_requests for m in metrics if m.is_utilization)
+    if not (size.is_alone and requested):
+        return Misreading(problem, "")
+    return Misreading(problem, autoscaler.command([_adjustment(each, size) for each in metrics]))
 
 
 def _problem(metric: Metric, size: PodSize) -> str:
@@ -116,9 +137,9 @@ def _reading(metric: Metric, size: PodSize, plain: Decimal) -> Decimal:
 
 def _adjustment(metric: Metric, size: PodSize) -> Adjustment:
     plain = metric.plain_target
-    if size.only_container:
+    if size.is_alone and not size.app_moves:
         target = metric.written if plain is None else metric.text(plain)
-        return Adjustment(metric, target, size.only_container)
+        return Adjustment(metric, target, size.app)
     # A metric for each container would scale by the busiest one, and not by their sum.
     return Adjustment(metric, metric.text(_reading(metric, size, plain or metric.target)))
 

@@ -142,7 +142,7 @@ def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
 
 def _misreadings(wanted: Wanted) -> Iterator[PreflightFinding]:
     for each in wanted.seen.autoscalers.misread:
-        text = f"{each.advice} {each.command}"
+        text = f"{each.advice} {each.command}".rstrip()
         yield PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=text)
 
 

@@ -5,12 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.resource import Artifact
+from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
 from hotupgrade_operator.admission.inject import inject
 from hotupgrade_operator.kube.limit_range import Range, with_defaults
 from hotupgrade_operator.kube.resource_autoscaler import KINDS
 from hotupgrade_operator.model.autoscaler_reading import PodSize, misreadings, pod_size
-from tests.worlds.admitted_pods import WORKLOAD, pod, what
+from tests.worlds.admitted_pods import pod, what
 from tests.worlds.resource_autoscalers import after_command, horizontal, metric, scaled, trigger
 
 WHOLE = msgspec.convert({"source": {"oci": {"scope": "Image"}}}, Artifact)
@@ -45,13 +45,15 @@ def size(spec, way="agent", ranges=()) -> PodSize:
     injection = replace(what(container="web", **WAYS[way]), stop_first=keeps, limit_ranges=ranges)
     injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
     assert len(injected["containers"]) == len(plain["containers"]) + (way != "agent")
-    return pod_size(plain, injected, has_keeper=keeps)
+    return pod_size(plain, injected, "web", has_keeper=keeps)
 
 
-def found(autoscaler, of_pods):
+def found(autoscaler, of_pods, **spec):
     kind = next(each for each in KINDS if each.kind == autoscaler["kind"])
     stored = {**autoscaler, "metadata": {**autoscaler["metadata"], "namespace": "shop"}}
-    return misreadings(filter(None, [msgspec.convert(stored, kind).read()]), WORKLOAD, of_pods)
+    return misreadings(
+        filter(None, [msgspec.convert(stored, kind).read()]), what(**spec).spec, of_pods
+    )
 
 
 def mended(autoscaler, of_pods):
@@ -146,6 +148,19 @@ def test_adjusted_target_is_reported_again_when_it_no_longer_fits():
     assert mended(adjusted, large)["spec"]["metrics"] == [metric("cpu", 67)]
     (alone,) = mended(adjusted, size(guaranteed("4")))["spec"]["metrics"]
     assert alone["containerResource"]["target"]["averageUtilization"] == 70
+
+
+@pytest.mark.parametrize(("kind", "part"), [(horizontal, metric), (scaled, trigger)])
+def test_metric_of_the_apps_container_is_reported_once_the_app_moves_to_a_twin(kind, part):
+    before, with_twin = kind(part("cpu", 70)), size(guaranteed(), "twin")
+    of_container = mended(before, size(guaranteed()))
+    assert "measures only container web" in found(of_container, with_twin)[0].problem
+    assert mended(of_container, with_twin) == mended(before, with_twin)
+    assert found(of_container, with_twin, autoscaling=Autoscaling(mode=AutoscalingMode.HOLD)) == ()
+    assert found(of_container, size(guaranteed(), "keeper")) == ()
+    (with_sidecar,) = found(of_container, size(beside(guaranteed(), PROXY), "twin"))
+    assert not with_sidecar.command
+    assert "mode to Hold" in with_sidecar.advice
 
 
 def test_target_that_cannot_be_rounded_closely_is_accepted():
