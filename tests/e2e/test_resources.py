@@ -17,7 +17,7 @@ pytestmark = pytest.mark.long
 
 RESOURCES = {"cpu": "100m", "memory": "64Mi"}
 AGENT_PROGRAM = "/usr/local/bin/hotupgrade-agent"
-AGENT_CORES = 0.1  # of the agent in a small Guaranteed pod
+AGENT_CORES = 0.2  # the chart's agent.resources.limits.cpu
 QUOTA: Object = {
     "apiVersion": "v1",
     "kind": "ResourceQuota",

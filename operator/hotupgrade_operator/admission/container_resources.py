@@ -1,7 +1,7 @@
 """The resources of boot and agent.
 
 They change neither the pod's QoS class nor what the app may use, and fit quotas and LimitRanges.
-An autoscaler divides by the pod's requests, so a small pod gets a small CPU request.
+An autoscaler divides by the pod's requests, so a small Burstable pod gets a small CPU request.
 """
 
 from collections.abc import Sequence
@@ -31,9 +31,6 @@ MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
 PARTS_OF_POD = 20
 # With less, the probes that run in the agent's container would be slow on a busy node.
 LEAST_CPU_REQUEST = "10m"
-# A Guaranteed agent cannot use more than it requests. It needs 0.3 s of CPU time to start, and the
-# app waits for that.
-LEAST_FIXED_CPU = "100m"
 CAP_OPTION = "--memory-limit"  # of `supervise`
 DISK_REQUEST = "16Mi"
 LOG_BYTES = 64 << 20
@@ -150,24 +147,24 @@ def memory_of(owner: Object, kind: str) -> int:
 def _compute(spec: Object, given: AgentResources) -> Object:
     """cpu and memory, which decide the pod's QoS class."""
     found = qos_class(spec)
-    requests = _as_dict(_for_pod(spec, given.requests, DEFAULT.requests, LEAST_CPU_REQUEST))
+    requests = _as_dict(_requests_for(spec, given.requests))
     limits = _as_dict(given.limits)
     if found is QosClass.BEST_EFFORT:
         return {}  # any request would make it Burstable
     if found is QosClass.GUARANTEED and not spec.get("resources"):
-        fixed = _as_dict(_for_pod(spec, given.limits, DEFAULT.limits, LEAST_FIXED_CPU))
-        return {"requests": fixed, "limits": fixed}
+        # Not less in a small pod: the app waits for the agent's start, and clients for its steps.
+        return {"requests": limits, "limits": limits}
     limits = {
         name: value for name, value in limits.items() if name in resource_names(spec, "limits")
     }
     return {"requests": requests, "limits": limits} if limits else {"requests": requests}
 
 
-def _for_pod(spec: Object, given: Amounts, default: Amounts, least_cpu: str) -> Amounts:
+def _requests_for(spec: Object, given: Amounts) -> Amounts:
     """With less CPU in a small pod. An amount that an administrator has chosen stays."""
     of_pod = pod_request(spec, CPU)
-    share = max(of_pod / PARTS_OF_POD, parse_quantity(least_cpu))
-    if given.cpu != default.cpu or not of_pod or share >= parse_quantity(given.cpu):
+    share = max(of_pod / PARTS_OF_POD, parse_quantity(LEAST_CPU_REQUEST))
+    if given.cpu != DEFAULT.requests.cpu or not of_pod or share >= parse_quantity(given.cpu):
         return given
     return msgspec.structs.replace(given, cpu=format_quantity(share))
 

@@ -68,7 +68,7 @@ async def test_warning_comes_before_the_first_write(plugin, front):
     front.refusal = "the user cannot create anything"
     done = await plugin.run(*ENABLE)
     assert done.code == 1
-    assert done.output.startswith(f"{MISLED}: it reads a cpu utilization of 70 % as about 5")
+    assert done.output.startswith(f"{MISLED}: it reads a cpu utilization of 70 % as about 39")
     assert command_in(done.output).startswith("kubectl patch hpa shop --namespace shop ")
 
 

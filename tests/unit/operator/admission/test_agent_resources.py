@@ -20,7 +20,6 @@ from tests.worlds.admitted_pods import Pod, pod, record, what
 ONE = {"cpu": "1", "memory": "1Gi"}
 REQUESTS = {"cpu": "20m", "memory": "40Mi"}
 LIMITS = {"cpu": "200m", "memory": "96Mi"}
-FIXED = {**LIMITS, "cpu": "100m"}  # in a Guaranteed pod with one CPU
 STORE = str((2 << 30) + (64 << 20))
 
 
@@ -58,11 +57,11 @@ def injected(before: Pod, chosen: Injection | None = None) -> Pod:
             QosClass.BURSTABLE,
             {"requests": REQUESTS, "limits": LIMITS},
         ),
-        (spec({"limits": ONE}), QosClass.GUARANTEED, {"requests": FIXED, "limits": FIXED}),
+        (spec({"limits": ONE}), QosClass.GUARANTEED, {"requests": LIMITS, "limits": LIMITS}),
         (
             spec({"limits": ONE, "requests": {"cpu": "1000m", "memory": "1073741824"}}),
             QosClass.GUARANTEED,
-            {"requests": FIXED, "limits": FIXED},
+            {"requests": LIMITS, "limits": LIMITS},
         ),
         (
             spec({"limits": {"ephemeral-storage": "1Gi", "memory": "1Gi"}}),
@@ -122,10 +121,10 @@ def test_pod_that_has_resources_of_its_own_gets_the_agents_on_top() -> None:
     ("kind", "of_app", "of_agent"),
     [
         *(("requests", "50m", "10m"), ("requests", "300m", "15m"), ("requests", "4", "20m")),
-        *(("limits", "250m", "100m"), ("limits", "3", "150m"), ("limits", "16", "200m")),
+        ("limits", "250m", "200m"),
     ],
 )
-def test_agent_requests_a_twentieth_of_the_pods_cpu_within_bounds(
+def test_agent_requests_less_cpu_only_in_a_small_burstable_pod(
     kind: str, of_app: str, of_agent: str
 ) -> None:
     before = spec({kind: {**ONE, "cpu": of_app}})

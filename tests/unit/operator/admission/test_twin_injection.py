@@ -168,7 +168,7 @@ def test_twin_requests_the_least_and_the_qos_class_stays(resources, ranges, requ
 
 def test_app_and_twin_share_the_memory_of_a_pod_with_a_limit():
     after = inject(pod(resources=GUARANTEED), WHOLE)
-    assert after["spec"]["resources"]["limits"]["cpu"] == "1100m"
+    assert after["spec"]["resources"]["limits"]["cpu"] == "1200m"
     own = pod()
     own["spec"]["resources"] = {"limits": {"memory": "256Mi"}}
     for injected, shared in ((after, True), (inject(own, WHOLE), True), (inject(full(), WHOLE), 0)):
@@ -264,7 +264,7 @@ def test_twin_follows_what_a_later_webhook_does_to_the_app():
     assert (twin["image"], twin["securityContext"]) == ("mirror/app:1", {"runAsUser": 7})
     assert (variables(twin)["TRACES"], variables(twin)[layout.ENV_IMAGE]) == ("on", "app:1")
     assert volume_at(twin, "/vault") == "vault"
-    assert again["spec"]["resources"]["limits"]["cpu"] == "2100m"
+    assert again["spec"]["resources"]["limits"]["cpu"] == "2200m"
 
 
 def test_twin_keeps_an_autoscalers_requests_and_a_forced_pull_but_has_the_apps_limits():

@@ -67,25 +67,25 @@ SMALL = {"cpu": "100m", "memory": "128Mi"}
 AT_LEAST = (Range(type="Container", min={"cpu": "100m"}),)
 DEFAULTS = (Range(type="Container", default=SMALL, default_request=SMALL),)
 MISLED = {
-    "guaranteed": (size(guaranteed()), "cpu", 70, "70 % as about 51 %, and may run too few"),
-    "twin": (size(guaranteed(), "twin"), "cpu", 70, "70 % as about 51 %"),
-    "keeper": (size(guaranteed("1"), "keeper"), "cpu", 70, "70 % as about 59 %"),
+    "guaranteed": (size(guaranteed()), "cpu", 70, "70 % as about 39 %, and may run too few"),
+    "twin": (size(guaranteed(), "twin"), "cpu", 70, "70 % as about 40 %"),
+    "keeper": (size(guaranteed("1"), "keeper"), "cpu", 70, "70 % as about 54 %"),
     "small burstable": (size(burstable("50m")), "cpu", 80, "80 % as about 70 %"),
-    "sidecar": (size(beside(guaranteed(), PROXY)), "cpu", 70, "70 % as about 55 %"),
-    "native": (size(guaranteed(initContainers=[NATIVE])), "cpu", 70, "70 % as about 55 %"),
-    "init container": (size(guaranteed(initContainers=[PROXY])), "cpu", 70, "as about 51 %"),
+    "sidecar": (size(beside(guaranteed(), PROXY)), "cpu", 70, "70 % as about 45 %"),
+    "native": (size(guaranteed(initContainers=[NATIVE])), "cpu", 70, "70 % as about 45 %"),
+    "init container": (size(guaranteed(initContainers=[PROXY])), "cpu", 70, "as about 39 %"),
     "of the pod": (size(of_pod(requests={"cpu": "50m"})), "cpu", 80, "80 % as about 70 %"),
     "minimum": (size(burstable("500m"), "twin", AT_LEAST), "cpu", 70, "70 % as about 50 %"),
-    "defaults": (size(pod()["spec"], "agent", DEFAULTS), "cpu", 70, "70 % as about 36 %"),
+    "defaults": (size(pod()["spec"], "agent", DEFAULTS), "cpu", 70, "70 % as about 24 %"),
     "memory": (size(guaranteed()), "memory", 80, "80 % as about 61 %, and may run too few"),
     "low memory": (size(burstable()), "memory", 70, "35 % as about 47 %, and may run too many"),
     "memory value": (size(pod()["spec"]), "memory", "100Mi", "use of 100Mi as about 134Mi"),
     "cpu value": (size(burstable(), "twin"), "cpu", "20m", "use of 20m as about 23m"),
 }
 RIGHT = {
-    "large guaranteed": (size(guaranteed("1")), "cpu", 70),
-    "large with a twin": (size(guaranteed("1"), "twin"), "cpu", 70),
-    "large with a keeper": (size(guaranteed("2"), "keeper"), "cpu", 70),
+    "large guaranteed": (size(guaranteed("2")), "cpu", 70),
+    "large with a twin": (size(guaranteed("2"), "twin"), "cpu", 70),
+    "large with a keeper": (size(guaranteed("4"), "keeper"), "cpu", 70),
     "burstable": (size(burstable("100m")), "cpu", 70),
     "burstable with a keeper": (size(burstable("100m"), "keeper"), "cpu", 70),
     "guaranteed as a whole": (size(of_pod(limits={"cpu": "250m", "memory": "1Gi"})), "cpu", 70),
@@ -126,9 +126,9 @@ def test_only_container_is_measured_alone_and_other_metrics_stay(way):
 @pytest.mark.parametrize(
     ("of_pods", "target"),
     [
-        (size(guaranteed(), "twin"), 51),
-        (size(beside(guaranteed(), PROXY)), 55),
-        (size(guaranteed(initContainers=[NATIVE])), 55),
+        (size(guaranteed(), "twin"), 40),
+        (size(beside(guaranteed(), PROXY)), 45),
+        (size(guaranteed(initContainers=[NATIVE])), 45),
         (size(of_pod(requests={"cpu": "50m"})), 62),
     ],
     ids=["the app moves", "sidecar", "native sidecar", "of the pod"],
@@ -165,7 +165,7 @@ def test_metric_of_the_apps_container_is_reported_once_the_app_moves_to_a_twin(k
 
 def test_target_that_cannot_be_rounded_closely_is_accepted():
     of_pods = size(guaranteed("1m"), "twin")
-    assert mended(horizontal(metric("cpu", 45)), of_pods)["spec"]["metrics"] == [metric("cpu", 3)]
+    assert mended(horizontal(metric("cpu", 45)), of_pods)["spec"]["metrics"] == [metric("cpu", 2)]
 
 
 def test_large_init_container_counts_once_a_twin_gives_the_pod_its_own_requests():
