@@ -1,8 +1,10 @@
 """What the operator writes to have one pod replaced, and what else that does not allow."""
 
+import msgspec
 import pytest
 
-from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.kube import single_pod
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
@@ -27,6 +29,9 @@ def changed(before, **metadata):
 ATTACHED = pod(**HOT, **{TEMPLATE_HASH: "a", "app": "web"})
 DETACHED = merge(ATTACHED, single_pod.detaching(ATTACHED))
 OF_DAEMON_SET = pod(**HOT, **{TEMPLATE_GENERATION: "1"})
+INJECTED = merge(ATTACHED, {"spec": {"initContainers": [{"name": "hotupgrade-agent"}]}})
+RECORD = msgspec.json.encode(InjectionRecord(without_spec=True)).decode()
+EARLY = changed(INJECTED, annotations={ANNOTATION_INJECTED: RECORD})
 PLAIN, PLAIN_DAEMON = (changed(p, labels={LABEL_NAME: None}) for p in (ATTACHED, OF_DAEMON_SET))
 
 
@@ -36,6 +41,7 @@ PLAIN, PLAIN_DAEMON = (changed(p, labels={LABEL_NAME: None}) for p in (ATTACHED,
         (ATTACHED, single_pod.detaching(ATTACHED)),
         (DETACHED, single_pod.attaching("p", DETACHED["metadata"]["labels"])),
         (DETACHED, {"metadata": {"labels": {"hotupgrade.io/revision": "image"}}}),
+        (EARLY, single_pod.detaching(EARLY)),
         (OF_DAEMON_SET, single_pod.outdating("p")),
     ],
 )
@@ -45,6 +51,8 @@ def test_the_operator_may_have_an_enabled_pod_replaced(before, patch):
 
 REFUSED = {
     "detach a pod without a HotUpgrade": (PLAIN, merge(PLAIN, single_pod.detaching(PLAIN))),
+    "detach an injected pod": (INJECTED, merge(INJECTED, single_pod.detaching(INJECTED))),
+    "change what it missed": (INJECTED, EARLY),
     "outdate one": (PLAIN_DAEMON, merge(PLAIN_DAEMON, single_pod.outdating("p"))),
     "drop the hash": (ATTACHED, changed(ATTACHED, labels={TEMPLATE_HASH: None})),
     "change the hash": (ATTACHED, changed(ATTACHED, labels={TEMPLATE_HASH: "b"})),

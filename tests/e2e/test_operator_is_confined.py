@@ -64,8 +64,10 @@ def test_operator_may_not_change_anything_else_of_a_pod(what: str, confined: Nam
 
 def test_operator_may_detach_no_pod_without_a_hot_upgrade_and_evict_none(confined):
     confined.kubectl("label", "pod/p", f"{TEMPLATE_HASH}=a")
+    change = detaching(confined.get("pod", "p"))
+    del change["metadata"]["resourceVersion"]  # the kubelet may write the status meanwhile
     with pytest.raises(AssertionError, match="the operator may"):
-        patch(confined, detaching(confined.get("pod", "p")), *AS_OPERATOR)
+        patch(confined, change, *AS_OPERATOR)
     eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "p"}}
     create = ("create", f"--raw=/api/v1/namespaces/{confined.name}/pods/p/eviction", "-f", "-")
     with pytest.raises(AssertionError, match='cannot create resource "pods/eviction"'):

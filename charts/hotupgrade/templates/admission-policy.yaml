@@ -34,10 +34,13 @@ spec:
       {{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
         ['app.kubernetes.io/version', 'helm.sh/chart'] : []
   # A pod of an enabled Deployment leaves its ReplicaSet until a successor is ready, and then returns.
+  # That is only for one without an agent, or one that was created before its HotUpgrade.
   - name: detaches
     expression: >-
       'hotupgrade.io/name' in variables.oldLabels && 'pod-template-hash' in variables.oldLabels &&
       !('pod-template-hash' in variables.labels) &&
+      (!oldObject.spec.?initContainers.orValue([]).exists(each, each.name == 'hotupgrade-agent') ||
+        variables.oldAnnotations[?'hotupgrade.io/injected'].orValue('').contains('"withoutSpec":true')) &&
       variables.labels[?'hotupgrade.io/detached-from'] == variables.oldLabels[?'pod-template-hash']
   - name: attaches
     expression: >-
@@ -87,6 +90,8 @@ spec:
         oldObject.metadata.?ownerReferences.orValue([]).map(owner, [owner.apiVersion, owner.kind, owner.name, owner.uid])) &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
     message: the operator may not change a pod's owners or finalizers
+  - expression: variables.annotations[?'hotupgrade.io/injected'] == variables.oldAnnotations[?'hotupgrade.io/injected']
+    message: the operator may not change the record of a pod's injection
   # Otherwise the pod could return to another ReplicaSet.
   - expression: >-
       variables.detaches ||

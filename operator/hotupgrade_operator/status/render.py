@@ -236,7 +236,7 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
             return missed_injection.started(plan.status.rollout, plan.fallback.token, now)
     if missed_injection.has_helped(wanted):
         return Rollout()
-    return rolling.current(seen.workload, seen.status.rollout, seen.status.rollout.token)
+    return rolling.current(seen.workload, plan.status.rollout, plan.status.rollout.token)
 
 
 def _with_base_digest(plan: Plan) -> Target:

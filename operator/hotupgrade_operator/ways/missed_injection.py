@@ -8,7 +8,7 @@ pod is injected and ready; status.rollout remembers the attempt until then.
 
 import hashlib
 from collections.abc import Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
@@ -108,6 +108,9 @@ def attachments(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> list
     others = [pod.uid for pod in wanted.pods if not (is_detached(pod.labels) or pod.terminating)]
     is_done = len(others) >= (workload.replicas or 0) and available.issuperset(others)
     is_late = seconds_since(last.time, now) >= wanted.spec.progress_deadline_seconds
+    if is_late and _has_begun(last):  # the ReplicaSet would delete an unready peer
+        peers = (pod for pod in wanted.pods if pod.uid in others and not pod.ready)
+        is_late = all(pod.created > _newest_before(last) for pod in peers)
     is_released = workload.held or wanted.is_under_way(status)
     return [AttachPods(pods)] if is_done or is_late or is_released or not _has_begun(last) else []
 
@@ -160,8 +163,8 @@ def _is_under_way(wanted: Wanted, last: Rollout) -> bool:
 def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
     """now: None if the last try has had its time."""
     pods = [pod for pod, _ in missed(wanted)]
-    if any(is_attached_again(pod.labels) for pod in pods):
-        return "a successor did not become ready in time"
+    if all(is_attached_again(pod.labels) for pod in pods):
+        return "it was detached once, and had to return before a successor was available"
     is_new = _has_begun(last) and any(pod.created > _newest_before(last) for pod in pods)
     if is_new or _has_rolled(wanted.seen.workload, last):
         return "pods were replaced once, and that did not help"
@@ -233,10 +236,10 @@ def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:
     if wanted.spec.missed_injection is MissedInjection.REPLACE:
         return True
     is_first = pod.record.without_spec and wanted.seen.generation == 1
-    is_in_time = _has_begun(wanted.status.rollout) or (
-        seconds_since(pod.created, now) < INSTALL_SECONDS
-    )
-    return is_first and is_in_time
+    last = wanted.status.rollout
+    if _has_begun(last):  # one pod after the other may take longer than the limit
+        now -= timedelta(seconds=seconds_since(_newest_before(last), now))
+    return is_first and seconds_since(pod.created, now) < INSTALL_SECONDS
 
 
 def _webhook_had_time(status: HotUpgradeStatus, now: datetime) -> bool:

@@ -55,24 +55,33 @@ def next_pods(
         return chosen if isinstance(chosen, str) else ReplaceMissed(chosen, SingleWay.OUTDATE)
     why = "the Deployment's strategy allows no pod above its replicas"
     # A successor that finds no room beside the old pod would never start, so deletion comes first.
-    if rules.unavailable and (deletable := _deletable(wanted, pods)):
+    if deletable := [pod for pod in _deletable(wanted, pods) if rules.unavailable or not pod.ready]:
         chosen = _within_limits(wanted, deletable, available, 1 if rules.recreates else most)
         if not isinstance(chosen, str):
             return ReplaceMissed(chosen, SingleWay.DELETE)
         why = chosen
     if not rules.surge:
         return why
+    # The chart's policies allow it only for these.
+    without_agent = _without_agent(wanted)
+    pods = [pod for pod in pods if pod.uid in without_agent or pod.record.without_spec]
+    if not pods:
+        return "it was injected by an earlier spec, and a rolling update would replace too much"
     detachable = tuple(pod for pod in pods if can_detach(pod.labels))[: min(most, rules.surge)]
     if not detachable:
-        return "its ReplicaSet was not created by the Deployment"
+        return "it was detached once without success, or its ReplicaSet is an adopted one"
     if len(present) < rules.replicas or down - {pod.uid for pod in detachable}:
         return UNAVAILABLE  # the ReplicaSet would delete an unready pod in the place of these
     return ReplaceMissed(detachable, SingleWay.DETACH)
 
 
+def _without_agent(wanted: Wanted) -> set[str]:
+    return {pod.uid for pod in wanted.seen.pods if not pod.injected}
+
+
 def _deletable(wanted: Wanted, pods: Sequence[AssessedPod]) -> list[AssessedPod]:
     """The chart's policies allow that only for a pod without an agent."""
-    without_agent = {pod.uid for pod in wanted.seen.pods if not pod.injected}
+    without_agent = _without_agent(wanted)
     allowed = (pod for pod in pods if wanted.seen.can_follow and pod.uid in without_agent)
     return [pod for pod in allowed if can_detach(pod.labels)]
 

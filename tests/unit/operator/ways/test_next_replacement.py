@@ -151,11 +151,27 @@ def test_budget_keeps_the_pod_and_fails_no_pipeline(kind, pods, spec):
     assert len(run(with_budget(w, 1))) + len(w.rolls) == 1
 
 
-@pytest.mark.parametrize(("kind", "way"), [("Deployment", DETACH), ("DaemonSet", OUTDATE)])
-def test_pod_that_is_not_ready_without_its_launcher_is_replaced(kind, way):
-    w = workload(kind)
-    w.put(replace(w.find("web-1"), ready=False))
-    assert (run(w), names(w)) == ([(way, ["web-1"])], {"web-0", "web-2", "new-1."})
+@pytest.mark.parametrize(("kind", "way"), [("Deployment", DELETE), ("DaemonSet", OUTDATE)])
+def test_pods_that_are_not_ready_without_their_launcher_are_replaced(kind, way):
+    w = workload(kind, missed=(1, 2))
+    for name in ("web-1", "web-2"):
+        w.put(replace(w.find(name), ready=False))
+    assert run(w) == [(way, ["web-1"]), (way, ["web-2"])]
+
+
+def test_detached_pod_does_not_return_while_that_would_cost_an_unready_peer():
+    w = until_first_step(workload())
+    for name, ready in (("new-1.", True), ("web-0", False)):
+        w.put(replace(w.find(name), ready=ready))
+    run(w, rounds=80)
+    assert names(w) == {"web-0", "web-1", "web-2", "new-1."}
+
+
+def test_edit_of_the_spec_tries_again():
+    w = workload("DaemonSet")
+    run(w, lambda pod: replace(pod, injected=False, agent=None))
+    w.apply(w.seen.spec)
+    assert len(run(w)) == 2
 
 
 def test_budget_keeps_only_the_pods_that_it_selects():
@@ -186,11 +202,14 @@ def test_only_pod_of_recreate_is_never_deleted_because_its_successor_would_start
     assert (len(run(w)), len(w.rolls)) == (1, 1)
 
 
-@pytest.mark.parametrize(("surge", "steps"), [(1, [(DETACH, ["web-1"])]), (0, [])])
-def test_pod_with_an_agent_is_never_deleted(surge, steps):
+@pytest.mark.parametrize(
+    ("surge", "is_early", "steps"),
+    [(1, True, [(DETACH, ["web-1"])]), (0, True, []), (1, False, [])],
+)
+def test_pod_with_an_agent_is_never_deleted_and_detached_only_if_early(surge, is_early, steps):
     w = workload(missed=(), **rolling(maxSurge=surge, maxUnavailable=1))
     former = InjectionRecord(container="web", handoff=Handoff(exclude_ports=[9]), stop_first=True)
-    w.put(replace(w.find("web-1"), record=former))
+    w.put(replace(w.find("web-1"), record=replace(former, without_spec=is_early)))
     assert (run(w), w.rolls) == (steps, [])
 
 
@@ -207,10 +226,13 @@ def test_detached_pod_serves_until_its_successor_is_available():
 
 def test_detached_pod_returns_for_good_if_its_successor_is_never_ready():
     w = workload(missed=(1, 2))
-    assert run(w, lambda pod: replace(pod, ready=False), rounds=80) == [(DETACH, ["web-1"])]
+    assert run(w, lambda pod: replace(pod, ready=False), rounds=80) == [
+        (DETACH, ["web-1"]),
+        (DETACH, ["web-2"]),
+    ]
     assert names(w) == {"web-0", "web-1", "web-2"}
     assert not is_detached(w.find("web-1").labels)
-    assert "a successor did not become ready in time" in w.message("Ready")
+    assert "had to return before a successor was available" in w.message("Ready")
 
 
 @pytest.mark.parametrize("event", [lambda w: w.set_image("app:2"), lambda w: w.lose_status()])
@@ -227,7 +249,8 @@ def test_detached_pod_returns_at_once_for_a_release_or_without_a_status(event):
 def test_nothing_more_is_replaced_if_the_successor_fares_no_better(kind, fate):
     w = workload(kind, missed=(1, 2))
     steps = run(w, lambda pod: replace(pod, labels={TEMPLATE_HASH: "a"}, **fate), rounds=80)
-    assert (len(steps), w.rolls) == (1, [])
+    tries_each = (kind, fate) == ("Deployment", {"ready": False})  # no pod is lost by that
+    assert (len(steps), w.rolls) == (2 if tries_each else 1, [])
 
 
 def test_replacement_that_has_no_effect_is_tried_only_a_few_times():
