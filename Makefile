@@ -179,7 +179,7 @@ e2e-kyverno: cluster-build  ## releases under the policies of the real Kyverno, 
 e2e-nodes: cluster-build  ## drains, taints and loses one of two nodes in each phase of an upgrade; needs root
 	$(IN_OWN_CLUSTER) tests/e2e/nodes.py
 
-stories: cluster-build  ## plays 100 random stories of releases and accidents, with plain Kubernetes as the oracle; needs root
+stories: cluster-build  ## plays 125 random stories of accidents during and between releases, with plain Kubernetes as the oracle; needs root
 	$(IN_OWN_CLUSTER) tests/e2e/stories.py -s
 
 e2e-quickstart: cluster-build  ## runs the steps of `make quickstart` that need neither kind nor Docker; needs root
