@@ -38,6 +38,7 @@ type Peers struct {
 	countAt time.Time // when the next count is due
 	// others has the destinations of other programs, while closed connections count. Otherwise it is nil.
 	others map[netip.AddrPort]bool
+	closed *sockdiag.ClosedWatcher // for the same time
 }
 
 // Seen returns what is known.
@@ -76,13 +77,14 @@ func (p *Peers) CountClosed() (end func()) {
 	add := func(c sockdiag.Connection) { others[c.Remote] = true }
 	_ = sockdiag.EachConnection(add)
 	sockdiag.EachClosed(add)
-	set := func(to map[netip.AddrPort]bool) {
+	set := func(to map[netip.AddrPort]bool, watcher *sockdiag.ClosedWatcher) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.others = to
+		p.closed.Close()
+		p.others, p.closed = to, watcher
 	}
-	set(others)
-	return func() { set(nil) }
+	set(others, sockdiag.WatchClosed())
+	return func() { set(nil, nil) }
 }
 
 // Count looks at the open connections, unless it has done so recently. That also works if connect is not trapped. If the kernel
@@ -91,6 +93,10 @@ func (p *Peers) Count(find func() Server) {
 	began := time.Now()
 	p.mu.Lock()
 	isDue, withClosed := !began.Before(p.countAt), p.others != nil
+	var ended []sockdiag.Connection
+	if isDue {
+		p.closed.Each(func(c sockdiag.Connection) { ended = append(ended, c) })
+	}
 	p.mu.Unlock()
 	if !isDue {
 		return
@@ -99,7 +105,7 @@ func (p *Peers) Count(find func() Server) {
 	open, foreign, err := server.outgoing()
 	var closed []netip.AddrPort
 	if withClosed {
-		closed = server.closedOutgoing()
+		closed = server.closedOutgoing(ended)
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -172,14 +178,19 @@ func (s Server) outgoing() (own, foreign []sockdiag.Connection, err error) {
 	return own, foreign, err
 }
 
-// closedOutgoing returns the destinations of closed connections that the server may have opened.
-func (s Server) closedOutgoing() []netip.AddrPort {
+// closedOutgoing returns the destinations of closed connections that the server may have opened. ended: those that a
+// watcher has reported.
+func (s Server) closedOutgoing(ended []sockdiag.Connection) []netip.AddrPort {
 	listening, found := Listening(), map[netip.AddrPort]bool{}
-	sockdiag.EachClosed(func(c sockdiag.Connection) {
+	add := func(c sockdiag.Connection) {
 		if s.opens(c, listening) && c.Remote.Port() != portOfDNS {
 			found[c.Remote] = true
 		}
-	})
+	}
+	sockdiag.EachClosed(add)
+	for _, c := range ended {
+		add(c)
+	}
 	return slices.Collect(maps.Keys(found))
 }
 

@@ -5,6 +5,7 @@ import (
 	"os"
 	"slices"
 	"testing"
+	"time"
 )
 
 // service returns a port, and a function that makes a short connection to it.
@@ -41,4 +42,32 @@ func TestClosedConnectionsCountOnlyForNewDestinationsDuringTheStart(t *testing.T
 	if ports := later.Seen().Ports; slices.Contains(ports, own) {
 		t.Errorf("ports %v after the start, want none that is closed", ports)
 	}
+}
+
+// So does a registry, if the request has "Connection: close".
+func TestConnectionThatTheServiceClosesFirstCounts(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var peers Peers
+	defer peers.CountClosed()()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if accepted, err := listener.Accept(); err == nil {
+		_ = accepted.Close()
+	}
+	_, _ = client.Read(make([]byte, 1))
+	_, _ = client.Close(), listener.Close()
+	port := uint16(listener.Addr().(*net.TCPAddr).Port)
+	for range 600 { // the kernel reports it a moment later
+		peers.countAt = time.Time{}
+		if peers.Count(func() Server { return Server{} }); slices.Contains(peers.Seen().Ports, port) {
+			return
+		}
+		time.Sleep(50 * time.Millisecond)
+	}
+	t.Errorf("ports %v, want %d", peers.Seen().Ports, port)
 }

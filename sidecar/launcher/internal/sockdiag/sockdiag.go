@@ -86,7 +86,7 @@ func EachClosed(fn func(Connection)) {
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
 		_ = query(func(message []byte) {
 			if len(message) >= diagMessageBytes {
-				fn(Connection{Local: sourceIn(message), Remote: addressIn(message, diagRemote, diagRemotePort)})
+				fn(closedIn(message))
 			}
 		}, diagRequest(family, tcpFinWait1, tcpFinWait2, tcpTimeWait))
 	}
