@@ -97,7 +97,7 @@ const (
 	doorbell = unix.SIGXCPU
 	// ringInterval repeats the signal, which has no effect if it comes just before the wait.
 	ringInterval = 200 * time.Microsecond
-	// linger is how long the follower stays without a thread, so that it does not start anew for each client of a UDP server.
+	// linger is how long the follower stays without a thread, so that it is not started again for each client of a UDP server.
 	linger = time.Second
 	// firstStopTimeout bounds the wait for a thread that gets no processor.
 	firstStopTimeout = 3 * time.Second
