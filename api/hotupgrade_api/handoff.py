@@ -138,6 +138,11 @@ class Handoff(Wire, frozen=True, kw_only=True):
     max_wait_seconds: Annotated[int, msgspec.Meta(ge=1, le=3600)] = 60
     """If the old process is stopped first: how long clients wait for the new one. After that their
     connections are reset, and the pod is not ready."""
+    shorten_gap: bool = False
+    """If the old process is stopped first, and no other pod can serve: the new process is probed
+    from the moment that it listens, without the probes' delays and periods. If the old process
+    still runs shortly after its stop signal, its idle connections are ended. An open transaction
+    may then roll back."""
     go_back: GoBack = GoBack.AUTO
     """If the old process is stopped first: whether the previous version starts again when the new
     one fails, and may have changed data. Auto: only if the app writes to no persistent volume.
