@@ -19,6 +19,13 @@ def has_timeout(journal: Journal) -> bool:
     return journal.command.stop_first is None or (is_set and not journal.progress.failures)
 
 
+def shortens_gap(journal: Journal) -> bool:
+    """Whether handoff.shortenGap applies. A pod that has left its Services keeps no client waiting,
+    because other pods serve. It is known from the permit to stop on."""
+    stop = journal.progress.stop_first
+    return journal.command.handoff.shorten_gap and stop is not None and not stop.withdrawn
+
+
 def listen_timeout(handoff: Handoff, startup: Startup) -> int:
     """Seconds in which a process must listen: never less than the kubelet would give it."""
     return max(handoff.ready_timeout_seconds, min(startup.limit_seconds, MOST_SECONDS))
