@@ -14,7 +14,7 @@ from dataclasses import dataclass, replace
 import msgspec
 from rich.console import Console
 
-from hotupgrade_api.artifact import OciScope, is_whole_image
+from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
 from hotupgrade_api.injection_status import TRIAL_SECONDS
@@ -30,10 +30,11 @@ from hotupgrade_kubectl.commands.chart_values import allows_scope_image
 from hotupgrade_kubectl.commands.enable_options import Enable
 from hotupgrade_kubectl.commands.request import until
 from hotupgrade_kubectl.lint import enabling, pods
-from hotupgrade_kubectl.lint.choice import Options, chosen
+from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
 from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
 from hotupgrade_operator.admission.eligibility import NotInjected
+from hotupgrade_operator.delivery.facts import scope_of
 from hotupgrade_operator.kube.node import kernels_for
 from hotupgrade_operator.kube.pod_template import Container, Template
 from hotupgrade_operator.kube.workload import Workload
@@ -58,10 +59,20 @@ NEEDS_WHOLE_IMAGES = "If the chart of hotupgrade lacks images.whole, add --scope
 class _Changes:
     name: str
     spec: Object  # the whole spec of the HotUpgrade
-    added: Object | None  # the fields that an existing HotUpgrade lacks; None: it is new
+    stored: Object | None  # the spec of the existing HotUpgrade; None: it is new
     has_label: bool
-    former_scope: str  # of an existing HotUpgrade whose scope changes; else empty
     notes: Object  # annotations to write
+
+    @property
+    def added(self) -> Object:
+        """The fields that the existing HotUpgrade lacks."""
+        stored = self.stored or {}
+        return {key: value for key, value in self.spec.items() if stored.get(key) != value}
+
+    @property
+    def former_scope(self) -> str:
+        """Of an existing HotUpgrade whose scope changes; else empty."""
+        return _scope(self.stored).value if self.stored and "artifact" in self.added else ""
 
 
 async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
@@ -80,7 +91,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         workload = replace(workload, kernels=kernels)
         if _must_ask(asked, changes, workload, whole_images) and not _confirms(console):
             asked = replace(asked, overlap=Overlap.NEVER)
-        labels, is_new = workload.spec.template.metadata.labels, changes.added is None
+        labels, is_new = workload.spec.template.metadata.labels, changes.stored is None
         access = await agent_access.arrange(
             cluster, changes.name, changes.spec, labels, is_new=is_new
         )
@@ -95,6 +106,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
                 workload, spec, status, whole_images=whole_images and spec is not fallback
             )
             hints = [NO_WHOLE_IMAGES] if spec is fallback else hints
+            changes = replace(changes, spec=spec)
         lines += [*hints, *access.lines]
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
         raise CannotEnable(f"cannot enable {what}: {error}") from error
@@ -153,36 +165,38 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
     if asked.rollback_window is not None:
         handoff = wanted.get("handoff", spec.get("handoff", {}))
         wanted["handoff"] = {**handoff, "rollbackWindowSeconds": asked.rollback_window}
-    added = {key: value for key, value in wanted.items() if spec.get(key) != value}
-    former = ""
-    if existing and "artifact" in added:
-        former = existing["artifact"]["source"]["oci"].get("scope", OciScope.PATH.value)
-    return _Changes(
-        name, {**spec, **wanted}, added if existing else None, bool(label), former, notes
-    )
+    return _Changes(name, {**spec, **wanted}, existing, bool(label), notes)
 
 
 def _choose(
     asked: Enable, changes: _Changes, workload: Workload, whole_images: bool
 ) -> tuple[_Changes, Object | None, list[str]]:
-    """For a new HotUpgrade. An older chart does not say that it lacks images.whole, so this also
-    returns the spec to write if the operator refuses scope Image. Last come lines for people.
-    Raises NotInjected."""
-    if changes.added is not None:
-        return changes, None, []
-    options = Options(asked.scope, asked.overlap)
-    best = chosen(changes.spec, workload, options)
-    if asked.scope or not is_whole_image(msgspec.convert(best, HotUpgradeSpec).artifact):
+    """An older chart does not say that it lacks images.whole, so this also returns the spec to
+    write if the operator refuses scope Image. Last come lines for people. Raises NotInjected."""
+
+    def choice(*, is_allowed: bool) -> Object:
+        options = Options(asked.scope, asked.overlap, is_allowed)
+        if changes.stored is None:
+            return chosen(changes.spec, workload, options)
+        former = msgspec.convert(changes.stored, HotUpgradeSpec).handoff.overlap
+        return revised(changes.spec, workload, options, former)
+
+    best = choice(is_allowed=True)
+    if _scope(best) in (_scope(changes.spec), OciScope.PATH):
         return replace(changes, spec=best), None, []
-    plain = chosen(changes.spec, workload, replace(options, whole_images=False))
+    plain = choice(is_allowed=False)
     if not whole_images:
         return replace(changes, spec=plain), None, [NO_WHOLE_IMAGES]
     return replace(changes, spec=best), plain, [NEEDS_WHOLE_IMAGES] * asked.dry_run
 
 
+def _scope(spec: Object) -> OciScope:
+    return scope_of(msgspec.convert(spec, HotUpgradeSpec))
+
+
 def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images: bool) -> bool:
     """Only a person knows of a scheduler or an ID generator in the process."""
-    if not asked.is_interactive or asked.overlap or asked.dry_run or changes.added is not None:
+    if not asked.is_interactive or asked.overlap or asked.dry_run or changes.stored is not None:
         return False
     spec = msgspec.convert(_choose(asked, changes, workload, whole_images)[0].spec, HotUpgradeSpec)
     return pods.plan(spec, workload, whole_images=True).delivery.way in OVERLAPPING
@@ -248,7 +262,7 @@ async def _write(
 ) -> tuple[Object, HotUpgradeStatus]:
     """Returns the spec that the operator has accepted. fallback: one with scope Path."""
     name, spec = changes.name, changes.spec
-    if changes.added is None:
+    if changes.stored is None:
         whole = enabling.new_hot_upgrade(name, cluster.namespace, spec, changes.notes)
         await cluster.create_hot_upgrade(whole)
     elif changes.added:
@@ -256,7 +270,7 @@ async def _write(
         await cluster.patch_hot_upgrade(name, {"spec": changes.added, **notes})
     status = await _checked(cluster, name, asked.seconds)
     if status.phase == Phase.INVALID and fallback is not None:
-        spec, handoff = fallback, {"overlap": None, **fallback["handoff"]}
+        spec, handoff = fallback, dict.fromkeys(spec["handoff"]) | fallback["handoff"]
         added = {"artifact": {"source": {"oci": {"scope": None}}}, "handoff": handoff}
         await cluster.patch_hot_upgrade(name, {"spec": added})
         status = await _checked(cluster, name, asked.seconds)
@@ -292,7 +306,7 @@ async def _take_back(cluster: Cluster, changes: _Changes) -> str:
         artifact = {"source": {"oci": {"scope": changes.former_scope}}}
         await cluster.patch_hot_upgrade(changes.name, {"spec": {"artifact": artifact}})
         return f"its scope stays {changes.former_scope}"
-    if changes.added is None and not changes.has_label:
+    if changes.stored is None and not changes.has_label:
         try:
             await cluster.delete_hot_upgrade(changes.name)
         except Refused as error:
@@ -302,7 +316,7 @@ async def _take_back(cluster: Cluster, changes: _Changes) -> str:
 
 def _results(changes: _Changes, workload: str, dry_run: bool) -> list[str]:
     """As `kubectl apply` prints them."""
-    done = "created" if changes.added is None else "configured" if changes.added else "unchanged"
+    done = "created" if changes.stored is None else "configured" if changes.added else "unchanged"
     results = (
         f"hotupgrade/{changes.name} {done}",
         f"{workload} {'unchanged' if changes.has_label else 'labelled'}",

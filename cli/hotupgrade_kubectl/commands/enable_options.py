@@ -85,7 +85,8 @@ def add_to(command: argparse.ArgumentParser) -> None:
         "--rollback-window",
         type=_window,
         metavar="SECONDS",
-        help="how long a version is watched; pipelines wait for it; default: 60",
+        help="how long a version is watched; pipelines wait for it; default: 60, or 5 if the "
+        "previous version cannot start again by itself",
     )
     command.add_argument("--name", default="", help="of the HotUpgrade; default: the workload's")
     command.add_argument(

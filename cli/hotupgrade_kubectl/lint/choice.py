@@ -1,5 +1,5 @@
-"""Pure: chooses the scope and the overlap of a new HotUpgrade, by the operator's table, and says
-what follows for the workloads in manifests."""
+"""Pure: chooses the scope, the overlap and the settings for a stop of a HotUpgrade, by the
+operator's table, and says what follows for the workloads in manifests."""
 
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
@@ -34,6 +34,8 @@ from hotupgrade_operator.model.delivery import Delivery
 from hotupgrade_operator.validation.workload import APPS
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
+# Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
+SHORT_WINDOW = 5
 
 
 @dataclass(frozen=True)
@@ -46,26 +48,67 @@ class Options:
 
 
 def chosen(spec: Object, workload: Workload, options: Options) -> Object:
-    """The first candidate whose releases go hot. If none does, the plainest. spec: of
-    `new_spec`, with its container. Raises NotInjected."""
-
-    def delivered(candidate: Object) -> Delivery:
-        typed = msgspec.convert(candidate, HotUpgradeSpec)
-        return plan(typed, workload, whole_images=options.whole_images).delivery
-
+    """The first candidate whose releases go hot. If none does, the one that needs the fewest
+    remedies: another scope after them would replace the pods once more. spec: of `new_spec`, with
+    its container. Raises NotInjected."""
     # Two processes come first, because no client waits for them. A Deployment keeps its old pod
     # through a broken release, so only the user may choose a stop for it.
     may_stop = not options.overlap and spec["workloadRef"]["kind"] != "Deployment"
+    candidates = []
     for overlap in (options.overlap, *[Overlap.NEVER] * may_stop):
         scopes = [OciScope.PATH, OciScope.IMAGE] if options.whole_images else [OciScope.PATH]
         # Side by side, scope Image takes two starts and a second limit. After a stop it takes
         # neither, and such programs get a new base image with most releases.
-        if not delivered(_with(spec, OciScope.PATH, overlap)).may_overlap:
+        if not _delivered(_with(spec, OciScope.PATH, overlap), workload, options).may_overlap:
             scopes.reverse()
-        for scope in [options.scope] if options.scope else scopes:
-            if not delivered(candidate := _with(spec, scope, overlap)).obstacles:
-                return candidate
-    return _with(spec, options.scope or OciScope.PATH, options.overlap)
+        scopes = [options.scope] if options.scope else scopes
+        candidates += [_with(spec, scope, overlap) for scope in scopes]
+    return _for_a_stop(_nearest(candidates, workload, options), workload, options)
+
+
+def revised(spec: Object, workload: Workload, options: Options, former: Overlap) -> Object:
+    """The same for an existing HotUpgrade. spec: with the options. former: its overlap before them.
+
+    A new scope replaces the pods. So it is chosen again only if the user changes whether the app
+    stops first, and a scope that the spec names stays unless the other has fewer obstacles.
+    """
+    before = _delivered({**spec, "handoff": with_overlap(spec, former)}, workload, options)
+    after = _delivered(spec, workload, options)
+    if options.scope or before.may_overlap == after.may_overlap:
+        return _for_a_stop(spec, workload, options)
+    scopes = [after.scope, OciScope.PATH, *[OciScope.IMAGE] * options.whole_images]
+    candidates = []
+    with suppress(CannotEnable):  # the spec allows no other scope
+        candidates = [_with(spec, scope, None) for scope in scopes]
+        if not (after.may_overlap or "scope" in spec["artifact"]["source"]["oci"]):
+            candidates.reverse()
+    return _for_a_stop(_nearest(candidates or [spec], workload, options), workload, options)
+
+
+def _nearest(candidates: Sequence[Object], workload: Workload, options: Options) -> Object:
+    """The first of those that the user can most easily make go hot."""
+
+    def distance(candidate: Object) -> tuple[int, int]:
+        obstacles = _delivered(candidate, workload, options).obstacles
+        return sum(not each.finding.remedy for each in obstacles), len(obstacles)
+
+    return min(candidates, key=distance)
+
+
+def _for_a_stop(spec: Object, workload: Workload, options: Options) -> Object:
+    """Adds the settings of a workload that stops first. Those that the spec has stay."""
+    found = _delivered(spec, workload, options)
+    if found.may_overlap:
+        return spec
+    settings: Object = {"shortenGap": True}
+    if found.keeps_data and "analysis" not in spec:  # an analysis measures during the window
+        settings["rollbackWindowSeconds"] = SHORT_WINDOW
+    return {**spec, "handoff": settings | spec.get("handoff", {})}
+
+
+def _delivered(spec: Object, workload: Workload, options: Options) -> Delivery:
+    typed = msgspec.convert(spec, HotUpgradeSpec)
+    return plan(typed, workload, whole_images=options.whole_images).delivery
 
 
 def is_workload(document: Document) -> bool:

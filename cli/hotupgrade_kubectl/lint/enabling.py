@@ -17,7 +17,7 @@ from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.delivery.overlap import ALLOW, lasting_mounts
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.kube import service_mesh
-from hotupgrade_operator.kube.default_probes import NO_PROBE
+from hotupgrade_operator.kube.default_probes import NO_PROBE, startup
 from hotupgrade_operator.kube.pod_template import Container, Probe, Template
 from hotupgrade_operator.model.condition import PreflightCheck
 from hotupgrade_operator.model.delivery import Cause, Delivery, Finding, Obstacle, Way
@@ -63,6 +63,13 @@ STOP_INSTEAD = (
     "nobody until the new one is ready. Use that if a rolling update can hang: without a spare "
     "device, or with a volume for one node."
 )
+SHORT_GAP = (
+    "spec.handoff.shortenGap is true: if no other pod can serve, the new process is probed as soon "
+    "as it listens, and the idle connections of an old one that does not stop are ended. Set it to "
+    "false if an open transaction must not roll back, or if the app relies on a probe's delay: a "
+    "probe that only connects proves little."
+)
+SHORTEN = "set spec.handoff.shortenGap to true to avoid that"
 
 
 class CannotEnable(CommandFailed):
@@ -251,7 +258,7 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
         f"The old process stops first, because {why.fact}. "
         f"Clients wait for the new one, at most {handoff.max_wait_seconds} s."
     ]
-    lines += _about_the_time(facts) + _about_two_processes(facts, planned)
+    lines += _about_the_gap(facts, planned) + _about_two_processes(facts, planned)
     if planned.goes_back:
         return [*lines, "If the new version fails, the previous one starts again."]
     paths = ", ".join(mount.mount_path for mount, _ in lasting_mounts(facts))
@@ -259,16 +266,31 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
     return [
         *lines,
         f"A version that fails is not replaced automatically{data}. `kubectl hotupgrade undo` goes "
-        "back; spec.handoff.goBack: Always does so at once.",
+        "back; spec.handoff.goBack: Always does so at once. Pipelines wait "
+        f"{handoff.rollback_window_seconds} s while a version is watched (--rollback-window).",
     ]
 
 
-def _about_the_time(facts: Facts) -> list[str]:
+def _about_the_gap(facts: Facts, planned: Delivery) -> list[str]:
+    lines = [SHORT_GAP] * facts.spec.handoff.shorten_gap
+    return lines + [f"{each.text[0].upper()}{each.text[1:]}." for each in timers(facts, planned)]
+
+
+def timers(facts: Facts, planned: Delivery) -> list[Finding]:
     """What the probes add to a release that stops first."""
-    probes = (facts.app.readiness_probe, facts.app.startup_probe)
-    delay = max(each.initial_delay_seconds for each in probes)
-    line = f"The new one is not ready before a probe's initialDelaySeconds, {delay} s."
-    return [line] if delay else []
+    if not planned.stops_first or (facts.spec.handoff.shorten_gap and not planned.has_peers):
+        return []
+    times, _ = startup(msgspec.to_builtins(facts.app))
+    waits = {
+        "a probe's initialDelaySeconds": times.delay_seconds,
+        "the readiness probe's successThreshold": times.steady_seconds,
+    }
+    named = ", and for ".join(f"{what}, {seconds} s" for what, seconds in waits.items() if seconds)
+    if not named:
+        return []
+    if planned.has_peers:
+        return [Finding("", f"while other pods serve, the new process waits for {named}")]
+    return [Finding("", f"clients also wait for {named}", SHORTEN)]
 
 
 def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:
@@ -287,6 +309,7 @@ def _why_not_hot(found: Planned) -> list[str]:
     planned = found.delivery
     result = _not_hot(found.facts, planned)
     lines = [f"Warn: {result}: {each.message}" for each in planned.obstacles]
+    lines += [SHORT_GAP] * (found.facts.spec.handoff.shorten_gap and not planned.may_overlap)
     if any(each.check is PreflightCheck.ADMISSION for each in planned.obstacles):
         return lines
     if _goes_hot_with_scope_image(found, Overlap.NEVER):

@@ -11,7 +11,7 @@ from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, NetworkPolicyMod
 from hotupgrade_kubectl.lint import kinds, network
 from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, workloads_with_specs
 from hotupgrade_kubectl.lint.document import Document
-from hotupgrade_kubectl.lint.enabling import UnknownContainer, unprobed, with_other_overlap
+from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, unprobed, with_other_overlap
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.pods import Planned
 from hotupgrade_operator.delivery.cluster import owner
@@ -122,6 +122,7 @@ def _filled(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Scanne
     if LABEL_NAME in plan.facts.workload.spec.template.metadata.labels and not row.enabled:
         texts.append(SPEC_UNKNOWN.format(label=LABEL_NAME))
     warnings = [*(Finding("", text) for text in texts), *(each.finding for each in found.warnings)]
+    warnings += [each for each in timers(plan.facts, found) if each.remedy]
     return msgspec.structs.replace(
         row,
         way=WAYS[found.way],

@@ -55,6 +55,7 @@ class Probe(_Fields, frozen=True):
     initial_delay_seconds: int = 0
     period_seconds: int = 0
     timeout_seconds: int = 0
+    success_threshold: int = 0
     failure_threshold: int = 0
 
 

@@ -350,3 +350,15 @@ async def test_user_without_the_right_gets_a_policy_that_opens_the_port(plugin, 
     assert "Warn: NetworkPolicy of-chart" in said
     await plugin.server.put(kind_of("networkpolicies"), "shop", yaml.safe_load(policy))
     assert "NetworkPolicy" not in (await plugin.run(*DRY[:3])).output
+
+
+async def test_existing_hot_upgrade_gets_the_settings_for_a_stop_that_it_lacks(operated):
+    await deploy(operated, SIDECAR)
+    assert (await operated.run("enable", "deploy/shop", "--rollback-window=30")).code == 0
+    done = await operated.run("enable", "deploy/shop", "--overlap=Never")
+    assert done.code == 0, done.error
+    assert "spec.handoff.shortenGap is true" in done.output
+    assert "Only new pods get a twin" not in done.output  # this operator refuses scope Image
+    spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
+    assert (spec["handoff"]["shortenGap"], spec["handoff"]["rollbackWindowSeconds"]) == (True, 30)
+    assert spec["artifact"] == {"source": {"oci": {}}}

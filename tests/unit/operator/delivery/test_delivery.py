@@ -247,13 +247,6 @@ def test_enable_names_the_option_for_a_new_base_image(is_allowed):
     assert (enabling.NEW_BASE in Case("").told(whole_images=is_allowed)) == is_allowed
 
 
-def test_enable_says_what_the_probes_add_to_a_stop():
-    probe = {"tcpSocket": {"port": 80}, "initialDelaySeconds": 17}
-    case = Case("", {"readinessProbe": probe}, kind="StatefulSet")
-    told = " ".join(case.told())
-    assert "initialDelaySeconds, 17 s" in told
-
-
 @pytest.mark.parametrize(
     ("name", "words"), [("emptyDir", "/data (emptyDir)"), ("later field", "Container.checkpoint")]
 )
