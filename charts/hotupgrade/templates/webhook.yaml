@@ -172,6 +172,6 @@ webhooks:
   failurePolicy: Ignore  # without the operator, every rollout goes on as usual
   reinvocationPolicy: IfNeeded  # a later webhook may change more than the image
   matchPolicy: Equivalent
-  sideEffects: None
+  sideEffects: NoneOnDryRun  # an undo deletes the pods that crash with the failed version
   timeoutSeconds: 10  # a late answer costs every pod
 {{- end }}
