@@ -176,6 +176,7 @@ class UpgradeStatus(Wire, frozen=True, kw_only=True):
     stopped_old: bool = False  # the old process was told to stop, or is gone: it serves no more
     gap_ms: float = 0.0  # from parking until the release, or until now; includes failed tries
     waited: int = 0  # clients in the queues at the release
+    hook_runs: bool = False  # the launcher runs the postStart hook of the new process
 
 
 class ProbeOutcome(Wire, frozen=True, kw_only=True):

@@ -280,6 +280,7 @@ type UpgradeStatus struct {
 	StoppedOld bool    `json:"stoppedOld,omitempty"` // the old process does not serve again after a rollback
 	GapMS      float64 `json:"gapMs,omitempty"`
 	Waited     int     `json:"waited,omitempty"`
+	HookRuns   bool    `json:"hookRuns,omitempty"` // the postStart hook of the new process has not succeeded yet
 }
 
 type Base struct {
@@ -422,7 +423,7 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 		return c, Refusal(CodeInvalid, "cannot read the command: v is %d, this launcher speaks %d", c.V, Version)
 	}
 	switch c.Command {
-	case "status", "wait", "reopen", "describe", "give", "park":
+	case "status", "wait", "reopen", "describe", "give", "park", "postStart":
 		return c, nil
 	case "reexec":
 		if c.File == "" || len(c.SHA256) != 64 {
@@ -442,7 +443,7 @@ func DecodeCommand(line []byte) (Command, *LauncherError) {
 			return c, Refusal(CodeInvalid, "cannot set the weight: weight must be 0 to 100")
 		}
 	default:
-		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, give, keep, park, resume, probe, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
+		return c, Refusal(CodeInvalid, "cannot do %.40q: status, start, give, keep, park, postStart, resume, probe, weight, retire, promote, rollback, wait, reopen and reexec are the commands", c.Command)
 	}
 	if c.Upgrade == "" || len(c.Upgrade) > maxIDLength {
 		return c, Refusal(CodeInvalid, "cannot %s: upgrade must be 1 to %d characters", c.Command, maxIDLength)
