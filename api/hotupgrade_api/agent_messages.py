@@ -38,7 +38,7 @@ from hotupgrade_api.launcher_messages import Base, Id, LauncherStatus
 from hotupgrade_api.pod_state import FINAL, PodState
 from hotupgrade_api.restart import Configuration, ObjectChanges
 from hotupgrade_api.scalars import Bytes, Percent, Seconds, UnixSeconds
-from hotupgrade_api.stop_first import Permit, StopFirst, StopProgress
+from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst, StopProgress
 from hotupgrade_api.twin import Launchers, Role
 from hotupgrade_api.wire import Wire
 
@@ -141,6 +141,7 @@ class PermitRequest(TargetedCommand, frozen=True, kw_only=True):
 
     permit: Permit
     seen: int | None = None  # as in WeightRequest
+    service_ports: ServicePorts | None = None  # with a permit to stop; None: all are guarded
 
 
 MOST_PROVEN_PORTS = 64
@@ -243,6 +244,7 @@ class AgentStatus(Wire, frozen=True, kw_only=True):
     # After a failure: the agent's own upgrade, which brings a process back. If that proves the
     # failed version, `progress` becomes committed, except after a request to roll back.
     recovery: Progress | None = None
+    waits_for: Text = ""  # in a gap that lasts: what the pod waits for
     clock: UnixSeconds = 0.0  # the agent's: progress uses it; 0: unknown
     launcher: LauncherStatus | None = None  # None: unreachable
     token: str = ""

@@ -93,4 +93,6 @@ class Startup(Wire, frozen=True, kw_only=True):
     delay_seconds: int = 0  # the larger initialDelaySeconds of startup and readiness probe
     limit_seconds: int = 0  # how long the start may take; at least delay_seconds
     steady_seconds: int = 0  # from the first to the last probe of readiness' successThreshold
+    ready_successes: int = 1  # that successThreshold
+    unready_seconds: int = 40  # until the kubelet calls a pod unready whose readiness probe fails
     liveness_delay_seconds: int = 3600  # its initialDelaySeconds; older operators do not say it

@@ -19,6 +19,7 @@ from hotupgrade_api.scalars import UnixSeconds
 from hotupgrade_api.wire import Wire
 
 GAP_FILE = "gap.json"  # in the store; a Gap
+START_FILE = "start.json"  # in the store; a Start
 
 
 class Permit(StrEnum):
@@ -42,6 +43,14 @@ class StopFirst(Wire, frozen=True, kw_only=True):
     pre_stop: list[str] = []
 
 
+class ServicePorts(Wire, frozen=True, kw_only=True):
+    """The pod's ports that Services lead to. published: each of these Services also publishes
+    unready pods. guarded: one of them does not, so its clients must wait for the probes."""
+
+    published: list[int] = []
+    guarded: list[int] = []
+
+
 class StopProgress(Wire, frozen=True, kw_only=True):
     """withdrawn: the readiness probe fails. gap_since: when the gap began; 0 outside of one.
     started: the new version may have run, and changed data. gap_ms, waited: the length of the last
@@ -61,6 +70,14 @@ class Gap(Wire, frozen=True, kw_only=True):
 
     ready_until: UnixSeconds = 0.0
     start_seconds: int | None = None  # None: no limit
+
+
+class Start(Wire, frozen=True, kw_only=True):
+    """Of a process that got its clients before the probes' delays were over. The kubelet's liveness
+    probe passes for so many seconds, because it would not run yet in a new pod."""
+
+    at: UnixSeconds
+    seconds: int
 
 
 class GapStatus(Wire, frozen=True, kw_only=True):

@@ -27,7 +27,7 @@ from hotupgrade_api.init_run import CONSENT_FILE, Consent
 from hotupgrade_api.pod_layout import MEMORY_SUFFIX
 from hotupgrade_api.restart import SETTINGS, ReadSettings
 from hotupgrade_api.revision import program_of
-from hotupgrade_api.stop_first import GAP_FILE, Gap
+from hotupgrade_api.stop_first import GAP_FILE, START_FILE, Gap, Start
 from hotupgrade_api.store_records import BLOBS, CURRENT, FOLDERS, REVISIONS, RevisionRecord
 
 log = logging.getLogger("hotupgrade.agent")
@@ -209,6 +209,10 @@ class Store:
             self._write(GAP_FILE, msgspec.json.encode(gap))
         else:
             self._remove(GAP_FILE)
+
+    def write_start(self, start: Start) -> None:
+        """For the kubelet's liveness probe."""
+        self._write(START_FILE, msgspec.json.encode(start))
 
     def consent(self) -> Consent:
         found = self._read(CONSENT_FILE, lambda raw: msgspec.json.decode(raw, type=Consent))

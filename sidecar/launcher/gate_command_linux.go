@@ -108,6 +108,9 @@ func parseGate(args []string) (g gate, err error) {
 // inGap answers the readiness probe from the agent's file. The others pass while no process could answer them.
 func (g gate) inGap() (code int, decided bool) {
 	found := currentGap()
+	if found == nil && g.kind == liveness {
+		return 0, gap.IsStarting(storeRoot(), time.Now())
+	}
 	if found != nil && g.kind == readiness && !found.IsReady(time.Now()) {
 		return cli.Fail(errors.New("the app is stopped for an upgrade")), true
 	}
@@ -149,9 +152,11 @@ func (g gate) probeNew(upgrade string) int {
 	return cli.Fail(failureOf(outcome))
 }
 
-// currentGap also finds the store in the agent's container, which has no variable for it.
-func currentGap() *gap.Gap {
-	return gap.Read(cmp.Or(os.Getenv("HOTUPGRADE_STORE"), filepath.Dir(filepath.Dir(os.Args[0]))))
+func currentGap() *gap.Gap { return gap.Read(storeRoot()) }
+
+// storeRoot also finds the store in the agent's container, which has no variable for it.
+func storeRoot() string {
+	return cmp.Or(os.Getenv("HOTUPGRADE_STORE"), filepath.Dir(filepath.Dir(os.Args[0])))
 }
 
 func (g gate) execArgs() []string {

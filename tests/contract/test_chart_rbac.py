@@ -128,15 +128,16 @@ def test_routes_are_the_operators_only_where_the_chart_is_told_so() -> None:
         )
         return {kind: verbs(rules, kind) for kind in kinds if verbs(rules, kind)}
 
-    assert routes() == {}
+    assert routes() == {"services": {"list"}}
     assert routes("istio.enabled=true") == {
         "virtualservices": {"list", "watch", "patch"},
         "destinationrules": {"get", "patch"},
+        "services": {"list"},
     }
     assert routes("gatewayAPI.enabled=true") == {
         "httproutes": {"list", "watch", "patch"},
         "grpcroutes": {"list", "watch", "patch"},
-        "services": {"get", "patch"},
+        "services": {"list", "get", "patch"},
         "endpointslices": {"list"},
     }
 

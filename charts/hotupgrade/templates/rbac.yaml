@@ -51,6 +51,10 @@
   resources: [limitranges]
   verbs:
   - list  # the limits for the containers boot and agent in a new pod
+- apiGroups: [""]
+  resources: [services]
+  verbs:
+  - list  # whether the Services of a pod that stops first also publish unready pods
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:

@@ -11,6 +11,7 @@ from hotupgrade_api.agent_messages import (
     UpgradeCommand,
     WeightRequest,
 )
+from hotupgrade_api.stop_first import ServicePorts
 from hotupgrade_operator.model.actions import (
     AddImageContainer,
     AddInitContainers,
@@ -74,9 +75,12 @@ def weight_request(action: SetWeight, seen: Observation) -> WeightRequest:
     )
 
 
-def permit_request(action: SetPermit, seen: Observation) -> PermitRequest:
+def permit_request(
+    action: SetPermit, seen: Observation, ports: ServicePorts | None = None
+) -> PermitRequest:
+    count = _command_count(action)
     return PermitRequest(
-        **_attempt(action, seen), permit=action.permit, seen=_command_count(action)
+        **_attempt(action, seen), permit=action.permit, seen=count, service_ports=ports
     )
 
 

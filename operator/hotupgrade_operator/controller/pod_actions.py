@@ -3,7 +3,7 @@
 import logging
 import time
 
-from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_api.agent_messages import AgentStatus, PermitRequest
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.admission.image_container import (
     comparer,
@@ -112,10 +112,7 @@ class PodActions:
                     address, agent_commands.weight_request(action, wanted.seen)
                 )
             case SetPermit():
-                await self._publish_next_image(wanted, action)
-                return await agents.permit(
-                    address, agent_commands.permit_request(action, wanted.seen)
-                )
+                return await agents.permit(address, await self._prepare_permit(wanted, action))
             case Promote():
                 return await agents.promote(
                     address, agent_commands.promote_request(action, wanted.seen)
@@ -137,13 +134,17 @@ class PodActions:
                 await self._change_twin(wanted.seen, action)
         return None
 
-    async def _publish_next_image(self, wanted: Wanted, action: SetPermit) -> None:
-        """A backup must have it before the version can change the data."""
-        image = wanted.image_to_publish(action.pod, action.revision)
+    async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
+        """Before a stop, it publishes the next image: a backup must have that before the version
+        can change the data. It reads the Services only now, because a release may change them."""
         pod = self._pods.find_same((wanted.seen.namespace, action.pod.name), action.pod.uid)
-        if pod and image is not None and action.permit.includes(Permit.STOP):
+        if pod is None or not action.permit.includes(Permit.STOP):
+            return agent_commands.permit_request(action, wanted.seen)
+        ports = await self._cluster.services.ports_of(pod)
+        if (image := wanted.image_to_publish(action.pod, action.revision)) is not None:
             notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
             await self._annotate(action, pod, notes)
+        return agent_commands.permit_request(action, wanted.seen, ports)
 
     async def _annotate(self, action: PodAction, pod: Pod, notes: Object) -> None:
         """The upgrade cannot go on without these, so a refusal is an obstacle."""

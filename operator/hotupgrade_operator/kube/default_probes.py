@@ -89,8 +89,14 @@ def startup(
     probe, ready = container.get("startupProbe") or {}, container.get("readinessProbe") or {}
     own_delay = probe.get("initialDelaySeconds") or 0
     delay = max(own_delay, ready.get("initialDelaySeconds") or 0)
-    steady = ((ready.get("successThreshold") or 1) - 1) * (ready.get("periodSeconds") or 10)
-    times = Startup(delay_seconds=delay, limit_seconds=delay, steady_seconds=steady)
+    successes, period = ready.get("successThreshold") or 1, ready.get("periodSeconds") or 10
+    times = Startup(
+        delay_seconds=delay,
+        limit_seconds=delay,
+        steady_seconds=(successes - 1) * period,
+        ready_successes=successes,
+        unready_seconds=((ready.get("failureThreshold") or 3) + 1) * period,
+    )
     if alive := container.get("livenessProbe"):
         seconds = alive.get("initialDelaySeconds") or 0
         times = msgspec.structs.replace(times, liveness_delay_seconds=seconds)

@@ -124,6 +124,12 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
         own = next((c.resources for c in self.containers if c.name == container), self.resources)
         return _limits(own.limits, self.resources.limits)
 
+    def named_ports(self) -> dict[str, int]:
+        """As a Service finds them: the first container with that name wins, and sidecars last."""
+        containers = (*self.containers, *self.init_containers)
+        ports = [port for each in containers for port in each.ports if port.name]
+        return {port.name: port.container_port for port in reversed(ports)}
+
     def has_startup_probe(self, container: str) -> bool:
         return any(c.name == container and c.startup_probe is not None for c in self.containers)
 

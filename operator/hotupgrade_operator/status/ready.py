@@ -117,7 +117,12 @@ def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
         for p in wanted.pods
         if p.recovery and p.progress and p.stop
     )
-    problem = users.problem(wanted, plan.standings) or next(again, "")
+    waits = (
+        f"{p.name} waits for {p.agent.waits_for}"
+        for p in wanted.pods
+        if p.agent and p.agent.waits_for
+    )
+    problem = users.problem(wanted, plan.standings) or next(again, "") or next(waits, "")
     return pods + _step(wanted, after) + _analysis(after) + (f"; {problem}" if problem else "")
 
 

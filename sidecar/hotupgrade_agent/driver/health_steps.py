@@ -1,18 +1,29 @@
 """The steps of an upgrade that watch the new process: dark probe, hold and rollback window."""
 
 import asyncio
+import math
 from collections import deque
 from collections.abc import Awaitable, Callable
 
 from hotupgrade_agent.driver.pod_upgrade import Interrupted, PodUpgrade, monotonic
 from hotupgrade_agent.launcher.client import Launcher
+from hotupgrade_agent.probe.checks import MOST_REST_SECONDS
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade import events, old_process, probation
 from hotupgrade_agent.upgrade.events import Event
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, rollback_window_left
 from hotupgrade_agent.upgrade.next_action import Action, next_action, with_adopted
-from hotupgrade_agent.upgrade.start_times import dark_age, has_timeout, listen_timeout, probe_period
+from hotupgrade_agent.upgrade.start_times import (
+    dark_age,
+    has_timeout,
+    listen_timeout,
+    liveness_delay,
+    probe_period,
+    shortens_gap,
+    skips_timers,
+    successes_needed,
+)
 from hotupgrade_agent.upgrade.transition import transition
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.launcher_messages import LauncherStatus
@@ -29,28 +40,39 @@ class HealthSteps:
         self._upgrade = upgrade
         self._launcher = launcher
         self._health = health
+        self.startup = health.startup
         self._flip = ("", 0.0)  # the upgrade's ID, and when it was flipped, in monotonic seconds
         self._arrivals: deque[tuple[str, list[int]]] = deque(maxlen=PROVEN_COUNTS)  # ID and ports
 
     async def dark_probe(self, journal: Journal, status: LauncherStatus) -> Event:
         """Passes after `successThreshold` successful probes in a row, within any ready timeout
-        after the new process has started. They take as long as the kubelet's would, or longer."""
-        health, successes = journal.command.health, 0
-        await self._await_startup(journal, status)
-        steady, healthy_since = self._health.startup.steady_seconds, 0.0
-        deadline = monotonic() + journal.command.handoff.ready_timeout_seconds + steady
+        after the new process has started. They take as long as the kubelet's would, or longer,
+        unless the timers are skipped."""
+        health, startup, successes = journal.command.health, self._health.startup, 0
+        status, early = await self._await_startup(journal, status)
+        timeout = journal.command.handoff.ready_timeout_seconds
+        deadline, healthy_since = monotonic() + early + timeout + startup.steady_seconds, 0.0
         while True:
-            failure = await self._health.probe_once(journal, status)
+            needed, steady, liveness = health.success_threshold, startup.steady_seconds, True
+            if skips_timers(journal, status):
+                needed, steady = successes_needed(health, startup), 0
+                liveness = (self._age(journal, status) or 0.0) >= liveness_delay(startup)
+            spent = self._health.command_seconds
+            failure = await self._health.probe_once(journal, status, liveness=liveness)
             now = monotonic()
             healthy_since = healthy_since if successes else now
             successes = 0 if failure else successes + 1
-            if successes >= health.success_threshold and now - healthy_since >= steady:
+            if successes >= needed and now - healthy_since >= steady:
                 return events.ProbePassed()
+            wanted = f"{needed}{f' and for {steady} s' if steady else ''}"
+            why = f"the new process was healthy {successes} times in a row, not {wanted}"
             if now >= deadline and has_timeout(journal):
-                wanted = f"{health.success_threshold}{f' and for {steady} s' if steady else ''}"
-                why = f"the new process was healthy {successes} times in a row, not {wanted}"
                 raise failure or Failed(FailureReason.PROBE_FAILED, why)
-            await self._upgrade.sleep(self._period(journal, status), journal)
+            await self._upgrade.report_wait(
+                f"a probe: {failure}" if failure else "the successThreshold of its readiness probe"
+            )
+            pause = self._pause(journal, status, spent if failure else None)
+            await self._upgrade.sleep(pause, journal)
             status = await self._launcher.status()
 
     async def check_listening(self, journal: Journal, status: LauncherStatus) -> None:
@@ -68,26 +90,38 @@ class HealthSteps:
     def _age(self, journal: Journal, status: LauncherStatus) -> float | None:
         return dark_age(with_adopted(journal, status), self._upgrade.clock())
 
-    def _period(self, journal: Journal, status: LauncherStatus) -> float:
-        return probe_period(journal.command, self._age(journal, status))
+    def _pause(self, journal: Journal, status: LauncherStatus, spent: float | None = None) -> float:
+        """spent: `command_seconds` before a probe that has failed. A command takes its CPU time
+        from a process that is starting. So an early one runs for at most half of the time."""
+        period = probe_period(journal.command, self._age(journal, status))
+        if spent is None or not skips_timers(journal, status):
+            return period
+        return max(period, min(self._health.command_seconds - spent, MOST_REST_SECONDS))
 
-    async def _await_startup(self, journal: Journal, status: LauncherStatus) -> None:
-        """As a kubelet: waits for the initial delay, and for one success of the startup probe."""
+    async def _await_startup(
+        self, journal: Journal, status: LauncherStatus
+    ) -> tuple[LauncherStatus, float]:
+        """As a kubelet: waits for the initial delay, and for one success of the startup probe.
+        Returns the last status, and the seconds of that delay that were skipped."""
         startup, age = self._health.startup, self._age(journal, status)
         if age is None:
-            return
+            return status, 0.0
         now, timeout = monotonic(), journal.command.handoff.ready_timeout_seconds
         first = now + max(0.0, startup.delay_seconds - age)
         deadline = max(first + timeout, now + startup.limit_seconds - age)
         while True:
-            period = self._period(journal, status)
-            if (pause := first - monotonic()) <= 0:
+            if (left := first - monotonic()) > 0 and not skips_timers(journal, status):
+                what = f"the initialDelaySeconds of its probes, {startup.delay_seconds} s"
+                pause = min(left, self._pause(journal, status))
+            else:
+                spent = self._health.command_seconds
                 if not (failure := await self._health.probe_startup(journal, status)):
-                    return
+                    return status, max(0.0, first - monotonic())
                 if monotonic() >= deadline:
                     raise _not_started(journal, failure)
-                pause = period
-            await self._upgrade.sleep(min(pause, period), journal)
+                what, pause = f"a probe: {failure}", self._pause(journal, status, spent)
+            await self._upgrade.report_wait(what)
+            await self._upgrade.sleep(pause, journal)
             status = await self._launcher.status()
             next_action(journal, status)  # raises Failed if the new process has exited
 
@@ -163,7 +197,7 @@ class HealthSteps:
     async def _watch_until(self, wait: Callable[[], Awaitable[None]], journal: Journal) -> None:
         """Probes until `wait` has returned and the last result of every check is good."""
         healthy = asyncio.Event()
-        probes = asyncio.create_task(self._health.keep_probing(journal, healthy))
+        probes = asyncio.create_task(self._keep_probing(journal, healthy))
         command = asyncio.create_task(self._upgrade.sleep(None, journal))
         end = asyncio.create_task(_after(wait, healthy))
         tasks = (probes, end, command)
@@ -174,6 +208,10 @@ class HealthSteps:
         finally:
             for task in tasks:
                 task.cancel()
+
+    async def _keep_probing(self, journal: Journal, healthy: asyncio.Event) -> None:
+        age = self._age(journal, await self._launcher.status()) if shortens_gap(journal) else None
+        await self._health.keep_probing(journal, healthy, math.inf if age is None else age)
 
 
 def _count_pause(journal: Journal) -> float:

@@ -61,6 +61,7 @@ class KeeperSteps:
                 await self._give_up(pair)
             if keeping.renews_gap(journal, pair, self._upgrade.clock()):
                 await self._upgrade.apply(Fact.OLD_STILL_SERVES, journal)
+            await self._upgrade.report_wait("the kubelet to restart the app's container")
             await self._both.wait(Role.APP, pair)
 
     async def _give_up(self, pair: Pair) -> None:

@@ -10,15 +10,18 @@ from typing import Any, TypeVar
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.telemetry import metrics
 from hotupgrade_agent.upgrade import events, stop_first
-from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_agent.upgrade.failure import Failed, as_message
 from hotupgrade_agent.upgrade.journal import Journal, begun
 from hotupgrade_agent.upgrade.next_action import ROLLBACK_STATES
 from hotupgrade_agent.upgrade.transition import is_overtaken, transition
 from hotupgrade_api.agent_messages import FailureReason, UpgradeCommand
 from hotupgrade_api.health import Startup
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, ServicePorts
 
 log = logging.getLogger("hotupgrade.agent")
+
+# Most gaps end sooner than the first report. Each report makes the operator write the status.
+FIRST_REPORT_SECONDS, REPORT_SECONDS = 2.0, 3.0
 
 Clock = Callable[[], float]  # Unix seconds
 T = TypeVar("T")
@@ -33,12 +36,15 @@ def monotonic() -> float:
 
 
 class PodUpgrade:
-    """`sequence` grows with each change of the journal; `changed` is notified of it."""
+    """`sequence` grows with each change of the journal or of `waits_for`, and `changed` is
+    notified of it."""
 
     def __init__(self, store: Store, clock: Clock, startup: Startup | None = None) -> None:
         self._gap_file = partial(stop_first.gap_file, startup or Startup())
         self.clock = clock
         self.journal = store.journal()
+        self.waits_for = ""
+        self._next_report = 0.0  # in monotonic seconds
         self.sequence = 0
         self.changed = asyncio.Condition()
         self._store = store
@@ -60,8 +66,10 @@ class PodUpgrade:
     async def set_weight(self, weight: int, retire: bool = False) -> None:
         await self.apply(events.WeightRequested(weight, retire))
 
-    async def permit(self, permit: Permit) -> None:
-        await self.apply(permit)
+    async def permit(self, permit: Permit, ports: ServicePorts | None = None) -> None:
+        if self.journal is not None:
+            journal = transition(self.journal, events.ServicesRead(ports), self.clock())
+            await self._save(transition(journal, permit, self.clock()))
 
     async def promote(self, prove: bool = False, proven: Iterable[int] = ()) -> None:
         await self.apply(events.PromoteRequested(prove, tuple(proven)))
@@ -74,6 +82,15 @@ class PodUpgrade:
         journal = self.latest(seen) if seen else self.journal
         if journal is not None and event is not None:
             await self._save(transition(journal, event, self.clock()))
+
+    async def report_wait(self, what: str) -> None:
+        """Call it repeatedly while a step waits. It is not in the journal, whose changes would
+        interrupt that step."""
+        since, what = stop_first.progress_of(self.journal).gap_since, as_message(what)
+        is_due = self.clock() >= since + FIRST_REPORT_SECONDS and monotonic() >= self._next_report
+        if since and is_due and what != self.waits_for:
+            self.waits_for, self._next_report = what, monotonic() + REPORT_SECONDS
+            await self._announce()
 
     def latest(self, seen: Journal) -> Journal:
         """Raises Interrupted after a rollback or another upgrade."""
@@ -103,6 +120,11 @@ class PodUpgrade:
         self._wake.set()
         if self._cancellable and before and is_overtaken(before, journal):
             self._cancellable.cancel()
+        if not (before and journal.in_gap and before.progress.state is journal.progress.state):
+            self.waits_for = ""
+        await self._announce()
+
+    async def _announce(self) -> None:
         async with self.changed:
             self.sequence += 1
             self.changed.notify_all()

@@ -12,10 +12,18 @@ from hotupgrade_agent.launcher import commands
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade import events, stop_first
+from hotupgrade_agent.upgrade.early_release import seconds_until_release
 from hotupgrade_agent.upgrade.events import Event, Fact
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import Action, serving_process
+from hotupgrade_agent.upgrade.start_times import (
+    listens_for_clients,
+    liveness_delay,
+    new_process,
+    shortens_gap,
+    skips_timers,
+)
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
@@ -25,7 +33,7 @@ from hotupgrade_api.launcher_messages import (
     RollbackCommand,
     UpgradeState,
 )
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, Start
 
 if TYPE_CHECKING:
     from hotupgrade_agent.driver.keeper_steps import KeeperSteps
@@ -33,7 +41,7 @@ if TYPE_CHECKING:
 WAIT_SECONDS = 1.0
 SILENT_SECONDS = 5.0  # without an answer of the launcher, its container counts as ended
 DOWN_SECONDS = 120.0  # then an upgrade that has not started its version asks for a new pod
-PEER_SECONDS = 5.0  # most programs pass their probe sooner, and then nobody gets an error
+PORT_SECONDS = 0.2  # the launcher reports a change only when the process has all addresses
 
 
 class StopFirstSteps:
@@ -103,12 +111,14 @@ class StopFirstSteps:
 
     async def _await_end(self, journal: Journal, status: LauncherStatus) -> Event | None:
         if status.upgrade and status.upgrade.state is UpgradeState.STOPPING:
+            await self._upgrade.report_wait("the old process to end")
             await self._wait(journal, status)
             return None
         return Fact.OLD_ENDED
 
     async def _start_new(self, journal: Journal, status: LauncherStatus) -> Event | None:
         if not stop_first.progress_of(journal).permit.includes(Permit.START):
+            await self._upgrade.report_wait("the old processes of the other pods to end")
             await self._upgrade.sleep(WAIT_SECONDS, journal)
             return None
         self._protect_data(journal)
@@ -125,30 +135,43 @@ class StopFirstSteps:
             self._store.commit(journal.command.revision)
 
     async def _await_listening(self, journal: Journal, status: LauncherStatus) -> Event | None:
+        """A program may open its other ports only when it is ready, or has got a call."""
         await self._health.check_listening(journal, status)
-        await self._wait(journal, status)
+        is_open = not self._seconds_until_release(journal, probed=0.0)
+        if skips_timers(journal, status) or (is_open and listens_for_clients(status)):
+            return await self._probe(journal, status)
+        await self._upgrade.report_wait("the new process to listen")
+        is_urgent = is_open or shortens_gap(journal)
+        await self._wait(journal, status, PORT_SECONDS if is_urgent else WAIT_SECONDS)
         return None
 
     async def _probe(self, journal: Journal, status: LauncherStatus) -> Event | None:
         """Releases the clients at once. The steps that follow repeat that without an effect."""
-        peers = asyncio.create_task(self._admit_peers(journal))
+        early = asyncio.create_task(self._release_early(journal))
         try:
             await self._health.dark_probe(journal, status)
         finally:
-            peers.cancel()
+            early.cancel()
         journal = self._upgrade.latest(journal)
+        if shortens_gap(journal) and (new := new_process(status)):
+            seconds = liveness_delay(self._health.startup)
+            self._store.write_start(Start(at=new.started_at, seconds=seconds))
         with suppress(LauncherUnreachable):  # also if that was an entrypoint's temporary server
             return events.ProbePassed((await self._process.flip(journal)).upgrade)
         return None
 
-    async def _admit_peers(self, journal: Journal) -> None:
-        """A member of a cluster may pass its probe only when its peers reach it. Users do not: the
-        pod is out of its Service until the gap ends."""
-        if not stop_first.progress_of(journal).withdrawn:
-            return
-        await asyncio.sleep(PEER_SECONDS)
-        with suppress(LauncherUnreachable, LauncherRefused):
-            await self._process.flip(journal)
+    async def _release_early(self, journal: Journal) -> None:
+        """Lets everybody in. The gap goes on, and decides the pod's readiness as before."""
+        began = monotonic()
+        while True:
+            if not (seconds := self._seconds_until_release(journal, monotonic() - began)):
+                with suppress(LauncherUnreachable, LauncherRefused):
+                    await self._process.flip(journal)
+                    return
+            await asyncio.sleep(seconds or PORT_SECONDS)
+
+    def _seconds_until_release(self, journal: Journal, probed: float) -> float:
+        return seconds_until_release(journal, self._health.startup, probed, self._upgrade.clock())
 
     async def _end_failed(self, journal: Journal, status: LauncherStatus) -> Event | None:
         self._protect_data(journal)
@@ -169,6 +192,8 @@ class StopFirstSteps:
             self._process.prune({kept.revision, journal.progress.previous_revision})
         return event
 
-    async def _wait(self, journal: Journal, status: LauncherStatus) -> None:
-        wait = self._launcher.wait(status.sequence, WAIT_SECONDS)
+    async def _wait(
+        self, journal: Journal, status: LauncherStatus, seconds: float = WAIT_SECONDS
+    ) -> None:
+        wait = self._launcher.wait(status.sequence, seconds)
         await self._upgrade.interruptible(wait, journal)

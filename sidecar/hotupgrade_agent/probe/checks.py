@@ -6,6 +6,7 @@ import msgspec
 
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
+from hotupgrade_agent.upgrade.start_times import liveness_delay
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
 from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
@@ -24,6 +25,10 @@ class Check:
     def suffix(self) -> str:
         """Of its messages: tells which check failed."""
         return f" (the container's {self.probe} probe)" if self.probe else ""
+
+    def delay(self, startup: Startup) -> int:
+        """The age of the process before which a new pod would not run it."""
+        return liveness_delay(startup) if self.probe == "liveness" else startup.delay_seconds
 
     def periods_to_skip(self, seconds: float, *, stops_first: bool) -> int:
         """After a probe that took so long. A command takes its CPU time from the app. Beside an

@@ -1,6 +1,7 @@
 """Runs the health checks of the new process."""
 
 import asyncio
+import math
 from collections.abc import Callable
 from functools import partial
 
@@ -26,13 +27,17 @@ class HealthChecker:
         self._default = default
         self._pod_ip = pod_ip
         self.startup = default.startup
+        self.command_seconds = 0.0  # for how long commands have run, in all probes
 
     def checks(self, journal: Journal, status: LauncherStatus) -> tuple[Check, ...]:
         return checks(journal.command.health, self._default, with_adopted(journal, status))
 
-    async def probe_once(self, journal: Journal, status: LauncherStatus) -> Failed | None:
+    async def probe_once(
+        self, journal: Journal, status: LauncherStatus, *, liveness: bool = True
+    ) -> Failed | None:
         """Runs every check once, in parallel. Returns the first failure, to raise if it lasts."""
-        checks = without_repeated_commands(self.checks(journal, status))
+        due = (c for c in self.checks(journal, status) if liveness or c.probe != "liveness")
+        checks = without_repeated_commands(tuple(due))
         failures = await asyncio.gather(*(self._failure(journal, c, status) for c in checks))
         return next(filter(None, failures), None)
 
@@ -41,10 +46,13 @@ class HealthChecker:
         check = startup_check(journal.command.health, self.startup, with_adopted(journal, status))
         return await self._failure(journal, check, status) if check else None
 
-    async def keep_probing(self, journal: Journal, healthy: asyncio.Event) -> None:
+    async def keep_probing(
+        self, journal: Journal, healthy: asyncio.Event, age: float = math.inf
+    ) -> None:
         """Until a check fails `failureThreshold` times in a row. The checks run independently: one
         that hangs does not delay the others. `healthy` is set while the last result of every check
-        is good."""
+        is good. age: of a process that got its clients early. Its failures count only after the
+        probe's delay."""
         checks = self.checks(journal, await self._launcher.status())
         unhealthy = set(range(len(checks)))  # until the first result
 
@@ -55,18 +63,22 @@ class HealthChecker:
         try:
             async with asyncio.TaskGroup() as group:
                 for number, check in enumerate(checks):
-                    group.create_task(self._repeat(journal, check, partial(record, number)))
+                    early = check.delay(self.startup) - age
+                    group.create_task(self._repeat(journal, check, partial(record, number), early))
         except ExceptionGroup as failed:
             raise failed.exceptions[0] from failed
 
-    async def _repeat(self, journal: Journal, check: Check, record: Callable[[str], None]) -> None:
+    async def _repeat(
+        self, journal: Journal, check: Check, record: Callable[[str], None], early_seconds: float
+    ) -> None:
         failures, clock = 0, asyncio.get_running_loop().time
+        counts_from = clock() + early_seconds
         stops_first = journal.command.stop_first is not None
         while True:
             began = clock()
             result = await self._probe(journal, check, await self._launcher.status())
             record(result.problem)
-            failures = failures + 1 if result.problem else 0
+            failures = failures + 1 if result.problem and began >= counts_from else 0
             if failures >= check.health.failure_threshold:
                 raise _unhealthy(check, result)
             for _ in range(check.periods_to_skip(clock() - began, stops_first=stops_first)):
@@ -99,11 +111,14 @@ class HealthChecker:
         seconds = check.health.timeout_seconds
         upgrade = "" if journal.adopted else upgrade_id(journal)
         command = ProbeCommand(upgrade=upgrade, exec=words, timeout_seconds=seconds)
+        clock = asyncio.get_running_loop().time
+        began = clock()
         try:
             status = await self._launcher.call(command)
         except LauncherRefused as error:
             next_action(journal, await self._launcher.status())
             raise check.cannot_ask(f"the launcher does not run it: {error}") from error
+        self.command_seconds += clock() - began
         next_action(journal, status)
         outcome = status.probed or ProbeOutcome()
         reached = outcome.reached or journal.command.stop_first is not None  # no other process runs

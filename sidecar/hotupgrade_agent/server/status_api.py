@@ -117,6 +117,7 @@ class StatusApi:
             base=launcher.base if launcher else self.settings.boot.base,
             progress=journal.reported if journal else None,
             recovery=journal.progress if journal and recovers else None,
+            waits_for=self.upgrade.waits_for,
             clock=time.time(),
             launcher=launcher,
             token=token,

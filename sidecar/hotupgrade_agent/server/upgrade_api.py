@@ -108,7 +108,7 @@ class UpgradeApi:
             return await self.status.answer(request)
         _check_newest(command.seen, journal, "permit")
         log.info("audit: permit %s to %s", command.id, command.permit)
-        await self.upgrade.permit(command.permit)
+        await self.upgrade.permit(command.permit, command.service_ports)
         return await self.status.answer(request)
 
     async def promote(self, request: web.Request) -> web.Response:

@@ -6,7 +6,7 @@ from msgspec import Struct
 
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.launcher_messages import UpgradeStatus
-from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.stop_first import Permit, ServicePorts
 from hotupgrade_api.store_records import RevisionRecord
 from hotupgrade_api.twin import Role
 
@@ -36,6 +36,10 @@ class WeightRequested(Struct, frozen=True):
 class PromoteRequested(Struct, frozen=True):
     prove: bool = False
     proven_ports: tuple[int, ...] = ()
+
+
+class ServicesRead(Struct, frozen=True):
+    ports: ServicePorts | None
 
 
 class Noted(Struct, frozen=True):
@@ -89,7 +93,7 @@ class Recover(Struct, frozen=True):
 Command = WeightRequested | PromoteRequested | Permit
 Result = Fact | Noted | NeedsImage | Staged | ProbePassed | Flipped | WindowEnded
 Setback = Failed | LockFound | ReturnFailed | RolledBack | Recover | Adopted
-Event = Command | Result | Setback
+Event = Command | ServicesRead | Result | Setback
 
 
 def noted(**fields: object) -> Noted:

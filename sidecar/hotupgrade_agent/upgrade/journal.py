@@ -8,7 +8,7 @@ from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progre
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.command_order import is_older
 from hotupgrade_api.launcher_messages import LauncherStatus, UpgradeState
-from hotupgrade_api.stop_first import StopFirst, StopProgress
+from hotupgrade_api.stop_first import ServicePorts, StopFirst, StopProgress
 from hotupgrade_api.twin import Role
 from hotupgrade_api.wire import Wire
 
@@ -47,6 +47,7 @@ class Journal(Wire, frozen=True, kw_only=True):
     not_before: float = 0.0
     adopted: float = 0.0  # the start time of a process that ran already, and that it only probes
     init_of: str = ""  # the recovery that has asked for other init containers
+    service_ports: ServicePorts | None = None  # from the last permit
     v: int = 1
 
     @property

@@ -3,8 +3,14 @@
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_api.agent_messages import UpgradeCommand
 from hotupgrade_api.handoff import Handoff, Unset
-from hotupgrade_api.health import Startup
-from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessState, UpgradeState
+from hotupgrade_api.health import Health, Startup
+from hotupgrade_api.launcher_messages import (
+    LauncherStatus,
+    Mode,
+    ProcessGeneration,
+    ProcessState,
+    UpgradeState,
+)
 
 # The launcher must see the timeout as expired, too, and it reads another clock.
 MARGIN_SECONDS = 0.1
@@ -26,6 +32,36 @@ def shortens_gap(journal: Journal) -> bool:
     return journal.command.handoff.shorten_gap and stop is not None and not stop.withdrawn
 
 
+def skips_timers(journal: Journal, status: LauncherStatus) -> bool:
+    """Whether the new process is probed without the delays and periods of the container's probes.
+    Those guess how long a start takes, and clients wait meanwhile."""
+    return shortens_gap(journal) and journal.in_gap and listens_for_clients(status)
+
+
+def listens_for_clients(status: LauncherStatus) -> bool:
+    """Of the new process. An entrypoint's temporary server listens only inside of the pod. It may
+    pass a probe, and then be stopped again."""
+    new = new_process(status)
+    return new is not None and any(each.is_tcp and not each.is_local for each in new.sockets)
+
+
+def new_process(status: LauncherStatus) -> ProcessGeneration | None:
+    number = status.upgrade.generation if status.upgrade else 0
+    return next((found for found in status.generations if found.number == number), None)
+
+
+def successes_needed(health: Health, startup: Startup) -> int:
+    """If the timers are skipped. By default the readiness probe decides: a second success a moment
+    later would prove nothing, and a costly probe would add its whole time to the gap."""
+    is_set = health.success_threshold != Health().success_threshold
+    return max(health.success_threshold if is_set else 1, startup.ready_successes)
+
+
+def liveness_delay(startup: Startup) -> int:
+    """The age of a new pod's process at its first liveness probe, or more."""
+    return max(startup.liveness_delay_seconds, startup.delay_seconds)
+
+
 def listen_timeout(handoff: Handoff, startup: Startup) -> int:
     """Seconds in which a process must listen: never less than the kubelet would give it."""
     return max(handoff.ready_timeout_seconds, min(startup.limit_seconds, MOST_SECONDS))
@@ -45,8 +81,8 @@ def dark_age(status: LauncherStatus, now: float) -> float | None:
     upgrade = status.upgrade
     if upgrade is None or not (upgrade.stop_first or upgrade.state is UpgradeState.LISTENING):
         return None
-    new = (found for found in status.generations if found.number == upgrade.generation)
-    return next((max(0.0, now - found.started_at) for found in new), None)
+    new = new_process(status)
+    return max(0.0, now - new.started_at) if new else None
 
 
 def first_listener_due(status: LauncherStatus, timeout: float, now: float) -> float:

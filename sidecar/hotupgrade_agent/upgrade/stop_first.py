@@ -161,6 +161,7 @@ def recovery(journal: Journal, revision: str, event: Recover, now: float) -> Jou
         recoveries=tries,
         not_before=now + pause,
         init_of=journal.init_of,
+        service_ports=journal.service_ports,
     )
 
 

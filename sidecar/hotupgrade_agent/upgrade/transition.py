@@ -20,6 +20,8 @@ def transition(journal: Journal, event: Event, now: float) -> Journal:  # noqa: 
     match event:
         case Permit():
             return stop_first.permitted(journal, event)
+        case events.ServicesRead(service_ports):
+            return replace(journal, service_ports=service_ports)
         case events.WeightRequested(weight, retire):
             retire = journal.retire or (retire and weight == 100)
             return replace(journal, weight=100 if retire or stops else weight, retire=retire)

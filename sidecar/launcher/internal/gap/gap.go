@@ -11,6 +11,7 @@ import (
 // In the store's root.
 const (
 	fileName     = "gap.json"      // api/hotupgrade_api/stop_first.py defines it
+	startName    = "start.json"    // the same
 	preparedName = "init.prepared" // the program for which init containers have written the volumes
 )
 
@@ -35,6 +36,18 @@ func (g Gap) IsReady(now time.Time) bool { return float64(now.UnixMilli())/1000 
 
 // IsWithdrawn reports whether the pod has left its Services before the stop, because other pods serve.
 func (g Gap) IsWithdrawn() bool { return g.ReadyUntil == 0 }
+
+// IsStarting reports whether the process of the last upgrade is younger than the delay of its liveness probe. The kubelet
+// counts that delay from the container's start, and would restart a process that got its clients early.
+func IsStarting(store string, now time.Time) bool {
+	raw, err := os.ReadFile(filepath.Join(store, startName))
+	var start struct{ At, Seconds float64 }
+	if err != nil || json.Unmarshal(raw, &start) != nil {
+		return false
+	}
+	age := float64(now.UnixMilli())/1000 - start.At
+	return age >= 0 && age < start.Seconds
+}
 
 // AwaitsAgent reports whether a container that starts in a gap must leave the start to the agent: its program is not the
 // committed one, or init containers have begun to write the pod's volumes, and have not all succeeded.

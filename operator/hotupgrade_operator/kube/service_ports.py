@@ -1,0 +1,52 @@
+"""On which ports of a pod its Services keep clients away while it is not ready."""
+
+from collections.abc import Iterable, Mapping
+
+import msgspec
+
+from hotupgrade_api.resource import LABEL_REVISION
+from hotupgrade_api.stop_first import ServicePorts
+
+
+class _Port(msgspec.Struct, frozen=True, rename="camel"):
+    port: int
+    target_port: int | str = 0
+
+
+class _Spec(msgspec.Struct, frozen=True, rename="camel"):
+    type: str = ""
+    cluster_ip: str = msgspec.field(default="", name="clusterIP")
+    selector: dict[str, str] | None = None
+    ports: tuple[_Port, ...] | None = None
+    publish_not_ready_addresses: bool = False
+
+
+class Service(msgspec.Struct, frozen=True):
+    spec: _Spec = _Spec()
+
+
+def service_ports(
+    services: Iterable[Service], labels: Mapping[str, str], named: Mapping[str, int]
+) -> ServicePorts | None:
+    """labels, named: the pod's labels, and its ports by name. None if clients may rely on the
+    pod's readiness at any port. That is so without a Service, and with an ordinary headless one,
+    whose clients take only the address from it."""
+    own = [each.spec for each in services if _selects(each.spec, labels)]
+    ordinary = [each for each in own if not each.publish_not_ready_addresses]
+    if not own or any(each.cluster_ip == "None" for each in ordinary):
+        return None
+    guarded = _targets(ordinary, named)
+    return ServicePorts(published=sorted(_targets(own, named) - guarded), guarded=sorted(guarded))
+
+
+def _selects(spec: _Spec, labels: Mapping[str, str]) -> bool:
+    """With any revision, because that label changes during the release."""
+    if not spec.selector or spec.type == "ExternalName":
+        return False
+    return all(key == LABEL_REVISION or labels.get(key) == v for key, v in spec.selector.items())
+
+
+def _targets(services: Iterable[_Spec], named: Mapping[str, int]) -> set[int]:
+    """A name that the pod lacks leads to no endpoint."""
+    targets = (port.target_port or port.port for each in services for port in each.ports or ())
+    return {named.get(each, 0) if isinstance(each, str) else each for each in targets} - {0}

@@ -1,0 +1,35 @@
+"""When everybody may reach a new process that has not passed its probes."""
+
+import pytest
+
+from hotupgrade_agent.upgrade.early_release import seconds_until_release
+from hotupgrade_agent.upgrade.events import ServicesRead
+from hotupgrade_agent.upgrade.start_times import successes_needed
+from hotupgrade_api.health import Health, Startup
+from hotupgrade_api.stop_first import Permit, ServicePorts
+from tests.unit.agent.test_stop_first import AGAIN, EXITED, STARTED, after
+
+PUBLISHED = ServicesRead(ServicePorts(published=[80]))
+MIXED = ServicesRead(ServicePorts(published=[81], guarded=[80]))
+
+
+@pytest.mark.parametrize(
+    ("events", "now", "seconds"),
+    [
+        (STARTED, 100, 60 + 40 + 5),
+        (STARTED, 300, 0),
+        ((MIXED, *STARTED), 100, 105),
+        ((PUBLISHED, *STARTED), 100, 0),
+        ((PUBLISHED, *STARTED, EXITED, AGAIN, *STARTED), 100, 0),
+        ((Permit.WITHDRAW, Permit.START, *STARTED), 100, 4),
+    ],
+)
+def test_callers_wait_while_clients_of_an_ordinary_service_can_arrive(events, now, seconds):
+    assert seconds_until_release(after(*events), Startup(), 1, now) == seconds
+
+
+@pytest.mark.parametrize(("own", "of_probe", "needed"), [(2, 1, 1), (2, 3, 3), (5, 3, 5)])
+def test_skipped_timers_keep_the_number_of_successes(own, of_probe, needed):
+    assert (
+        successes_needed(Health(success_threshold=own), Startup(ready_successes=of_probe)) == needed
+    )
