@@ -17,6 +17,7 @@ from hotupgrade_agent.upgrade.next_action import Action, next_action, with_adopt
 from hotupgrade_agent.upgrade.start_times import (
     dark_age,
     has_timeout,
+    hook_runs,
     listen_timeout,
     liveness_delay,
     probe_period,
@@ -80,7 +81,7 @@ class HealthSteps:
         it would end a process that may be migrating data."""
         age, startup = self._age(journal, status) or 0.0, self._health.startup
         timeout = listen_timeout(journal.command.handoff, startup)
-        is_late = age > max(timeout, startup.limit_seconds)
+        is_late = age > max(timeout, startup.limit_seconds) and not hook_runs(status)
         if is_late and (failure := await self._health.probe_startup(journal, status)):
             raise _not_started(journal, failure)
         if age > timeout and has_timeout(journal):
@@ -101,13 +102,14 @@ class HealthSteps:
     async def _await_startup(
         self, journal: Journal, status: LauncherStatus
     ) -> tuple[LauncherStatus, float]:
-        """As a kubelet: waits for the initial delay, and for one success of the startup probe.
-        Returns the last status, and the seconds of that delay that were skipped."""
-        startup, age = self._health.startup, self._age(journal, status)
+        """As a kubelet: waits for the postStart hook, the initial delay, and one success of the
+        startup probe. Returns the last status, and the seconds of that delay that were skipped."""
+        startup, age, began = self._health.startup, self._age(journal, status), monotonic()
         if age is None:
             return status, 0.0
+        status = await self._await_hook(journal, status)
         now, timeout = monotonic(), journal.command.handoff.ready_timeout_seconds
-        first = now + max(0.0, startup.delay_seconds - age)
+        first = max(now, began + startup.delay_seconds - age)
         deadline = max(first + timeout, now + startup.limit_seconds - age)
         while True:
             if (left := first - monotonic()) > 0 and not skips_timers(journal, status):
@@ -124,6 +126,20 @@ class HealthSteps:
             await self._upgrade.sleep(pause, journal)
             status = await self._launcher.status()
             next_action(journal, status)  # raises Failed if the new process has exited
+
+    async def _await_hook(self, journal: Journal, status: LauncherStatus) -> LauncherStatus:
+        """The kubelet probes nothing during a postStart hook, so that takes none of the startup
+        probe's time. Raises Failed if the hook fails."""
+        timeout = listen_timeout(journal.command.handoff, self._health.startup)
+        while hook_runs(status):
+            if has_timeout(journal) and (self._age(journal, status) or 0.0) > timeout:
+                why = f"the postStart hook of the new process did not end within {timeout} s"
+                raise Failed(FailureReason.NOT_READY, why)
+            await self._upgrade.report_wait("its postStart hook")
+            await self._upgrade.sleep(self._pause(journal, status), journal)
+            status = await self._launcher.status()
+            next_action(journal, status)
+        return status
 
     async def hold(self, journal: Journal) -> Event:
         """Until a command arrives, or the users move between the two processes."""

@@ -18,6 +18,7 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import Action, serving_process
 from hotupgrade_agent.upgrade.start_times import (
+    hook_runs,
     listens_for_clients,
     liveness_delay,
     new_process,
@@ -137,7 +138,7 @@ class StopFirstSteps:
     async def _await_listening(self, journal: Journal, status: LauncherStatus) -> Event | None:
         """A program may open its other ports only when it is ready, or has got a call."""
         await self._health.check_listening(journal, status)
-        is_open = not self._seconds_until_release(journal, probed=0.0)
+        is_open = not self._seconds_until_release(journal, status, probed=0.0)
         if skips_timers(journal, status) or (is_open and listens_for_clients(status)):
             return await self._probe(journal, status)
         await self._upgrade.report_wait("the new process to listen")
@@ -147,7 +148,7 @@ class StopFirstSteps:
 
     async def _probe(self, journal: Journal, status: LauncherStatus) -> Event | None:
         """Releases the clients at once. The steps that follow repeat that without an effect."""
-        early = asyncio.create_task(self._release_early(journal))
+        early = asyncio.create_task(self._release_early(journal, status))
         try:
             await self._health.dark_probe(journal, status)
         finally:
@@ -160,18 +161,25 @@ class StopFirstSteps:
             return events.ProbePassed((await self._process.flip(journal)).upgrade)
         return None
 
-    async def _release_early(self, journal: Journal) -> None:
+    async def _release_early(self, journal: Journal, status: LauncherStatus) -> None:
         """Lets everybody in. The gap goes on, and decides the pod's readiness as before."""
         began = monotonic()
         while True:
-            if not (seconds := self._seconds_until_release(journal, monotonic() - began)):
-                with suppress(LauncherUnreachable, LauncherRefused):
+            seconds = self._seconds_until_release(journal, status, monotonic() - began)
+            with suppress(LauncherUnreachable, LauncherRefused):
+                if not seconds:
                     await self._process.flip(journal)
                     return
-            await asyncio.sleep(seconds or PORT_SECONDS)
+                if hook_runs(status):
+                    status = await self._launcher.wait(status.sequence, min(seconds, WAIT_SECONDS))
+                    continue
+            await asyncio.sleep(min(seconds, WAIT_SECONDS) or PORT_SECONDS)
 
-    def _seconds_until_release(self, journal: Journal, probed: float) -> float:
-        return seconds_until_release(journal, self._health.startup, probed, self._upgrade.clock())
+    def _seconds_until_release(
+        self, journal: Journal, status: LauncherStatus, probed: float
+    ) -> float:
+        startup, now = self._health.startup, self._upgrade.clock()
+        return seconds_until_release(journal, status, startup, probed, now)
 
     async def _end_failed(self, journal: Journal, status: LauncherStatus) -> Event | None:
         self._protect_data(journal)

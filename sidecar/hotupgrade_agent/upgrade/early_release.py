@@ -7,18 +7,22 @@ of an ordinary Service can arrive, or such a program would stay down.
 """
 
 from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_agent.upgrade.start_times import hook_runs
 from hotupgrade_agent.upgrade.stop_first import progress_of
 from hotupgrade_api.health import Startup
+from hotupgrade_api.launcher_messages import LauncherStatus
 
 PEER_SECONDS = 5.0  # most programs pass their probe sooner, and then nobody gets an error
 # From the kubelet's verdict until every node's proxy knows it. No client waits during that time.
 UNREADY_SECONDS = 5.0
 
 
-def seconds_until_release(journal: Journal, startup: Startup, probed: float, now: float) -> float:
+def seconds_until_release(
+    journal: Journal, status: LauncherStatus, startup: Startup, probed: float, now: float
+) -> float:
     """probed: for how long the new process has been probed. now: in Unix seconds."""
     stop, ports = progress_of(journal), journal.service_ports
-    if ports is not None and not ports.guarded:
+    if ports is not None and not ports.guarded and not hook_runs(status):
         return 0.0
     if stop.withdrawn:
         return max(0.0, PEER_SECONDS - probed)

@@ -45,6 +45,11 @@ def listens_for_clients(status: LauncherStatus) -> bool:
     return new is not None and any(each.is_tcp and not each.is_local for each in new.sockets)
 
 
+def hook_runs(status: LauncherStatus) -> bool:
+    """Whether the postStart hook of the new process has yet to succeed."""
+    return status.upgrade is not None and status.upgrade.hook_runs
+
+
 def new_process(status: LauncherStatus) -> ProcessGeneration | None:
     number = status.upgrade.generation if status.upgrade else 0
     return next((found for found in status.generations if found.number == number), None)

@@ -1,14 +1,17 @@
 """When everybody may reach a new process that has not passed its probes."""
 
 import pytest
+from msgspec.structs import replace
 
 from hotupgrade_agent.upgrade.early_release import seconds_until_release
 from hotupgrade_agent.upgrade.events import ServicesRead
 from hotupgrade_agent.upgrade.start_times import successes_needed
 from hotupgrade_api.health import Health, Startup
+from hotupgrade_api.launcher_messages import UpgradeState
 from hotupgrade_api.stop_first import Permit, ServicePorts
-from tests.unit.agent.test_stop_first import AGAIN, EXITED, STARTED, after
+from tests.unit.agent.test_stop_first import AGAIN, EXITED, STARTED, after, in_gap
 
+LISTENING = in_gap(UpgradeState.LISTENING)
 PUBLISHED = ServicesRead(ServicePorts(published=[80]))
 MIXED = ServicesRead(ServicePorts(published=[81], guarded=[80]))
 
@@ -25,7 +28,12 @@ MIXED = ServicesRead(ServicePorts(published=[81], guarded=[80]))
     ],
 )
 def test_callers_wait_while_clients_of_an_ordinary_service_can_arrive(events, now, seconds):
-    assert seconds_until_release(after(*events), Startup(), 1, now) == seconds
+    assert seconds_until_release(after(*events), LISTENING, Startup(), 1, now) == seconds
+
+
+def test_clients_of_any_service_wait_for_the_post_start_hook():
+    status = replace(LISTENING, upgrade=replace(LISTENING.upgrade, hook_runs=True))
+    assert seconds_until_release(after(PUBLISHED, *STARTED), status, Startup(), 1, 100) == 105
 
 
 @pytest.mark.parametrize(("own", "of_probe", "needed"), [(2, 1, 1), (2, 3, 3), (5, 3, 5)])
