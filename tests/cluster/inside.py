@@ -40,8 +40,10 @@ def start(layout: Layout, path: str) -> None:
     components.start(control_plane.controller_manager(layout))
     components.start(control_plane.scheduler(layout))
     components.start(node.kubelet(layout))
-    components.start_preferred(node.kube_proxy(layout))
     components.start(node.enforcer(layout), "enforcer")
+    # kube-proxy waits 30 s for its Node, and exits if that appears later.
+    components.wait("the node", lambda: api.get(f"/api/v1/nodes/{NODE}") is not None, "kubelet")
+    components.start_preferred(node.kube_proxy(layout))
     relevant = ("kubelet", "containerd", "kube-proxy", "kube-controller-manager")
     components.wait("the node Ready", lambda: _node_ready(api), *relevant)
     components.wait("the filters of policies", node.policies_enforced, "enforcer")
