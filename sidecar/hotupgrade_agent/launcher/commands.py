@@ -5,6 +5,7 @@ from pathlib import Path
 import msgspec
 
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
+from hotupgrade_agent.upgrade.start_times import shortens_gap
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.handoff import HandoffResources
 from hotupgrade_api.later_reasons import NEAREST
@@ -50,6 +51,7 @@ def start(
             stop_delay_seconds=0 if stop else command.stop_delay_seconds,
             stop_signal=handoff.stop_signal,
             kept_connections=handoff.kept_connections,
+            end_idle_connections=shortens_gap(journal),
         ),
         ignore_memory=handoff.resources is HandoffResources.IGNORE,
     )

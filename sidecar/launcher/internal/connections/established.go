@@ -35,7 +35,8 @@ func Listening() Endpoints {
 	return all
 }
 
-func (e Endpoints) hasFamily(family int) bool {
+// HasFamily reports whether one of the endpoints has the address family.
+func (e Endpoints) HasFamily(family int) bool {
 	for endpoint := range e {
 		if endpoint.Family == family {
 			return true
@@ -52,13 +53,13 @@ func (e Endpoints) hasPort(port uint16) bool {
 // is accepted. For each TCP family the kernel walks a table of up to 262,144 buckets, which takes 2 to 20 ms.
 func (e Endpoints) each(f func(inode uint64, at Endpoint)) (err error) {
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		if e.hasFamily(family) {
+		if e.HasFamily(family) {
 			err = errors.Join(err, sockdiag.EachEstablished(family, func(inode uint64, port uint16) {
 				f(inode, Endpoint{Family: family, Port: port})
 			}))
 		}
 	}
-	if e.hasFamily(unix.AF_UNIX) {
+	if e.HasFamily(unix.AF_UNIX) {
 		err = errors.Join(err, sockdiag.EachUnix(func(inode uint64, name string) {
 			f(inode, Endpoint{Family: unix.AF_UNIX, Name: name})
 		}))

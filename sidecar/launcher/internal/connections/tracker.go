@@ -41,7 +41,7 @@ func (t *Tracker) HasClients(pids []int, now time.Time) bool {
 	}
 	if t.nextQuery.IsZero() {
 		t.nextQuery = now
-		if endpoints.hasFamily(unix.AF_INET) || endpoints.hasFamily(unix.AF_INET6) { // the table of Unix sockets is small
+		if endpoints.HasFamily(unix.AF_INET) || endpoints.HasFamily(unix.AF_INET6) { // the table of Unix sockets is small
 			t.nextQuery = now.Add(firstQueryDelay)
 		}
 	}
@@ -76,7 +76,7 @@ func (t *Tracker) candidates(pids []int) (held map[uint64]bool, endpoints Endpoi
 	held, complete = procfs.SocketsWith(pids, func(inode uint64, name string) bool {
 		p, found := sockaddr.Protocols[name]
 		unknown := name == ""
-		if slices.Contains(t.Listeners, inode) || !unknown && (!found || p.Kind.Datagrams() || !t.Endpoints.hasFamily(p.Family)) {
+		if slices.Contains(t.Listeners, inode) || !unknown && (!found || p.Kind.Datagrams() || !t.Endpoints.HasFamily(p.Family)) {
 			return false
 		}
 		for endpoint := range t.Endpoints {

@@ -27,7 +27,7 @@ type counted struct {
 func (m *TrafficMeter) Measure(endpoints Endpoints, find func() Server) (t Traffic) {
 	segments := map[uint64]uint32{}
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		if endpoints.hasFamily(family) {
+		if endpoints.HasFamily(family) {
 			_ = sockdiag.EachWithSegments(family, func(inode uint64, port uint16, received uint32) {
 				if inode != 0 && endpoints[Endpoint{Family: family, Port: port}] {
 					segments[inode] = received

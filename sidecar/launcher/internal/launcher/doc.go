@@ -11,6 +11,7 @@
 //	upgrade_steps.go  ready, weight, promote and rollback
 //	stop_first.go     an upgrade whose old process ends before the new one starts
 //	gap.go            the time in which clients wait for that: parking, the stop, and the release
+//	idle_connections.go  when idle connections are ended in a gap
 //	kept.go           a gap across a restart of the container
 //	probation.go      which process has the kept connections, and the command "retire"
 //	guards.go         the memory limit and core dumps during an upgrade

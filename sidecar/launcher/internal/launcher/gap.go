@@ -10,6 +10,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/clock"
 	"hotupgrade.io/launcher/internal/execprobe"
+	"hotupgrade.io/launcher/internal/idle"
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/logging"
@@ -139,6 +140,9 @@ func (l *Launcher) awaitQuiet(p *gap, g *process.Generation, h protocol.Handoff)
 	clock.Sleep(l.clock, g.Gone, listeners.HandshakeGrace-time.Since(p.beganAt))
 	l.clock.Poll(g.Gone, queueInterval, time.Until(until), queues.Empty)
 	l.clock.Poll(g.Gone, connectionInterval, acceptGrace, func() bool {
+		if h.EndIdle && idle.AllSilent(clients.Endpoints, acceptGrace) { // each connection has had that time already
+			return true
+		}
 		all := procfs.Processes()
 		l.mu.Lock()
 		pids := g.PIDsIn(all)
@@ -182,6 +186,9 @@ func (l *Launcher) signalAllLocked(all []*process.Generation, how stop) {
 	for _, g := range all {
 		if !g.Alive() {
 			continue
+		}
+		if h.EndIdle && g.Drain.SignalledAt.IsZero() {
+			l.endIdleConnectionsLocked(g)
 		}
 		l.giveUpOldLocked(g, h)
 		// As process 1, a worker would ignore a signal that it does not handle, and go on with its job.
@@ -268,11 +275,7 @@ func (l *Launcher) handOverWaitingLocked(g *process.Generation, last bool) (wait
 		return 0, false, moving.ErrNotNow
 	}
 	if len(sockets) > 0 {
-		err = l.replaceListeners(func() []procfs.Stat {
-			all := l.generations.List()
-			pids := l.generations.PossibleHoldersLocked(&g.Owner, all)
-			return slices.DeleteFunc(all, func(p procfs.Stat) bool { return !slices.Contains(pids, p.PID) })
-		}, sockets)
+		err = l.replaceListeners(func() []procfs.Stat { return l.processesOfLocked(g, l.generations.List()) }, sockets)
 	}
 	if errors.Is(err, moving.ErrNotNow) && !last || errors.Is(err, moving.ErrNotHeld) && g != l.generations.Serving {
 		return 0, false, err

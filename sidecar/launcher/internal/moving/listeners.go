@@ -158,7 +158,7 @@ func readListeners(pid int, inodes []uint64) (found []held, err error) {
 		}
 		return nil, nil
 	}
-	if slices.ContainsFunc(procfs.Threads(pid), func(tid int) bool { return procfs.Sandboxed(uint32(tid)) }) {
+	if hasOwnFilter(pid) {
 		return nil, errOwnFilter
 	}
 	sets, err := procfs.ReadEpollSets(pid, table.Epolls)

@@ -253,7 +253,7 @@ func (r *round) returning(c *relay) swap {
 
 // stop stops a process for the swaps.
 func (r *round) stop(pid int, swaps []swap) error {
-	if slices.ContainsFunc(procfs.Threads(pid), func(tid int) bool { return procfs.Sandboxed(uint32(tid)) }) {
+	if hasOwnFilter(pid) {
 		r.err = cmp.Or(r.err, errOwnFilter)
 		return nil
 	}

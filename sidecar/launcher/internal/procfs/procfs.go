@@ -60,17 +60,11 @@ func Unhandled(pid int, s unix.Signal) bool {
 // waitsFor reports whether a process is in sigwait(3) or sigtimedwait(2) for the signal, as tini is most of the time. The
 // kernel shows the signal as not blocked meanwhile. See proc_pid_syscall(5).
 func waitsFor(pid int, s unix.Signal) bool {
-	var call []byte
-	_ = asOwner(uint32(pid), func() (err error) {
-		call, err = kernelfile.Read("/proc/" + strconv.Itoa(pid) + "/syscall")
-		return err
-	})
-	words := strings.Fields(string(call))
-	if len(words) < 2 || words[0] != strconv.Itoa(unix.SYS_RT_SIGTIMEDWAIT) {
+	c, found := callOf(pid)
+	if !found || c.number != unix.SYS_RT_SIGTIMEDWAIT {
 		return false
 	}
-	at, _ := strconv.ParseUint(words[1], 0, 64)
-	set, err := ReadMemory(uint32(pid), at, 8)
+	set, err := ReadMemory(uint32(pid), c.args[0], 8)
 	return err != nil || binary.NativeEndian.Uint64(set)&(1<<(s-1)) != 0
 }
 

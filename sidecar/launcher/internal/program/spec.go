@@ -182,6 +182,7 @@ type HandoffState struct {
 
 	StopDelay time.Duration `json:"StopDelay,omitempty"`
 	MaxWait   time.Duration `json:"-"` // a gap prevents a reexec
+	EndIdle   bool          `json:"-"` // the same
 }
 
 // Save returns the saved form.

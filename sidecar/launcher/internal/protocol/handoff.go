@@ -17,6 +17,7 @@ type Handoff struct {
 
 	StopDelay time.Duration // the least time from the start of a drain to the stop signal
 	MaxWait   time.Duration // how long clients may wait while no process serves
+	EndIdle   bool          // in a gap, idle connections are ended if the process still runs after its stop signal
 }
 
 // KeptConnections says what happens to established connections when the weights change.
@@ -71,5 +72,6 @@ func (h Handoff) Over(l LauncherHandoff) Handoff {
 	if l.KeptConnections != "" {
 		h.Kept = l.KeptConnections
 	}
+	h.EndIdle = l.EndIdleConnections
 	return h
 }

@@ -140,6 +140,8 @@ type LauncherHandoff struct {
 	StopSignal            string   `json:"stopSignal,omitempty"`
 
 	KeptConnections KeptConnections `json:"keptConnections,omitempty"`
+
+	EndIdleConnections bool `json:"endIdleConnections,omitempty"`
 }
 
 // Command is a request to the launcher. The field Command determines which other fields apply.

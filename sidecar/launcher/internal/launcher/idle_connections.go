@@ -1,0 +1,54 @@
+package launcher
+
+import (
+	"slices"
+	"time"
+
+	"hotupgrade.io/launcher/internal/clock"
+	"hotupgrade.io/launcher/internal/idle"
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/procfs"
+)
+
+const (
+	// idleDelay is the time after the stop signal in which a server can end its connections in its own way.
+	idleDelay = 100 * time.Millisecond
+	// The pause between two looks grows, because a look takes processor time from a server that finishes long requests.
+	minIdlePause, maxIdlePause = 20 * time.Millisecond, 200 * time.Millisecond
+)
+
+// endIdleConnectionsLocked ends the idle connections of a process generation until it has exited. Call it before the stop
+// signal, at which many servers close their listeners.
+func (l *Launcher) endIdleConnectionsLocked(g *process.Generation) {
+	clients := l.sockets.TrackerLocked(&g.Owner)
+	if len(clients.Endpoints) == 0 || !isTraceable(g) {
+		return
+	}
+	ender, began := idle.NewEnder(clients.Endpoints, clients.Listeners), time.Now()
+	l.clock.After(0, func() {
+		hasFailed := false
+		for pause := idleDelay; !clock.Sleep(l.clock, g.Gone, pause); {
+			lookedAt, all := time.Now(), procfs.Processes()
+			l.locked(func() { all = l.processesOfLocked(g, all) })()
+			ended, err := ender.Look(all)
+			if ended > 0 {
+				logging.Event("ended idle connections", "generation", g.Number, "connections", ended)
+			}
+			if err != nil && !hasFailed {
+				hasFailed = true
+				logging.Event("cannot end idle connections", "generation", g.Number, "error", err.Error())
+			}
+			pause = min(max(minIdlePause, time.Since(began)/20), maxIdlePause)
+			if ended == 0 {
+				pause = max(pause, 2*time.Since(lookedAt))
+			}
+		}
+	})
+}
+
+// processesOfLocked includes the processes that have left the process generation, such as a daemon. It changes all.
+func (l *Launcher) processesOfLocked(g *process.Generation, all []procfs.Stat) []procfs.Stat {
+	pids := l.generations.PossibleHoldersLocked(&g.Owner, all)
+	return slices.DeleteFunc(all, func(p procfs.Stat) bool { return !slices.Contains(pids, p.PID) })
+}

@@ -1,0 +1,29 @@
+package procfs
+
+import "golang.org/x/sys/unix"
+
+// maxRestartedPoll is below the operations of futex(2) that can wait with a timeout, except for FUTEX_WAIT, which is 0.
+const maxRestartedPoll = 8
+
+// withPortableNumber translates the old calls that only amd64 has. Of a timeout, only its presence is kept.
+func withPortableNumber(c call) call {
+	switch endless := int32(c.args[2]) < 0; c.number {
+	case unix.SYS_EPOLL_WAIT:
+		c.number = unix.SYS_EPOLL_PWAIT
+	case unix.SYS_SELECT:
+		c.number = unix.SYS_PSELECT6
+	case unix.SYS_PAUSE:
+		c.number = unix.SYS_RT_SIGSUSPEND
+	case unix.SYS_POLL:
+		if c.number, c.args[2] = unix.SYS_PPOLL, 1; endless {
+			c.args[2] = 0
+		}
+	case unix.SYS_RESTART_SYSCALL:
+		// A tracer has interrupted poll, a sleep, or futex with a timeout. The registers still have the arguments, and only
+		// poll has a small number in the second one and -1 in the third.
+		if count := c.args[1]; int32(c.args[2]) == -1 && count >= 1 && count <= maxRestartedPoll {
+			c.number, c.args[2] = unix.SYS_PPOLL, 0
+		}
+	}
+	return c
+}
