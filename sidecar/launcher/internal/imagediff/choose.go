@@ -42,7 +42,7 @@ var appVariables = []string{"APP*", "BUNDLE_GEMFILE", "CLASSPATH", "NODE_PATH", 
 var supervisorFiles = []string{"etc/supervisor*", "etc/supervisor*/*", "etc/supervisor/conf.d/*", "etc/*/*/run"}
 
 // choose returns the first part that contains all differences. If there is none, the error names a difference outside
-// the part that contains most of them.
+// the part that contains most of them. A file that has not changed, such as an entrypoint script, is not named as that part.
 func (c comparison) choose() (part, error) {
 	parts, err := c.parts()
 	if err != nil {
@@ -55,6 +55,9 @@ func (c comparison) choose() (part, error) {
 	}
 	if len(parts) > 0 {
 		best := slices.MinFunc(parts, func(a, b part) int { return len(c.outside(a)) - len(c.outside(b)) })
+		if !best.folder && len(c.outside(best)) == len(c.differing) {
+			return part{}, differenceError(c.differing, "and scope Path can replace only the app's own file or folder")
+		}
 		return part{}, differenceError(c.outside(best), "outside of "+best.path)
 	}
 	const unnamed = "the container's command and working directory name no file or folder that can be replaced"

@@ -178,6 +178,10 @@ func TestDifferenceOutsideTheAppIsReported(t *testing.T) {
 			command: "/opt/java/bin/java|-jar|/app.jar", workDir: "/", both: files{"/opt/java/bin/java": elf, "/opt/java/release": "21", "/app.jar": jar("a", "1")},
 			changed: files{"/app.jar": jar("a", "2"), "/etc/release": "2"}, want: "outside of /app.jar",
 		},
+		"an entrypoint script": {
+			command: "/usr/bin/entrypoint.sh", workDir: "/", both: files{"/usr/bin/entrypoint.sh": "#!/bin/sh\nexec store", "/usr/bin/store": elf + "1", "/etc/release": "1"},
+			changed: files{"/usr/bin/store": elf + "2", "/etc/release": "2"}, want: "/etc/release differs (and 1 more), and scope Path can replace only the app's own",
+		},
 		"a link":     {command: command, both: python, changed: files{"/bin": "-> usr/sbin"}, want: "/bin differs"},
 		"a model":    {command: command, both: with(python, files{"/root/.cache/model": "1"}), changed: files{"/root/.cache/model": "2"}, want: "/root/.cache/model differs"},
 		"no source":  {command: command, both: with(python, files{"/usr/lib/__pycache__/a.pyc": "1"}), changed: files{"/usr/lib/__pycache__/a.pyc": "2"}, want: "a.pyc differs"},
