@@ -263,9 +263,9 @@ bench-pods: cluster-build  ## measures a new pod's start with and without hotupg
 	$(BIN)/python -m bench.agent_memory
 	$(IN_CLUSTER) -m bench.pods
 
-bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with and without hotupgrade, and draws docs/images/release.svg; needs root
-	$(BIN)/python -m bench.stop_first
-	$(IN_CLUSTER) -m bench.stop_first
+bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with and without hotupgrade, and draws docs/images/release.svg; needs root. ARGS="--releases 1"
+	$(BIN)/python -m bench.stop_first $(ARGS)
+	$(IN_CLUSTER) -m bench.stop_first $(ARGS)
 
 bench-model-server: cluster-build  ## releases a real model on a node without a spare device, with and without hotupgrade; needs root
 	$(BIN)/python -m bench.model_server

@@ -6,9 +6,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from html import escape
 
-WIDTH, LEFT, RIGHT, TOP, PANEL = 860, 80, 830, 50, 165  # pixels
+WIDTH, LEFT, RIGHT, TOP, PANEL = 860, 80, 830, 70, 165  # pixels
 BARS, LEAST_BAR, FAILURE_BAR = 80, 4, 20  # their heights
 MARGIN_SECONDS, MOST_TICKS = 1, 10
+SPACING, NOTE = 3, 200  # pixels: the least from one bar to the next; the width of a note
 STYLE = (
     "text{font:14px sans-serif;fill:#24292f}.name{font-weight:bold;font-size:16px}"
     ".end{text-anchor:end}.middle{text-anchor:middle}line{stroke:#d0d7de}"
@@ -63,7 +64,8 @@ def picture(title: str, releases: Mapping[str, Sequence[Connection]]) -> str:
         f'width="{WIDTH}" role="img">',
         f"<title>{escape(title)}</title><style>{STYLE}</style>",
         '<rect width="100%" height="100%" rx="6" fill="#fff"/>',
-        _text(LEFT, 28, f"{title}. Each bar is one new connection; its height is the wait."),
+        _text(LEFT, 28, f"{title}."),
+        _text(LEFT, 48, "Each bar is a new connection; its height is the wait."),
     ]
     for index, (name, connections) in enumerate(releases.items()):
         parts += ["<g>", *_panel(name, connections, scale, TOP + PANEL * index), "</g>"]
@@ -83,9 +85,16 @@ def _panel(name: str, connections: Sequence[Connection], scale: _Scale, top: int
         yield f'<line x1="{LEFT}" x2="{RIGHT}" y1="{y}" y2="{y}"/>'
         yield _text(LEFT - 10, y + 2, label, "end")
     yield _text(LEFT - 10, base + FAILURE_BAR, "failed", "end failed")
-    for each in connections:
-        if not LEFT <= (x := scale.x(each.began - gap.began)) <= RIGHT:
-            continue
+    # Of those that would cover each other, the one with the longest wait.
+    shown = {
+        (bool(each.failure), x // SPACING): (x, each)
+        for each in sorted(connections, key=lambda each: each.ended - each.began)
+        if LEFT <= (x := scale.x(each.began - gap.began)) <= RIGHT
+    }
+    bars = sorted(shown.values(), key=lambda bar: bar[0])
+    if (end := bars[-1][0]) < RIGHT - NOTE:  # an empty rest must not look like an outage
+        yield _text(end + 10, base - LEAST_BAR, "the release has ended")
+    for x, each in bars:
         wait = max(LEAST_BAR, round(BARS * (each.ended - each.began) / scale.longest_wait))
         kind, y, height = (
             ("failed", base + 3, FAILURE_BAR) if each.failure else ("answered", base - wait, wait)

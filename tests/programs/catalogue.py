@@ -49,6 +49,7 @@ class Program:
     data: str = ""
     port: int = PORT
     stop_signal: str = ""
+    liveness_probe: dict | None = None
     variables: Mapping[str, str] = field(default_factory=dict)
 
     def base(self, release: Release) -> tuple[Layer, ...]:

@@ -82,18 +82,23 @@ class Shop:
         self.numbers, self.acknowledged = itertools.count(), set()
 
     def deploy(self):
+        options = ("--scope", self.program.scope, *["--overlap=Never"] * self.program.is_worker)
+        self.start(options, SHORT_WAITS)
+        is_postgresql = self.program.client == "PostgreSql"
+        self.pgbench = Pgbench(self.address, self.program.port) if is_postgresql else None
+
+    def start(self, options, spec=None):
+        """options: of `enable`. spec: a patch of what that has written."""
         self.namespace.apply(pull_secret(), *self._objects())
         self.address = self.namespace.service_address("web")
         self._succeed(self._rollout_status(GOOD_SECONDS))
         if self.enabled:
-            options = ("--scope", self.program.scope, *["--overlap=Never"] * self.program.is_worker)
             self._succeed(self._run(PLUGIN, "enable", self.workload, *options))
-            patch = json.dumps({"spec": SHORT_WAITS})
-            self.namespace.kubectl("patch", "hotupgrade/web", "--type=merge", "--patch", patch)
+            if spec:
+                patch = json.dumps({"spec": spec})
+                self.namespace.kubectl("patch", "hotupgrade/web", "--type=merge", "--patch", patch)
             self._succeed(self._rollout_status(GOOD_SECONDS))
         self.settle(Release.FIRST)
-        is_postgresql = self.program.client == "PostgreSql"
-        self.pgbench = Pgbench(self.address, self.program.port) if is_postgresql else None
 
     def release(self, release):
         """A bad release is reverted after its pipeline has failed."""
@@ -258,8 +263,9 @@ class Shop:
     def _objects(self):
         """Tuned for a rolling update. The manifest has no command, as most have none."""
         program, labels = self.program, {"app": "web"}
-        probe = {**program.probe, "periodSeconds": 2, "timeoutSeconds": 5}
+        probe = {"periodSeconds": 2, "timeoutSeconds": 5, **program.probe}
         app = {"name": "web", "image": self.images[Release.FIRST], "readinessProbe": probe}
+        app |= {"livenessProbe": program.liveness_probe} if program.liveness_probe else {}
         pod = {"containers": [app], "imagePullSecrets": [{"name": PULL_SECRET}]}
         template = {"metadata": {"labels": labels}, "spec": pod}
         spec = {"selector": {"matchLabels": labels}, "template": template}

@@ -40,3 +40,15 @@ def test_panels_show_failures_and_waits_on_one_time_axis() -> None:
     waited = bars(hot, "answered")[9:13]
     assert [height / BARS for _, height in waited] == [1, 0.75, 0.5, 0.25]
     assert [x for x, _ in waited] == [x for x, _ in bars(plain, "failed")[:4]]
+
+
+def test_long_outage_keeps_the_longest_wait_and_marks_the_end_of_a_short_release() -> None:
+    outage = [Connection(each / 40, each / 40, "refused") for each in range(1, 1600)]
+    slow = [Connection(0, 0), *outage, Connection(40, 40), Connection(41, 41)]
+    runs = {"plain": slow, "hot": release(500, 0.625, waits=True)}
+    plain, hot = ElementTree.fromstring(picture("A", runs)).iterfind("{*}g")
+
+    assert "no answer for 40.00 s; failed connections: 1599" in {*plain.itertext()}
+    assert 200 < len(bars(plain, "failed")) < 300
+    assert max(height for _, height in bars(hot, "answered")) == BARS
+    assert ["the release has ended" in {*each.itertext()} for each in (plain, hot)] == [False, True]
