@@ -135,3 +135,62 @@ async def test_release_with_a_migration_is_held_if_the_chart_has_whole_images(wh
     async with webhook(WHOLE_IMAGES=str(whole).lower()) as asked:
         await put_hot_upgrade(asked.server, artifact=FOLLOWS, command=["web"])
         assert bool(await changed(asked, before, after)) == whole
+
+
+def stateful_set(image: str) -> Object:
+    made = deployment(image)
+    return made | {"kind": "StatefulSet", "metadata": made["metadata"] | {"uid": "set"}}
+
+
+async def put_failed_release(asked: Asked, states: dict[str, Object], **spec: Any) -> Object:
+    """Returns the held StatefulSet. The pods 0 to 2 have had the version. states: of the app."""
+    ref = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web"}
+    spec |= {"workloadRef": ref, "artifact": FOLLOWS, "command": ["web"]}
+    started = {"revision": "bad", "pods": ["web-0", "web-1", "web-2"]}
+    resource = {"metadata": {"name": "web"}, "spec": spec, "status": {"started": started}}
+    await asked.server.put(kind_of("hotupgrades"), "default", resource)
+    held = stateful_set("web:2")
+    for path, value in (await changed(asked, stateful_set("web:1"), held)).items():
+        held["metadata"][path.removeprefix("/metadata/")] = value
+    await asked.server.put(kind_of("statefulsets"), "default", held)
+    for name, state in states.items():
+        pod = copy.deepcopy(held["spec"]["template"])
+        pod["metadata"] |= {
+            "name": name,
+            "ownerReferences": [{"uid": "set", "kind": "StatefulSet"}],
+        }
+        pod["status"] = {"containerStatuses": [{"name": "web", "state": state, "restartCount": 2}]}
+        await asked.server.put(kind_of("pods"), "default", pod)
+    return held
+
+
+BACKS_OFF = {"waiting": {"reason": "CrashLoopBackOff"}}
+STATES = {
+    "web-0": BACKS_OFF,
+    "web-1": {"terminated": {"reason": "Error"}},
+    "web-2": {"running": {}},
+    "web-3": BACKS_OFF,
+}
+
+
+@pytest.mark.parametrize(
+    ("case", "deleted"),
+    [
+        ("undo", ["web-0", "web-1"]),
+        ("dry run", []),
+        ("same image", []),
+        ("HotOnly", []),
+        ("hold that is not stored", []),
+    ],
+)
+async def test_undo_deletes_the_pods_that_crash_with_the_failed_version(case, deleted):
+    spec = {"strategy": {"type": "HotOnly"}} if case == "HotOnly" else {}
+    async with webhook(follows_images=True) as asked:
+        before = await put_failed_release(asked, STATES, **spec)
+        after = before | {
+            "spec": stateful_set("web:2" if case == "same image" else "web:1")["spec"]
+        }
+        if case == "hold that is not stored":
+            await asked.server.put(kind_of("statefulsets"), "default", stateful_set("web:2"))
+        await asked.review(after, HOLD_PATH, oldObject=before, dryRun=case == "dry run")
+        assert [name for name in STATES if not asked.server.get("pods", "default", name)] == deleted

@@ -40,7 +40,7 @@ async def delete_before_undo(
     try:
         async with api_call(SECONDS):
             await _delete(cluster, namespace, name)
-    except ApiError as error:
+    except (ApiError, msgspec.ValidationError) as error:
         log.warning("cannot delete the crashing pods of %s %s/%s: %s", KIND, namespace, name, error)
 
 

@@ -13,6 +13,7 @@ from hotupgrade_operator.admission.admission_review import (
     changes,
     read_request,
 )
+from hotupgrade_operator.admission.crashed_pods import delete_before_undo
 from hotupgrade_operator.admission.hold import AlsoHeld, hold
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
@@ -51,7 +52,7 @@ class _Workload(msgspec.Struct):
 
 
 class RolloutWebhook:
-    """Reads only, because any client in the cluster can call it."""
+    """Any client in the cluster can call it, so it only reads, except in crashed_pods.py."""
 
     def __init__(self, cluster: Cluster, can_change_images: bool) -> None:
         self._cluster = cluster
@@ -61,6 +62,8 @@ class RolloutWebhook:
         request = await read_request(incoming, _Workload)
         try:
             after = await self._held(request)
+            if (before := request.old_object) and not request.dry_run:
+                await delete_before_undo(self._cluster, request.namespace, before, after)
         except (ApiError, msgspec.DecodeError, KeyError, TypeError, AttributeError) as error:
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a rollout in namespace %s: %s", request.namespace, error)
