@@ -12,7 +12,7 @@ The app's pod gets no ephemeral container, because the API server refuses to res
 
 from collections.abc import Iterable
 from dataclasses import replace
-from datetime import datetime
+from datetime import UTC, datetime
 
 import msgspec
 
@@ -21,6 +21,7 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.restart import Values
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ContainerVersion, Role
+from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.kube.twin_pod import CANNOT_START, ImageChange, TwinPod
 from hotupgrade_operator.model.actions import (
@@ -44,6 +45,7 @@ from hotupgrade_operator.ways.whole_image import (
     check_for,
     check_name,
     image_of,
+    last_check,
     unique_name,
 )
 
@@ -125,11 +127,23 @@ def _lacks_image(pod: PodObservation, target: Target) -> bool:
     return pod.twin is not None and pod.twin.app.version.revision != program_of(target.revision)
 
 
-def is_checked(pod: PodObservation) -> bool:
+def is_checked(pod: PodObservation, so_far: PlanSoFar) -> bool:
     """Whether the pod may stop: its upgrade needs no other image, or that has passed its check."""
-    progress = _needs_image(pod)
-    check = check_for(pod, progress.id) if progress else None
-    return progress is None or (check is not None and check.passed)
+    if (progress := _needs_image(pod)) is None:
+        return True
+    # By its tag, because the nodes of other platforms report other digests.
+    image = image_of(pod, progress.revision, so_far.status, so_far.target, by_tag=True)
+    check = _check(pod, progress, image)
+    return check is not None and check.passed
+
+
+def _check(pod: PodObservation, progress: Progress, image: Image | None) -> ImageContainer | None:
+    """The upgrade's own check. It needs none if the one that resolved its tag has just passed."""
+    own = check_for(pod, progress.id)
+    if own or image is None:
+        return own
+    last = last_check(pod, image, progress.id, datetime.fromtimestamp(progress.started_at, UTC))
+    return last if last and last.passed else None
 
 
 def way_back(twin: TwinPod, recovery: Progress | None, now: datetime) -> ImageChange | None:
@@ -169,7 +183,7 @@ def _needs_image(pod: PodObservation) -> Progress | None:
 def _forward(
     pod: PodObservation, progress: Progress, image: Image, now: datetime
 ) -> list[TwinAction]:
-    check = check_for(pod, progress.id)
+    check = _check(pod, progress, image)
     if check is None:
         return add_check(pod, check_name(image.ref, progress.id), image.to_pull)
     digest = image.digest or image_digest(check.image)

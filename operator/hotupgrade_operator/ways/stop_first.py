@@ -224,7 +224,7 @@ def _is_staged(so_far: PlanSoFar, pod: AssessedPod) -> bool:
     progress = pod.progress
     if progress is None or pod.stop is None or pod.is_ending or progress.state not in BEFORE_START:
         return False
-    if not (_has(pod, Permit.STOP) or keeper.is_checked(pod)):
+    if not (_has(pod, Permit.STOP) or keeper.is_checked(pod, so_far)):
         return False
     return progress.revision in (so_far.target.revision, stable_target(so_far.status, pod).revision)
 
