@@ -7,8 +7,9 @@ spec:
   artifact:
     source: {oci: {scope: Image}}  # follow the StatefulSet's image, with its base image
   handoff:
-    rollbackWindowSeconds: 10  # how long a new version is watched; the default is 60
+    rollbackWindowSeconds: 5  # how long a new version is watched; the default is 60
     overlap: Never  # stop the old process before the new one starts
+    shortenGap: true  # clients do not wait for idle sessions, or for the delays of probes
 ---
 apiVersion: v1
 kind: Secret
