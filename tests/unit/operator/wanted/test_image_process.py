@@ -12,6 +12,7 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource import Artifact, OciSource, Source
+from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.admission.app_command import CommandUnknown
 from hotupgrade_operator.admission.inject import inject, without_injection
@@ -22,12 +23,14 @@ from hotupgrade_operator.kube.inspection import InspectionPod, outcome
 from hotupgrade_operator.kube.pod_template import Container, Lifecycle
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.actions import StartUpgrade
+from hotupgrade_operator.model.image_process import ImageFacts, questions
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.wanted.find import find_wanted
 from hotupgrade_operator.wanted.inspections import MOST_UNUSED, command_is_due
 from hotupgrade_operator.ways.side_by_side import inspection_waits
 from tests.worlds.examples import template_of
 from tests.worlds.image_world import ImageWorld, digest, image_world
+from tests.worlds.twin_world import twin_world
 from tests.worlds.world import GOOD, NOW, spec
 
 FOLLOWS = Artifact(source=Source(oci=OciSource()))
@@ -297,3 +300,13 @@ def test_pods_without_a_launcher_serve_until_new_ones_can_get_one():
     w.reports.append(SECOND)
     w.settle(2)
     assert w.releases == [False]
+
+
+@pytest.mark.parametrize("has_keeper", [True, False])
+def test_signal_is_inspected_before_the_gap_of_a_whole_image(has_keeper):
+    w = twin_world(1)
+    w.change_workload(spec=template_of(Container("web", image="app:1", command=COMMAND)))
+    w.set_image("app:2")
+    pod = changed(w.seen.pods[0], record=changed(w.seen.pods[0].record, stop_first=has_keeper))
+    facts = ImageFacts(ImageView(enabled=True), w.seen.spec, w.seen.workload, [pod])
+    assert ("app:2" in [each.ref for each in questions(facts, ResolvedImage())]) == has_keeper

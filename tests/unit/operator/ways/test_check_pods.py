@@ -1,19 +1,27 @@
 """The next image of an app that stops first is checked in a pod beside it."""
 
 from dataclasses import replace
+from datetime import timedelta
 
 import msgspec
 import pytest
 
 from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.stop_first import StopProgress
+from hotupgrade_api.twin import Role
 from hotupgrade_operator.controller.observer import with_pods
+from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.inspection import ANNOTATION_POD, START_SECONDS, InspectionPod
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.actions import CheckImage
+from hotupgrade_operator.model.actions import ChangeImage, CheckImage, PlanSoFar
 from hotupgrade_operator.model.image_view import ImageView
+from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.ways import keeper
 from hotupgrade_operator.ways.keeper import checks_beside, unused_checks
-from hotupgrade_operator.ways.whole_image import check_name
+from hotupgrade_operator.ways.whole_image import FRESH_SECONDS, check_name
+from tests.worlds.image_world import digest
 from tests.worlds.twin_world import INTERRUPTED, twin_world
 
 NAME = check_name("app:2", "first")
@@ -91,3 +99,28 @@ def test_it_stays_while_its_image_is_wanted():
     assert unused({"phase": "Failed", "initContainerStatuses": [copy]}) == ["check"]
     w.settle(rounds=15)
     assert unused({}) == ["check"]
+
+
+@pytest.mark.parametrize(
+    ("age", "changes", "serves"),
+    [
+        (1, {}, True),
+        (FRESH_SECONDS + 1, {}, False),
+        (1, {"problem": "has a file", "cannot_start": True}, False),
+        (1, {"name": check_name("app:3", "first")}, False),
+        (1, {"image": f"mirror/other@{digest(4)}"}, False),
+    ],
+)
+def test_check_that_has_just_resolved_the_tag_is_not_repeated(age, changes, serves):
+    w, changed = twin_world(1), msgspec.structs.replace
+    w.set_image("app:2")
+    w.until(lambda: w.seen.pods[0].progress)
+    ended = format_time(w.now - timedelta(seconds=age))
+    check = replace(ImageContainer(NAME, f"app@{digest(4)}", finished_at=ended), **changes)
+    staged = {"state": PodState.STAGED, "stop_first": StopProgress(), "awaits": Role.APP}
+    w.progress(w.seen.pods[0], **staged, started_at=w.now.timestamp())
+    pod = changed(w.wanted.pods[0], image_containers=(check,))
+    so_far = PlanSoFar(w.seen.status, w.wanted.target, ((pod, Standing.RUNNING),), ())
+    assert keeper.is_checked(pod, so_far) == serves
+    planned = [type(each) for each in keeper.actions(w.seen, so_far, w.now)]
+    assert planned == [ChangeImage if serves else CheckImage]
