@@ -1,0 +1,60 @@
+"""The figures of one chart, as a row of a Markdown table."""
+
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+
+from bench.release_picture import Connection, longest_gap
+
+HEAD = (
+    "| Chart | Own restart, s | Gap, s: with / without | Failed connections: with / without "
+    "| Pods stayed | `helm upgrade --wait`, s: with / without |\n"
+    "|---|---|---|---|---|---|\n"
+)
+MISSING = "not measured"
+
+
+@dataclass(frozen=True)
+class Restart:
+    stop_seconds: float
+    start_seconds: float
+
+
+@dataclass(frozen=True)
+class Release:
+    gap_seconds: float
+    failed: int
+    connections: int
+    pods_stayed: bool
+    helm_seconds: float
+
+
+def release_figures(
+    connections: Sequence[Connection], pods_stayed: bool, helm_seconds: float
+) -> Release:
+    """Raises ValueError unless the first and the last connection were answered. Otherwise the
+    longest time between two answers could miss the outage."""
+    ordered = sorted(connections, key=lambda each: each.began)
+    if len(ordered) < 2:
+        raise ValueError("the client reported fewer than two connections")
+    for which, each in (("first", ordered[0]), ("last", ordered[-1])):
+        if each.failure:
+            raise ValueError(f"the client's {which} connection failed: {each.failure}")
+    failed = sum(bool(each.failure) for each in ordered)
+    return Release(longest_gap(ordered).seconds, failed, len(ordered), pods_stayed, helm_seconds)
+
+
+def row(name: str, own: Restart | None, hot: Release | None, plain: Release | None) -> str:
+    """None: that way failed."""
+
+    def both(cell: Callable[[Release], str]) -> str:
+        return " / ".join(cell(each) if each else MISSING for each in (hot, plain))
+
+    cells = (
+        name.replace("|", r"\|"),
+        f"{own.stop_seconds + own.start_seconds:.1f}" if own else MISSING,
+        both(lambda each: f"{each.gap_seconds:.1f}"),
+        both(lambda each: str(each.failed)),
+        ("yes" if hot.pods_stayed else "no") if hot else MISSING,
+        both(lambda each: f"{each.helm_seconds:.0f}"),
+    )
+    return f"| {' | '.join(cells)} |\n"

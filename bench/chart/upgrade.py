@@ -1,0 +1,68 @@
+"""`helm upgrade --wait` from the old image to the new one, while the client runs."""
+
+import json
+import time
+from dataclasses import dataclass
+
+from bench.chart.client import UP
+from bench.chart.installation import PLUGIN, CannotMeasure, Installation
+from bench.chart.table import Release, release_figures
+from bench.release_picture import Connection
+
+
+@dataclass(frozen=True)
+class Upgrade:
+    copy: Installation
+    enabled: bool
+
+    @property
+    def _name(self) -> str:
+        """Of the HotUpgrade."""
+        return self.copy.workload.partition("/")[2]
+
+    def prepare(self) -> None:
+        copy, options = self.copy, self.copy.options
+        copy.helm("install", options.old, "--wait", copy.timeout)
+        if self.enabled:
+            copy.run(PLUGIN, "enable", copy.workload, *options.enable)
+            if options.advice:
+                copy.run("kubectl", "rollout", "status", copy.workload, copy.timeout)
+                self._upgrade(options.old)
+        self._settle()
+
+    def _upgrade(self, image: str) -> None:
+        advice = [f"--values={each}" for each in self.copy.options.advice if self.enabled]
+        self.copy.helm("upgrade", image, *advice, "--wait", self.copy.timeout)
+
+    def _settle(self) -> None:
+        self.copy.settle()
+        if self.enabled:
+            seconds = f"--timeout={self.copy.options.timeout}"
+            self.copy.run(PLUGIN, "status", self._name, "--wait", seconds)
+
+    def _pods(self) -> set[str]:
+        return {each["metadata"]["uid"] for each in self.copy.pods()}
+
+    def measure(self) -> Release:
+        before = self._pods()
+        with self.copy.client("load", self.copy.options.per_second) as client:
+            client.until(UP)
+            began = time.monotonic()
+            try:
+                self._upgrade(self.copy.options.new)
+                seconds = time.monotonic() - began
+                self._settle()  # Helm can return while an old pod still serves
+            finally:
+                client.send("")
+                lines = client.rest()
+                (self.copy.logs / "connections.jsonl").write_text("".join(lines))
+        connections = [Connection(*json.loads(line)) for line in lines]
+        try:
+            return release_figures(connections, self._pods() == before, seconds)
+        except ValueError as error:
+            raise CannotMeasure(str(error)) from error
+
+    def finish(self) -> None:
+        if self.enabled:
+            self.copy.save("status.txt", PLUGIN, "status", self._name)
+            self.copy.save("history.txt", PLUGIN, "history", self._name)
