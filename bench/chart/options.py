@@ -27,6 +27,7 @@ class Options:
     body: str
     advice: list[str]
     enable: list[str]
+    stop: str
     name: str
     per_second: int
     timeout: int
@@ -55,6 +56,7 @@ def parse(words: Sequence[str]) -> Options:
         help="values that `enable` advises; they are applied after it",
     )
     add("--enable", type=shlex.split, default=[], metavar="WORDS", help="options for `enable`")
+    add("--stop", default="", metavar="COMMAND", help="stops the app for its own restart")
     add("--name", help="of the row; default: the chart's")
     add("--per-second", type=int, default=5, metavar="N", help="new connections; default: 5")
     add("--timeout", type=int, default=300, metavar="SECONDS", help="for each step; default: 300")

@@ -30,7 +30,7 @@ exec sleep 86400"""
 RUN_NEW = f"""until [ -p {FOLDER}/start ]; do sleep 1; done
 read line <{FOLDER}/start
 exec "$@" """
-STOP = f'read pid <{FOLDER}/pid; echo; kill -"$1" "$pid" && read line <{FOLDER}/ended && echo'
+STOP = f'read pid <{FOLDER}/pid; echo; eval "$1" >&2 && read line <{FOLDER}/ended && echo'
 START = f"echo >{FOLDER}/start; echo"
 
 
@@ -72,7 +72,7 @@ def _in_shell(container: Object, config: ImageConfig, script: str) -> Object:
 class OwnRestart:
     copy: Installation
     _container: str = ""
-    _signal: str = ""
+    _stop: str = ""
     _objects: str = ""
 
     def prepare(self) -> None:
@@ -88,7 +88,8 @@ class OwnRestart:
         if "replicas" in workload["spec"]:
             workload["spec"]["replicas"] = 1
         signal = (old.get("lifecycle") or {}).get("stopSignal") or before.stop_signal or "TERM"
-        self._container, self._signal = old["name"], signal.removeprefix("SIG")
+        self._container = old["name"]
+        self._stop = self.copy.options.stop or f'kill -{signal.removeprefix("SIG")} "$pid"'
         self._objects = json.dumps({"apiVersion": "v1", "kind": "List", "items": objects})
         self.copy.create(objects)
         self.copy.settle()
@@ -106,14 +107,15 @@ class OwnRestart:
         copy = self.copy
         shell = (copy.pods()[0]["metadata"]["name"], self._container, "sh", "-c")
         time.sleep(REST_SECONDS)
-        with copy.session(*shell, STOP, "sh", self._signal) as stop:
+        with copy.session(*shell, STOP, "sh", self._stop) as stop:
             stop.line()
             signalled = time.monotonic()
             stop.line()
             stop_seconds = time.monotonic() - signalled
         with copy.client("wait", copy.options.timeout) as client:
             if client.line() != DOWN:
-                raise CannotMeasure("the server still answers after its command has ended")
+                why = "the server still answers after its command has ended"
+                raise CannotMeasure(f"{why}: name a command that stops it with --stop")
             with copy.session(*shell, START) as start:
                 start.line()
                 started = time.monotonic()
