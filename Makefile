@@ -267,6 +267,9 @@ bench-stop-first: cluster-build  ## compares the gap of one PostgreSQL pod with 
 	$(BIN)/python -m bench.stop_first $(ARGS)
 	$(IN_CLUSTER) -m bench.stop_first $(ARGS)
 
+bench-chart: $(VENV)/stamp  ## releases your Helm chart with and without hotupgrade, in the cluster of your kubeconfig. ARGS=--help
+	$(BIN)/python -m bench.chart $(ARGS)
+
 bench-model-server: cluster-build  ## releases a real model on a node without a spare device, with and without hotupgrade; needs root
 	$(BIN)/python -m bench.model_server
 	$(IN_CLUSTER) -m bench.model_server
