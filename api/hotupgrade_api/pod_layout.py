@@ -54,6 +54,7 @@ SOCKET_DIR = "/hotupgrade/run"
 SOCKET_PATH = SOCKET_DIR + "/launcher.sock"
 UNREACHABLE_FILE = "unreachable"  # beside the socket, while the kubelet's calls are missing
 ENDING_FILE = "ending"  # beside the socket, from the start of the pod's termination
+AGENT_PORTS_FILE = "agent-ports"  # beside the socket; lets the pod's own callers in during a gap
 TWIN_SOCKET_DIR = "/hotupgrade/twin"
 TWIN_SOCKET_PATH = TWIN_SOCKET_DIR + "/launcher.sock"
 TOKEN_DIR = "/hotupgrade/token"  # noqa: S105  (a path)
@@ -86,6 +87,7 @@ ENV_ROLE = "HOTUPGRADE_ROLE"  # a Role; only in pods with a twin
 ENV_CONTAINER_VERSION = "HOTUPGRADE_CONTAINER_VERSION"  # JSON ContainerVersion; the same
 # The memory that app and twin may use together. Only if the pod has a memory limit of its own.
 ENV_SHARED_MEMORY = "HOTUPGRADE_SHARED_MEMORY_BYTES"
+ENV_POST_START = "HOTUPGRADE_POST_START"  # JSON: the words of the app's hook; only with a keeper
 
 # The agent's and boot's own, beside ENV_SOCKET and ENV_STORE, and those of hotupgrade_api.proxies.
 ENV_POD_NAME = "HOTUPGRADE_POD_NAME"

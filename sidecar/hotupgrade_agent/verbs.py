@@ -18,6 +18,7 @@ from hotupgrade_agent.boot import (
 from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.install import program
+from hotupgrade_agent.own_callers import announce_ports
 from hotupgrade_agent.settings import Settings, SettingsError, start_logging
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import OF_OTHERS
@@ -44,6 +45,7 @@ async def serve(settings: Settings, listener: socket.socket | None) -> None:
     store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
     await finish_boot(store, settings)  # before that, there is no launcher and nothing to report
     _note_watched_objects(store, settings)
+    announce_ports(settings)
     try:
         store.hide_earlier_values()
     except OSError as error:  # the store may be full

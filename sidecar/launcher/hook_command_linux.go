@@ -20,7 +20,7 @@ const (
 
 // mainHook is a hook of a container in a pod with a twin. The kubelet also runs hooks when an upgrade restarts an idle
 // container; then it does nothing. It fails only for wrong options, because the kubelet would end the container, or with
-// the command of a preStop hook.
+// the command of the app's own hook.
 func mainHook(args []string) int {
 	var socket string
 	var probe client.ReadinessProbe
@@ -30,6 +30,7 @@ func mainHook(args []string) int {
 	port := flags.Uint("ready", 0, "`PORT`: after a crash, wait until the app passes its readiness probe; 0 for a command after --")
 	create := flags.String("create", "", "`FILE`: create it")
 	park := flags.Bool("park", false, "run the command after -- as a preStop hook; new clients wait meanwhile if the twin keeps the sockets, and no other pod serves")
+	postStart := flags.Bool("post-start", false, "run the app's own postStart hook, unless the launcher does; --ready does that first")
 	flags.StringVar(&probe.Path, "path", "", "`PATH`: of the probe's HTTP request; without it, the probe only connects")
 	flags.Func("header", "`HEADER`: of that request, as NAME: VALUE; may be repeated", func(header string) error {
 		probe.Headers = append(probe.Headers, header)
@@ -44,7 +45,7 @@ func mainHook(args []string) int {
 	own := gate{kind: readiness, socket: socket, timeout: *timeout, words: flags.Args(), startup: startupProbe}
 	takesCommand := *park || *port == 0 && len(args) > 0 && args[0] == "--ready"
 	if err == nil && (len(args) == 0 || takesCommand != (flags.NArg() > 0) || *port > math.MaxUint16) {
-		err = errors.New("cannot run a hook: hook --sleep SECONDS, hook --ready PORT [OPTIONS], hook --create FILE or hook --park -- COMMAND is right")
+		err = errors.New("cannot run a hook: hook --sleep SECONDS, hook --ready PORT [OPTIONS], hook --post-start, hook --create FILE or hook --park -- COMMAND is right")
 	}
 	if err != nil {
 		return cli.UsageError(err)
@@ -55,8 +56,13 @@ func mainHook(args []string) int {
 	if *create != "" {
 		_ = os.WriteFile(*create, nil, 0o444)
 	}
-	start := time.Now()
-	if (*port != 0 || takesCommand) && isRestart(socket) {
+	start, awaitsReady := time.Now(), *port != 0 || takesCommand
+	if *postStart || awaitsReady {
+		if code := runPostStart(socket); code != 0 {
+			return code
+		}
+	}
+	if awaitsReady && isRestart(socket) {
 		passes := func(s *protocol.LauncherStatus, left time.Duration) bool {
 			if _, err := own.afterStartup(); err != nil {
 				return false

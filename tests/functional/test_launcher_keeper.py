@@ -1,85 +1,17 @@
 """The twin's launcher keeps the sockets while the app's container restarts with a new image."""
 
 import os
-import signal
 import socket
 import subprocess
-from collections.abc import Iterator
-from contextlib import contextmanager
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from tests.functional.launcher_pair import Container, pod
-from tests.functional.launcher_process import free_pair, launcher_binary, odd_server_for_all, until
-from tests.functional.stop_first import Agent, Database, answer
+from tests.functional.kept_pod import CLIENT, OTHER_USER, USER, Pod, started
+from tests.functional.launcher_process import launcher_binary, until
+from tests.functional.stop_first import answer
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make the namespaces")
-
-CLIENT = "127.0.0.9"
-USER, OTHER_USER, KEEPERS_USER = 4711, 4712, 4713
-
-
-@dataclass(frozen=True)
-class Pod:
-    app: Container
-    keeper: Container
-    db: Database
-    command: list[str]
-
-    @property
-    def agent(self) -> Agent:
-        return Agent(self.app.socket)
-
-    def run(self, version: str, way: str = "", user: int = USER) -> None:
-        """Starts the app's container with the image of that version."""
-        self.app.run(self.command, version, user=user, env={"VERSION": version, "WAY": way})
-
-    def link(self, giver: Container, taker: Container, command: str, **fields: Any) -> None:
-        one, other = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        with one, other:
-            giver.say("give", one)
-            taker.say(command, other, **fields)
-
-    def keep(self, upgrade: str, **handoff: Any) -> None:
-        self.link(self.app, self.keeper, "keep", upgrade=upgrade, handoff=handoff)
-        assert self.keeper.say("status")["pairing"]["part"] == "keeping"
-
-    def stop(self) -> None:
-        self.app.signal(signal.SIGTERM)
-        self.app.exit_code()
-
-    def take(self, version: str, way: str = "", user: int = USER) -> None:
-        self.run(version, way, user)
-        assert self.app.say("status")["pairing"]["part"] == "idle"
-        self.link(self.keeper, self.app, "start", upgrade=version, stopFirst=True)
-
-    def finish(self, version: str) -> dict[str, Any]:
-        self.db.load(version)
-        done = self.agent.finish(version)
-        assert self.keeper.becomes("idle")["upgrade"]["state"] == "promoted"
-        return done
-
-
-@contextmanager
-def started(folder: Path, behaviour: str = "database", way: str = "") -> Iterator[Pod]:
-    db = Database(free_pair("0.0.0.0"), folder / "report")
-    for shared in (db.file, Path(f"{db.file}.log")):
-        shared.touch()
-        shared.chmod(0o666)
-    with pod(folder) as (app, keeper):
-        made = Pod(app, keeper, db, odd_server_for_all(folder, behaviour, db.port))
-        db.load("v1")
-        made.run("v1", way)
-        keeper.run(["/bin/false"], user=KEEPERS_USER)
-        until("the start", db.steps)
-        if behaviour == "database":
-            made.agent.listens_on(2)
-            assert answer(db.ask()) == f"v1 {CLIENT}"
-        yield made
-    assert not any("overlaps" in step for step in db.steps())
 
 
 def test_clients_wait_while_the_container_restarts(folder: Path) -> None:

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -23,6 +24,7 @@ const (
 	roleVariable             = "HOTUPGRADE_ROLE"
 	containerVersionVariable = "HOTUPGRADE_CONTAINER_VERSION"
 	sharedMemoryVariable     = "HOTUPGRADE_SHARED_MEMORY_BYTES"
+	postStartVariable        = "HOTUPGRADE_POST_START"
 )
 
 // defaultFlowIdle is the time after which conntrack and most NATs forget a UDP flow; see nf_conntrack_udp_timeout_stream
@@ -40,7 +42,8 @@ type Config struct {
 
 	Role         protocol.Role // "": the pod has no twin
 	Container    protocol.ContainerVersion
-	SharedMemory int64 // bytes that both containers may use together; 0: each has its own limit
+	SharedMemory int64    // bytes that both containers may use together; 0: each has its own limit
+	PostStart    []string // the command of the app's postStart hook, in a pod with a keeper
 
 	Socket      string // for commands; "": none
 	SocketGiven bool   // Socket is not the default
@@ -60,6 +63,12 @@ type Config struct {
 
 // InPod reports whether the operator put the launcher before the app's command.
 func (c Config) InPod() bool { return c.Image != "" }
+
+// PostStart returns the command of the app's postStart hook, or nil. The operator writes it as JSON.
+func PostStart(getenv func(string) string) (words []string) {
+	_ = json.Unmarshal([]byte(getenv(postStartVariable)), &words)
+	return words
+}
 
 // NotifiesReady reports whether the app is expected to send READY=1.
 func (c Config) NotifiesReady() bool {
@@ -131,6 +140,7 @@ func newFlags(getenv func(string) string) (*Config, *flag.FlagSet) {
 		c.Role, c.Container = "", protocol.ContainerVersion{}
 	}
 	c.SharedMemory, _ = strconv.ParseInt(getenv(sharedMemoryVariable), 10, 64)
+	c.PostStart = PostStart(getenv)
 	flags := cli.NewFlags("run")
 	cli.SocketFlag(flags, &c.Socket, getenv)
 	flags.StringVar((*string)(&c.Mode), "mode", string(Auto), "`MODE`: auto, transparent, activation or signal")

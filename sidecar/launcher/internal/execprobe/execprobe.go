@@ -32,9 +32,11 @@ func Run(command spawn.Image, of listeners.Borrower, calls *intercept.Process, t
 		return protocol.ProbeOutcome{Failure: err.Error()}
 	}
 	defer reader.Close()
+	empty, _ := os.Open(os.DevNull) // as with the kubelet, a command must not read the container's input
+	defer empty.Close()
 	var child spawn.Child
 	waiter, err := reaper.Start(func() (_ int, err error) {
-		child, err = spawn.Start(command, spawn.Options{Trap: true, Calls: seccomp.Wanted{OnlyConnections: true}, Output: writer})
+		child, err = spawn.Start(command, spawn.Options{Trap: true, Calls: seccomp.Wanted{OnlyConnections: true}, Input: empty, Output: writer})
 		return child.PID, err
 	})
 	if _ = writer.Close(); err != nil {

@@ -91,6 +91,18 @@ func Accept(listener int, to sockaddr.Address) (pairs []*Pair) {
 	return pairs
 }
 
+// Only returns the pairs whose client is wanted, and closes the others.
+func Only(pairs []*Pair, wanted func(client int) bool) (kept []*Pair) {
+	for _, p := range pairs {
+		if wanted(p.client) {
+			kept = append(kept, p)
+		} else {
+			p.fail(errors.New("it may not reach this process"))
+		}
+	}
+	return kept
+}
+
 // Start connects each pair to its server, and begins to copy. It may block while the queue of a Unix listener is full.
 func Start(pairs []*Pair) {
 	for _, p := range pairs {

@@ -24,6 +24,8 @@ const (
 	nonblockingConnectTimeout = 100 * time.Millisecond
 )
 
+const listenerInterval = 10 * time.Millisecond
+
 // connect makes a connection to the app's own address reach the caller's process generation; see listeners.Route.
 //
 // It returns the connect as a function for another goroutine, because the server may wait for a trapped call of its own.
@@ -55,6 +57,8 @@ func (c call) connect() (answered bool, rest func()) {
 	switch isSlot, _ := c.sockets.Lookup(inode); {
 	case isSlot || !c.valid():
 		return false, nil
+	case route.Refused && c.process.Patience > 0 && !c.waited:
+		return false, func() { c.connectAfterListen(to) }
 	case route.Refused:
 		c.answer(unix.ECONNREFUSED)
 		return true, nil
@@ -67,6 +71,20 @@ func (c call) connect() (answered bool, rest func()) {
 			c.sockets.ReachesOtherVersion(fmt.Sprintf("it connects to %v, where the old one answers: %v", to, why))
 			c.leaveToKernel()
 		}
+	}
+}
+
+// connectAfterListen waits until the process generation listens on the address, and then handles the call again. It lets a Pause
+// through meanwhile, which would otherwise hold back the listen that it waits for.
+func (c call) connectAfterListen(to sockaddr.Address) {
+	inFlight.RUnlock()
+	for until := time.Now().Add(c.process.Patience); time.Now().Before(until) && c.valid() && c.sockets.RouteTo(to).Refused; {
+		time.Sleep(listenerInterval)
+	}
+	inFlight.RLock()
+	c.waited = true
+	if rest := c.handle(); rest != nil {
+		rest()
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -85,6 +86,8 @@ type Process struct {
 	PID        int         // of the first process
 	Image      spawn.Image // that it executes
 	WhyNoTrace string      // why its threads cannot be traced; "" if they can
+	// Patience is how long a connect waits for a listener that the process generation is expected to open. Then it is refused.
+	Patience time.Duration
 	// Marked has the calls that are trapped only while the process is followed; see follow.go.
 	Marked []uint32
 	// Options has what the app has set on sockets that it has not bound yet.
@@ -177,7 +180,8 @@ type call struct {
 	number   int32
 	thread   uint32
 	args     [6]uint64
-	fd       int // the first argument
+	fd       int  // the first argument
+	waited   bool // for a listener
 }
 
 func (p *Process) newCall(listener int, n seccomp.Notification, sockets Sockets, files Files) call {

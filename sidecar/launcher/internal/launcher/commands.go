@@ -33,6 +33,8 @@ func (l *Launcher) handle(c protocol.Command, client *os.File) protocol.Launcher
 		return l.probe(c)
 	case "park":
 		return l.park(c)
+	case "postStart":
+		refused = l.takePostStart()
 	case "keep":
 		l.starting.Lock()
 		refused = l.pair.Keep(c)
@@ -109,11 +111,15 @@ func (l *Launcher) reopenLogs() *protocol.LauncherError {
 	return nil
 }
 
-// describeServing says how to run a command with the files and variables of the serving version.
+// describeServing says how to run a command with the files and variables of the serving version. In a gap, that is the
+// new version once it has started, because the command's connections reach that one.
 func (l *Launcher) describeServing() protocol.LauncherAnswer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.generations.Serving
+	if u := l.upgrades.active().find(func(u *upgrade) bool { return u.first != nil && u.New != nil }); u != nil {
+		g = u.New
+	}
 	if g == nil {
 		return protocol.LauncherAnswer{Error: protocol.Refusal(protocol.CodeBusy, "cannot describe the serving process: there is none")}
 	}

@@ -13,6 +13,8 @@
 //	gap.go            the time in which clients wait for that: parking, the stop, and the release
 //	idle_connections.go  when idle connections are ended in a gap
 //	kept.go           a gap across a restart of the container
+//	own_callers.go    who reaches the new process in a gap
+//	post_start.go     the postStart hook of a process that starts in a gap
 //	probation.go      which process has the kept connections, and the command "retire"
 //	guards.go         the memory limit and core dumps during an upgrade
 //	drain.go          stopping a process generation that gets no new connections
@@ -55,7 +57,7 @@
 //  14. An upgrade that stops first starts its process only when the launcher has no other descendant. A keeper gives its sockets
 //     on only after the previous container's launcher has ended. Nothing is restarted in a gap.
 //  15. In a gap, new clients wait on a parking slot, and are never forwarded. They leave it at the release, or are reset past
-//     the wait limit.
+//     the wait limit. Only the pod's own callers reach the new process before that, and only if no relay can be among them.
 //  16. A process generation that serves alone is not traced, except briefly at a bind or listen. Its connect and unlink do not
 //     reach the launcher, unless the launcher cannot trace at all.
 //

@@ -21,6 +21,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/savedstate"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 const (
@@ -45,6 +46,8 @@ type gap struct {
 	quiet         bool // it has been given the time to finish its requests
 	stoppedOld    bool // it will not serve again
 	endsContainer bool // the launcher exits when all processes have ended
+
+	own ownCallers
 }
 
 func (p *gap) length() time.Duration {
@@ -91,6 +94,7 @@ func (l *Launcher) parkLocked(g *process.Generation, h protocol.Handoff) (err er
 	}
 	l.sockets.WaitUntilLocked(l.gap.beganAt.Add(h.MaxWait))
 	l.generations.AwaitFollowingLocked(g)
+	l.admitOwnCallersLocked()
 	err = errors.Join(err, l.sockets.SteerLocked())
 	l.pair.ParkedLocked()
 	return err
@@ -216,6 +220,7 @@ func (l *Launcher) advanceGapLocked(pause time.Duration) {
 	}
 	l.sockets.ClearFreeLocked()
 	if l.gap.endsContainer {
+		l.pair.ParkedLocked() // now with the slots for the pod's own callers
 		table.Stopping = true
 		l.exit(reaper.ExitCode(table.Serving.Status))
 	} else if u := l.upgrades.awaitingStop(); u != nil {
@@ -242,8 +247,12 @@ func (l *Launcher) withAppPaused(try func(last bool) (done bool)) {
 // releaseLocked ends the gap, and gives the waiting clients to a process generation. Call it from withAppPaused. After an error
 // nothing has changed.
 func (l *Launcher) releaseLocked(g *process.Generation, last bool) error {
+	l.sockets.AdmitLocked(steer.Nobody) // a connection on a listener that is replaced would be reset
 	waiting, replaced, err := l.handOverWaitingLocked(g, last)
 	if err != nil {
+		if !errors.Is(err, moving.ErrNotNow) { // otherwise the next try follows at once
+			l.admitOwnCallersLocked()
+		}
 		return err
 	}
 	p := l.gap

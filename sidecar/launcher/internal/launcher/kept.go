@@ -45,7 +45,7 @@ func (l *Launcher) describeGapLocked() pairing.Gap {
 	g := l.generations.Serving
 	described := pairing.Gap{Revision: g.Spec.Revision, Version: g.Spec.Version, Configured: g.Spec.Configured, Worker: l.isWorkerLocked(g)}
 	if l.gap != nil {
-		described.BeganAt, described.Worker = l.gap.beganAt, l.gap.worker
+		described.BeganAt, described.Worker, described.Relayed = l.gap.beganAt, l.gap.worker, l.gap.own.relayed
 	}
 	return described
 }
@@ -59,6 +59,7 @@ func (l *Launcher) continueGapLocked(previous pairing.Gap, h protocol.Handoff) {
 	old.End("its container has ended")
 	table.AddLocked(old)
 	table.Serving, l.gap = old, &gap{beganAt: previous.BeganAt, worker: previous.Worker, quiet: true, stoppedOld: true}
+	l.gap.own.relayed = previous.Relayed
 	logParkingError(l.parkLocked(old, h))
 }
 

@@ -48,20 +48,21 @@ type Launcher struct {
 	// starting is held during the first start, the command "start" and a reexec. They hash files without holding mu.
 	starting sync.Mutex
 
-	mu          sync.Mutex // guards the fields below
-	mode        mode.Mode  // does not change after the setup
-	generations *process.Table
-	sockets     *listeners.Set
-	pair        *pairing.Pair
-	upgrades    upgrades
-	gap         *gap     // nil unless clients wait on the parking slots
-	commands    *os.File // the command socket; nil if there is none; does not change after the setup
-	superseded  string   // why the committed revision does not run
-	firstStart  *processone.FirstStart
-	restarts    int
-	signalled   bool          // the launcher has got a stop signal
-	sequence    int64         // counts the changes of the status
-	changed     chan struct{} // is closed and replaced at each change
+	mu            sync.Mutex // guards the fields below
+	mode          mode.Mode  // does not change after the setup
+	generations   *process.Table
+	sockets       *listeners.Set
+	pair          *pairing.Pair
+	upgrades      upgrades
+	gap           *gap     // nil unless clients wait on the parking slots
+	commands      *os.File // the command socket; nil if there is none; does not change after the setup
+	superseded    string   // why the committed revision does not run
+	firstStart    *processone.FirstStart
+	restarts      int
+	runsPostStart bool          // the kubelet does not run that hook in this container
+	signalled     bool          // the launcher has got a stop signal
+	sequence      int64         // counts the changes of the status
+	changed       chan struct{} // is closed and replaced at each change
 }
 
 func newLauncher(c config.Config, timers clock.Clock, manager *sdnotify.Manager) *Launcher {

@@ -168,6 +168,7 @@ func (l *Launcher) startFirst() error {
 	if l.isStopping() {
 		return nil
 	}
+	l.postStartAfterKeeper()
 	return err
 }
 

@@ -71,7 +71,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		reflect.TypeFor[Launcher](): {
 			"container pair mode generations sockets upgrades commands superseded restarts sequence",
 			"config clock manager trimmer spawnLocked fork replaceListeners exitCode exitedElsewhere starting mu changed " + // created again
-				"firstStart " + // only for the container's first process
+				"firstStart runsPostStart " + // only for the container's first process
 				"signalled gap", // prevent a reexec
 		},
 		reflect.TypeFor[upgrade](): {
@@ -106,18 +106,18 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		reflect.TypeFor[process.Drain]():   {"Handoff BeganAt EmptyAt SignalledAt MS Cut Retired", ""},
 		reflect.TypeFor[process.Lineage](): {"Epoch Successors Handle RetiredAt", "Awaited savedHandle savedTarget"},
 		reflect.TypeFor[intercept.Process](): {
-			"Generation PID Image WhyNoTrace Marked listener Options Peers", "serving party holders hasUDP", // known again at the next call
+			"Generation PID Image WhyNoTrace Marked listener Options Peers", "Patience serving party holders hasUDP", // known again at the next call
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
-		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit hangups closed queues paths"},
+		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
 			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt",
 		},
 		group: {"address transport slots order overflows", "openedAt perClient unsteered followed sharedPath spares"},
 		fieldType(group, "slots"): {
 			"number fd inode member tainted owner place listening ephemeral private sharing sequence closedAt",
-			"listenedAt queuedSince boundAt replaced missingSince hidden probed parking backlog oversized",
+			"listenedAt queuedSince boundAt replaced missingSince hidden probed parking admits backlog oversized",
 		},
 	} {
 		listed := strings.Fields(c.saved + " " + c.notSaved)

@@ -21,7 +21,8 @@ const missingPortTime = 10 * time.Second
 type stopFirst struct {
 	gap        *gap // the last one that it took part in; nil if it was refused before
 	paused     bool
-	hook       []string
+	hook       []string           // preStop
+	hookRuns   bool               // the postStart hook of the new process
 	executable program.Executable // verified before the stop, and open until the start
 }
 
@@ -85,6 +86,7 @@ func (l *Launcher) startAfterStopLocked(u *upgrade) {
 	}
 	u.State, u.New, u.beganAt, u.oomKills = protocol.UpgradeStarting, g, time.Now(), cgroup.Own().OOMKills()
 	l.setTimerLocked(u)
+	l.postStartAfterStopLocked(u)
 }
 
 // awaitMissingPortsLocked is called while a new process generation lacks an address.
@@ -205,6 +207,7 @@ func (l *Launcher) rollBackFirstLocked(u *upgrade, reason protocol.RollbackReaso
 
 // describe adds to the status of its upgrade.
 func (s *stopFirst) describe(status *protocol.UpgradeStatus) {
+	status.HookRuns = s.hookRuns && !status.State.Final()
 	if status.StopFirst = true; s.gap != nil {
 		status.StoppedOld, status.GapMS, status.Waited = s.gap.stoppedOld, logging.Milliseconds(s.gap.length()), s.gap.waited
 	}

@@ -13,6 +13,7 @@ import (
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/sockopt"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 // All slots belong to the launcher and have SO_REUSEPORT, so the kernel allows binds that it would refuse the app. This file
@@ -74,6 +75,9 @@ func (set *Set) freeClosedLocked(owner *Owner, g *group) {
 			s.free()
 			s.closedAt = time.Now()
 		}
+	}
+	if set.admitted != steer.Nobody { // a path must not change between the app's bind and its chmod
+		logSteeringError(g.steer())
 	}
 }
 

@@ -21,6 +21,7 @@ type slot struct {
 	// tainted says that its owner set an option that cannot be undone. No other owner gets the slot.
 	tainted bool
 	parking parkingRole
+	admits  steer.Callers // of a parking slot: who need not wait there
 
 	backlog   int  // of the last listen; 0 if that was before a reexec
 	oversized bool // it was a parking slot, and still has that backlog

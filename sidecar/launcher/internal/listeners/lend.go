@@ -166,6 +166,9 @@ func (set *Set) listenLocked(g *group, s *slot, backlog int) error {
 	if g.address.Kind != sockaddr.UDP {
 		set.hangups.AwaitHangup(s.fd)
 	}
+	if g.callersSlot() != nil { // they may wait there for this listener
+		set.queues.checkNow()
+	}
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/sockopt"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 // A parking slot has no owner, and gets the new clients of its address whenever no owner has weight. They wait in its queue,
@@ -39,15 +40,18 @@ const (
 	parkingAdded                // only the new process has the address, and the slot ends with its listener
 	parkingSink                 // the same for UDP; nobody ever reads it
 	parkingLeft                 // the new process did not listen there at the release; it gets clients at any weight
+	parkingCallers              // beside one of the others, for the pod's own callers; see own_callers.go
 )
 
 func (s *slot) isParking() bool { return s.parking != notParking }
 
+func (s *slot) isForClients() bool { return s.isParking() && !s.isForCallers() }
+
 func (s *slot) isAdded() bool { return s.parking == parkingAdded || s.parking == parkingSink }
 
-// parkingSlot returns nil if the group has none.
+// parkingSlot returns the one for clients, or nil if the group has none.
 func (g *group) parkingSlot() *slot {
-	if at := slices.IndexFunc(g.slots, (*slot).isParking); at >= 0 {
+	if at := slices.IndexFunc(g.slots, (*slot).isForClients); at >= 0 {
 		return g.slots[at]
 	}
 	return nil
@@ -104,7 +108,7 @@ func (g *group) addParking(model *slot, role parkingRole) error {
 		return fmt.Errorf("%w at %v: %w", ErrCannotPark, g.address, err)
 	}
 	sockopt.MakeLike(s.fd, model.fd)
-	s.parking, s.probed = role, nil
+	s.parking, s.admits, s.probed = role, steer.Nobody, nil
 	err = g.listen(s, parkingBacklog)
 	if s.listening = false; err != nil {
 		s.parking = notParking
@@ -116,7 +120,7 @@ func (g *group) slotForParking() (*slot, error) {
 	p, isPath := g.transport.(*unixPath)
 	var free *slot
 	for _, s := range g.slots {
-		if s.owner == nil && !s.isClosed() && (!isPath || p.files[s.number].inode == p.current) && (free == nil || g.hasQueued(s)) {
+		if s.owner == nil && !s.isClosed() && !s.isParking() && (!isPath || p.files[s.number].inode == p.current) && (free == nil || g.hasQueued(s)) {
 			free = s
 		}
 	}
@@ -162,6 +166,7 @@ func (set *Set) parkAddedLocked(g *group, s *slot) error {
 			other.dropAll()
 		}
 	}
+	defer set.AdmitLocked(set.admitted)
 	return g.addParking(s, role)
 }
 
@@ -172,8 +177,9 @@ func (g *group) dropUnusedParking() {
 	}
 }
 
-// checkParkingSlotLocked resets the clients once they have waited for too long.
-func (w *queueWatcher) checkParkingSlotLocked(s *slot, now time.Time) {
+// checkParkingSlotLocked forwards the pod's own callers, and resets the clients once they have waited for too long.
+func (w *queueWatcher) checkParkingSlotLocked(g *group, s *slot, now time.Time) {
+	g.forwardCallers(s, now)
 	if limit := w.set.waitLimit; !limit.IsZero() && !now.Before(limit) && s.parking != parkingSink {
 		resetQueued(s.fd)
 		w.arrivals.AwaitReadable(s.fd)
@@ -283,8 +289,11 @@ func (set *Set) UnparkLocked(owner *Owner, replaced bool) {
 			g.endParking(p)
 		}
 		logSteeringError(g.steer())
-		g.clearFree()
+		if g.clearFree(); g.parkingSlot() == nil {
+			g.endCallersSlot()
+		}
 	}
+	set.queues.checkOftenLocked()
 	set.UpdateLocked()
 }
 
@@ -298,9 +307,11 @@ func (g *group) endParking(p *slot) {
 
 // DropParkingLocked ends all parking slots, and resets their clients.
 func (set *Set) DropParkingLocked() {
+	set.AdmitLocked(steer.Nobody)
 	set.parked, set.waitLimit = false, time.Time{}
 	for _, g := range set.groups {
 		if p := g.parkingSlot(); p != nil {
+			g.endCallersSlot()
 			g.endParking(p)
 			g.clearFree()
 		}

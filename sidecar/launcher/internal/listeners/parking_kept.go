@@ -8,32 +8,43 @@ import (
 
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockaddr"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 // While the app's container restarts, the launcher of another container keeps copies of the parking sockets, and no others.
 // However the container ends, each is then the only member of its group, and gets all clients without a steering program.
+// A slot for the pod's own callers is kept only from the moment when no other member is left. Then the kernel's order is known,
+// and the attached program stays right.
 
 // A ParkedSocket describes a parking slot to the launcher of the next container.
 type ParkedSocket struct {
-	Address  sockaddr.Address
-	Number   int
-	Required bool
-	Folder   folderID
-	File     socketFileState
+	Address    sockaddr.Address
+	Number     int
+	Required   bool
+	Folder     folderID
+	File       socketFileState
+	Admits     steer.Callers
+	ForCallers bool
 }
 
-// ParkedLocked returns the parking slots of the old process' addresses. The descriptors stay the Set's.
+// ParkedLocked returns the parking slots of the old process' addresses, in the kernel's order. The descriptors stay the Set's.
 func (set *Set) ParkedLocked() (sockets []ParkedSocket, files []int) {
 	for a, g := range set.groups {
 		s := g.parkingSlot()
 		if s == nil || s.isAdded() {
 			continue
 		}
-		one := ParkedSocket{Address: a, Number: s.number, Required: s.parking == parkingRequired}
-		if p, isPath := g.transport.(*unixPath); isPath {
-			one.Folder, one.File = folderOf(a), p.files[s.number].save(s.number)
+		kept := []*slot{s}
+		if len(g.order) == 2 && g.order[0].isParking() && g.order[1].isParking() {
+			kept = g.order
 		}
-		sockets, files = append(sockets, one), append(files, s.fd)
+		for _, s := range kept {
+			one := ParkedSocket{Address: a, Number: s.number, Required: s.parking == parkingRequired, Admits: s.admits, ForCallers: s.isForCallers()}
+			if p, isPath := g.transport.(*unixPath); isPath {
+				one.Folder, one.File = folderOf(a), p.files[s.number].save(s.number)
+			}
+			sockets, files = append(sockets, one), append(files, s.fd)
+		}
 	}
 	return sockets, files
 }
@@ -42,9 +53,14 @@ func (set *Set) ParkedLocked() (sockets []ParkedSocket, files []int) {
 // usable here.
 func (set *Set) AdoptParkedLocked(sockets []ParkedSocket, files []int) {
 	for i, one := range sockets {
-		g, s := set.newGroup(one.Address), &slot{number: one.Number, fd: files[i], member: true, parking: parkingOptional}
+		g, s := set.newGroup(one.Address), &slot{number: one.Number, fd: files[i], member: true, parking: parkingOptional, admits: one.Admits}
+		if i > 0 && sockets[i-1].Address == one.Address && set.groups[one.Address] != nil {
+			g = set.groups[one.Address]
+		}
 		if one.Required {
 			s.parking = parkingRequired
+		} else if one.ForCallers {
+			s.parking = parkingCallers
 		}
 		var err error
 		s.inode, err = procfs.OwnInode(s.fd)
@@ -55,7 +71,7 @@ func (set *Set) AdoptParkedLocked(sockets []ParkedSocket, files []int) {
 			_ = unix.Close(s.fd)
 			continue
 		}
-		g.slots, g.order, set.groups[one.Address] = []*slot{s}, []*slot{s}, g
+		g.slots, g.order, set.groups[one.Address] = append(g.slots, s), append(g.order, s), g
 	}
 	set.spares.prune(true)
 	set.UpdateLocked()

@@ -22,6 +22,7 @@ import (
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockaddr"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 // A Set has all sockets of the launcher. The lock in its Config guards it, with its groups, slots and Owners.
@@ -35,8 +36,9 @@ type Set struct {
 	spares spares
 	tables flowTables
 
-	parked    bool      // no owner has weight, and clients wait on the parking slots
-	waitLimit time.Time // until when they may
+	parked    bool          // no owner has weight, and clients wait on the parking slots
+	waitLimit time.Time     // until when they may
+	admitted  steer.Callers // who need not
 
 	hangups netfd.Watcher // reports listeners that the app has shut down
 	closed  closedWatcher

@@ -137,7 +137,7 @@ func rulesFor(order []*slot) (shares []steer.Share, probes []steer.Probe) {
 // waitingIndex returns the member on which clients wait: the parking slot, or during a restart one that the app will get, or
 // has bound already.
 func waitingIndex(order []*slot) int {
-	if at := slices.IndexFunc(order, (*slot).isParking); at >= 0 {
+	if at := slices.IndexFunc(order, (*slot).isForClients); at >= 0 {
 		return at
 	}
 	return max(0, slices.IndexFunc(order, func(s *slot) bool {

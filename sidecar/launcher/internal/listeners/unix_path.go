@@ -15,6 +15,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockopt"
+	"hotupgrade.io/launcher/internal/steer"
 )
 
 // unixPath is a Unix socket in the file system.
@@ -31,6 +32,7 @@ type unixPath struct {
 
 	peerUser   *int        // who created the last socket that came from the other container; nil if none did
 	parked     bool        // the path leads to a parking slot
+	admits     bool        // it leads to a new process before the release
 	unlinked   bool        // the only owner called unlink, and the launcher kept the path
 	atRisk     bool        // a process that cannot be inspected called unlink while the path existed
 	guarded    bool        // an unlink that the launcher does not see is undone; see GuardPathsLocked
@@ -237,10 +239,18 @@ func (p *unixPath) steer(order []*slot) error {
 	if waiting := order[waitingIndex(order)]; best.owner == nil && waiting.isParking() || isLeftParked(order) {
 		best = waiting
 	}
+	if callers, index := callersTarget(order); callers != steer.Nobody {
+		best = order[index]
+	}
 	if best.owner == nil && !best.isParking() || p.wasRenamed() {
 		return nil
 	}
-	p.parked = best.isParking()
+	if p.admits && best.isParking() { // the new process has set the permissions of its own file
+		if stat, missing, err := p.stat(p.base); err == nil && !missing && stat.Ino == p.current {
+			p.copyPermissions(p.files[best.number].name, stat)
+		}
+	}
+	p.parked, p.admits = best.isParking(), best.owner != nil && best.owner.isNew()
 	// Only its owner may link to a socket; see protected_hardlinks in proc_sys_fs(5). The peer tries it, too.
 	if err := p.user.WithFileUser(func() error { return p.linkTo(best.number) }); err != nil && (best.owner == nil || !best.owner.Remote) {
 		return fmt.Errorf("cannot lead %v to slot %d: %w", p.address, best.number, err)

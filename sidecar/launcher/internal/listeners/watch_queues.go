@@ -110,7 +110,7 @@ func (w *queueWatcher) check(now time.Time) {
 
 func (w *queueWatcher) checkSlotLocked(g *group, s *slot, now time.Time) {
 	if s.isParking() {
-		w.checkParkingSlotLocked(s, now)
+		w.checkParkingSlotLocked(g, s, now)
 		return
 	}
 	queued, unserved := g.hasQueued(s), s.owner == nil && s.member && !g.sharesOneQueue()

@@ -46,6 +46,13 @@ func ConnectOnBehalf(client, fd int) error {
 	return nil
 }
 
+// Ends returns the source and the destination of an accepted TCP connection. The source is not valid after a reset.
+func Ends(client int) (source, destination netip.Addr) {
+	from, _ := unix.Getpeername(client)
+	to, _ := unix.Getsockname(client)
+	return ipOf(from), ipOf(to)
+}
+
 func isLoopback(a unix.Sockaddr) bool { return ipOf(a).IsLoopback() }
 
 func ipOf(a unix.Sockaddr) netip.Addr {

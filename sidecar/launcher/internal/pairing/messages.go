@@ -62,6 +62,7 @@ type parcel struct {
 type Gap struct {
 	BeganAt           time.Time // zero while the app serves
 	Worker            bool      // it has no listener
+	Relayed           bool      // the pod's own callers may include clients
 	Revision, Version string
 	Configured        []string
 }

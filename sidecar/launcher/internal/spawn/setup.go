@@ -62,6 +62,9 @@ func newSetup(image Image, options Options, pair [2]int) (*setup, error) {
 	s.script = forkexec.New(s.socket)
 	s.must("cannot leave the launcher's end to it", unix.SYS_CLOSE, uintptr(pair[0])) // so the child notices the launcher's exit
 	s.newProcessGroup()
+	if options.Input != nil {
+		s.must("cannot redirect the input", unix.SYS_DUP3, options.Input.Fd(), uintptr(unix.Stdin), 0)
+	}
 	if options.Output != nil {
 		for _, fd := range []int{unix.Stdout, unix.Stderr} {
 			s.must("cannot redirect the output", unix.SYS_DUP3, options.Output.Fd(), uintptr(fd), 0)

@@ -29,6 +29,7 @@ type Options struct {
 	Calls      seccomp.Wanted // optional calls to trap
 	Files      []uintptr      // inherited from FirstInheritedFD on; see sd_listen_fds(3)
 	Env        []string       // if not nil, replaces the variables of the launcher's own service manager
+	Input      *os.File       // its standard input; nil: the launcher's
 	Output     *os.File       // for its standard output and error; nil: the launcher's
 	LongSlices bool           // see package sched
 	Fork       Fork           // nil: (*forkexec.Script).Start

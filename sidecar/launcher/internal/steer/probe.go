@@ -55,12 +55,12 @@ func findProbe(a *bpf.Classic, probes []Probe, spread bool) {
 	a.Op(bpf.AndK, mask6)
 	a.SkipUnless(bpf.JeqK, probe6, "user")
 	for word := uint32(0); word < 16; word += 4 {
-		sameWord(a, bpf.NetOff+8+word, bpf.NetOff+24+word)
+		sameWord(a, bpf.NetOff+8+word, bpf.NetOff+24+word, "user")
 	}
 	a.Op(bpf.LdByteAbs, bpf.NetOff+7)
 	a.Far("probe")
 	a.Label("probe4")
-	sameWord(a, bpf.NetOff+12, bpf.NetOff+16)
+	sameWord(a, bpf.NetOff+12, bpf.NetOff+16, "user")
 	a.Op(bpf.LdByteAbs, bpf.NetOff+8)
 	a.Label("probe")
 	for i, p := range newestFirst(probes) {
@@ -79,12 +79,12 @@ func findProbe(a *bpf.Classic, probes []Probe, spread bool) {
 	a.Label("user")
 }
 
-// sameWord emits code that treats the packet as a client's unless the words at the two offsets are equal.
-func sameWord(a *bpf.Classic, one, two uint32) {
+// sameWord emits code that jumps to the label unless the words at the two offsets are equal. The accumulator then has the word.
+func sameWord(a *bpf.Classic, one, two uint32, otherwise string) {
 	a.Op(bpf.LdWordAbs, one)
 	a.Op(bpf.Tax, 0)
 	a.Op(bpf.LdWordAbs, two)
-	a.SkipUnless(bpf.JeqX, 0, "user")
+	a.SkipUnless(bpf.JeqX, 0, otherwise)
 }
 
 // LocalProgram builds a program that selects one member for the packets that this host sends to itself, and another one for all
@@ -96,11 +96,11 @@ func LocalProgram(local, other int) []unix.SockFilter {
 	a.JumpIf(bpf.JeqK, 4, "version 4", "version 6")
 	a.Label("version 6")
 	for word := uint32(0); word < 16; word += 4 {
-		sameWord(a, bpf.NetOff+8+word, bpf.NetOff+24+word)
+		sameWord(a, bpf.NetOff+8+word, bpf.NetOff+24+word, "user")
 	}
 	a.Op(bpf.RetK, uint32(local))
 	a.Label("version 4")
-	sameWord(a, bpf.NetOff+12, bpf.NetOff+16)
+	sameWord(a, bpf.NetOff+12, bpf.NetOff+16, "user")
 	a.Op(bpf.RetK, uint32(local))
 	a.Label("user")
 	a.Op(bpf.RetK, uint32(other))

@@ -34,10 +34,7 @@ type Share struct {
 // Program builds the program that selects a socket for a connection, by probe mark or by weight. A single share gets
 // all connections, even if its weight is 0.
 func Program(shares []Share, probes []Probe) []unix.SockFilter {
-	a := &bpf.Classic{}
-	findProbe(a, probes, true)
-	drawMember(a, shares, func() { a.Op(bpf.LdWordAbs, bpf.AdRandom) })
-	return a.Finish()
+	return ProgramWithCallers(shares, probes, Nobody, 0)
 }
 
 // DatagramProgram is like Program for UDP. It uses a hash of the source instead of a random number, so that a flow

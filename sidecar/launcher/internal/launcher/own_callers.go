@@ -1,0 +1,61 @@
+package launcher
+
+import (
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/steer"
+)
+
+const (
+	// agentPortsName is a file beside the command socket; AGENT_PORTS_FILE in api/hotupgrade_api/pod_layout.py. Without it,
+	// nobody is admitted: on a host, users come from loopback, too.
+	agentPortsName = "agent-ports"
+	// relayInterval is the time between two searches for a sidecar that has begun to listen.
+	relayInterval = time.Second
+)
+
+// ownCallers is what a gap knows about the pod's own callers; see package listeners.
+type ownCallers struct {
+	watched bool
+	relayed bool // they may include clients; that lasts, because a relay that restarts has no listener for a moment
+}
+
+// admitOwnCallersLocked lets the pod's own callers reach the new process of the gap, if they can be told from clients.
+func (l *Launcher) admitOwnCallersLocked() {
+	p := l.gap
+	agent, found := l.agentPorts()
+	if !found || p.own.relayed {
+		l.sockets.AdmitLocked(steer.Nobody)
+		return
+	}
+	callers, why := l.sockets.FindCallersLocked(agent)
+	l.sockets.AdmitLocked(callers)
+	if p.own.relayed = callers == steer.Nobody; p.own.relayed {
+		logging.Event("the pod's own callers wait with the clients", "why", why)
+	} else if !p.own.watched {
+		p.own.watched = true
+		l.clock.After(relayInterval, l.locked(func() {
+			if p.own.watched = false; l.gap == p && !l.generations.Stopping {
+				l.admitOwnCallersLocked()
+			}
+		}))
+	}
+}
+
+func (l *Launcher) agentPorts() (ports []uint16, found bool) {
+	if !l.config.InPod() {
+		return nil, false
+	}
+	text, _ := os.ReadFile(filepath.Join(filepath.Dir(l.config.Socket), agentPortsName))
+	for word := range strings.FieldsSeq(string(text)) {
+		if port, err := strconv.ParseUint(word, 10, 16); err == nil {
+			ports = append(ports, uint16(port))
+		}
+	}
+	return ports, len(ports) > 0
+}

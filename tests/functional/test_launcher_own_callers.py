@@ -1,0 +1,214 @@
+"""In a gap, the pod's own callers reach the new process once it listens. Clients wait."""
+
+import os
+import select
+import socket
+import stat
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+
+import pytest
+
+from hotupgrade_api import pod_layout as layout
+from tests.functional.kept_pod import CLIENT, USER, Pod, started
+from tests.functional.launcher_process import DEADLINE_SECONDS, until
+from tests.functional.pod_network import POD_IP, pod_network
+from tests.functional.stop_first import answer
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make the namespaces")
+
+OWN, ISTIO = "127.0.0.1", "127.0.0.6"
+ISTIO_INBOUND, LINKERD_INBOUND, PGBOUNCER = 15006, 4143, 6432
+PROXYS_USER = 1337
+BOTH_SCOPES = pytest.mark.parametrize("keeps", [False, True], ids=["Path", "Image"])
+
+
+@pytest.fixture
+def p(folder: Path) -> Iterator[Pod]:
+    (folder / layout.AGENT_PORTS_FILE).write_text(f"{layout.AGENT_PORT} {layout.METRICS_PORT}\n")
+    with pod_network(), socket.create_server(("", layout.AGENT_PORT)), started(folder) as made:
+        yield made
+
+
+@contextmanager
+def as_user(user: int) -> Iterator[None]:
+    os.setegid(user)
+    os.seteuid(user)
+    try:
+        yield
+    finally:
+        os.seteuid(0)
+        os.setegid(0)
+
+
+def sidecar(port: int, host: str = "") -> socket.socket:
+    with as_user(PROXYS_USER):
+        return socket.create_server((host, port))
+
+
+def call(p: Pod, source: str, destination: str = OWN) -> socket.socket:
+    connection = socket.create_connection((destination, p.db.port), DEADLINE_SECONDS, (source, 0))
+    connection.sendall(b"?")
+    return connection
+
+
+def has_answer(connection: socket.socket) -> bool:
+    return bool(select.select([connection], [], [], 0)[0])
+
+
+def stop(p: Pod, keeps: bool, way: str = "") -> None:
+    if keeps:
+        p.keep("v2")
+        p.stop()
+    else:
+        p.agent.start("v2", way, pause=True)
+        p.agent.reaches("stopped")
+
+
+def start(p: Pod, keeps: bool, way: str = "") -> None:
+    if keeps:
+        p.take("v2", way)
+    else:
+        p.agent.say("resume", upgrade="v2")
+    p.agent.reaches("listening")
+
+
+def finish(p: Pod) -> int:
+    """Returns how many connections have waited."""
+    p.db.load("v2")
+    return int(p.agent.finish("v2").get("waited", 0))
+
+
+@BOTH_SCOPES
+def test_own_callers_reach_the_new_process_also_if_they_came_early(p: Pod, keeps: bool) -> None:
+    stop(p, keeps)
+    clients, early = [p.db.ask()], [call(p, OWN), call(p, POD_IP, POD_IP)]
+    clients.append(p.db.ask())
+    start(p, keeps)
+    assert [answer(each) for each in early] == [f"LOADING {OWN}", f"LOADING {POD_IP}"]
+    clients.append(p.db.ask())
+    assert answer(call(p, OWN)) == f"LOADING {OWN}"
+    assert answer(p.db.ask_path()) == "LOADING unix"
+    assert finish(p) == len(clients)
+    assert {answer(each) for each in clients} == {f"v2 {CLIENT}"}
+    assert (answer(call(p, OWN)), answer(p.db.ask_path())) == (f"v2 {OWN}", "v2 unix")
+
+
+@BOTH_SCOPES
+@pytest.mark.parametrize(("port", "source"), [(ISTIO_INBOUND, ISTIO), (LINKERD_INBOUND, POD_IP)])
+def test_clients_of_a_mesh_wait(p: Pod, keeps: bool, port: int, source: str) -> None:
+    with sidecar(port):
+        stop(p, keeps)
+        relayed = [call(p, source, POD_IP)]
+        start(p, keeps)
+        relayed.append(call(p, source, POD_IP))
+        assert answer(call(p, OWN)) == f"LOADING {OWN}"
+        assert finish(p) == len(relayed)
+    assert {answer(each) for each in relayed} == {f"v2 {source}"}
+
+
+@BOTH_SCOPES
+def test_everybody_waits_beside_a_sidecar_that_may_relay(p: Pod, keeps: bool) -> None:
+    """Also while it restarts."""
+    with sidecar(PGBOUNCER):
+        stop(p, keeps)
+    start(p, keeps)
+    relayed, by_path = call(p, OWN), p.db.ask_path()
+    assert p.db.probe(p.agent.say("status")) == "LOADING"
+    assert finish(p) == 2
+    assert (answer(relayed), answer(by_path)) == (f"v2 {OWN}", "v2 unix")
+    assert f"another program listens on 0.0.0.0:{PGBOUNCER}" in p.app.log.read_text()
+
+
+def test_sidecar_that_begins_to_listen_in_the_gap_ends_the_admission(p: Pod) -> None:
+    stop(p, keeps=False)
+    start(p, keeps=False)
+    with sidecar(PGBOUNCER, OWN):  # no client reaches this one
+        assert answer(call(p, OWN)) == f"LOADING {OWN}"
+    with sidecar(PGBOUNCER):
+        until("the launcher sees it", lambda: "may relay clients" in p.app.log.read_text())
+        relayed = call(p, OWN)
+        assert finish(p) == 1
+    assert answer(relayed) == f"v2 {OWN}"
+
+
+def test_everybody_waits_if_the_proxy_of_a_mesh_connects_from_loopback(p: Pod) -> None:
+    with sidecar(ISTIO_INBOUND):
+        with as_user(PROXYS_USER):
+            pooled = socket.create_connection((OWN, p.db.port))
+        with pooled:
+            stop(p, keeps=False)
+        start(p, keeps=False)
+        relayed = call(p, OWN)
+        assert finish(p) == 1
+    assert answer(relayed) == f"v2 {OWN}"
+
+
+def test_without_an_agent_loopback_is_a_client(p: Pod, folder: Path) -> None:
+    (folder / layout.AGENT_PORTS_FILE).unlink()
+    stop(p, keeps=False)
+    start(p, keeps=False)
+    user = call(p, OWN)
+    assert finish(p) == 1
+    assert answer(user) == f"v2 {OWN}"
+
+
+@pytest.mark.parametrize("way", ["", "temporary"])
+def test_path_has_the_permissions_of_the_new_version(p: Pod, way: str) -> None:
+    p.agent.start("v2", way, env={"MODE": "760"})
+    until("the setup", lambda: sum("set up" in each for each in p.db.steps()) == 3 * bool(way))
+    until("the mode", lambda: stat.S_IMODE(p.db.path.stat().st_mode) == 0o760)
+    p.db.load("v2")
+    until("the last server", lambda: answers_at_path(p) == "v2 unix")
+    finish(p)
+    assert answer(p.db.ask_path()) == "v2 unix"
+    assert stat.S_IMODE(p.db.path.stat().st_mode) == 0o760
+
+
+def answers_at_path(p: Pod) -> str:
+    """Empty if the call has met a temporary server that has closed its listener."""
+    with suppress(ConnectionError), as_user(USER):
+        return answer(p.db.ask_path())
+    return ""
+
+
+def test_early_caller_of_a_unix_socket_is_forwarded(p: Pod) -> None:
+    stop(p, keeps=False)
+    with as_user(USER):
+        early = p.db.ask_path()
+    start(p, keeps=False)
+    assert answer(early) == "LOADING unix"
+
+
+def test_own_callers_wait_on_through_a_failed_start(p: Pod) -> None:
+    stop(p, keeps=False, way="fails")
+    client, own = p.db.ask(), call(p, OWN)
+    p.agent.say("resume", upgrade="v2")
+    p.agent.reaches("rolledBack")
+    p.agent.start("v3")
+    assert answer(own) == f"LOADING {OWN}"
+    assert not has_answer(client)
+    p.db.load("v3")
+    p.agent.finish("v3")
+    assert answer(client) == f"v3 {CLIENT}"
+
+
+def test_old_process_gets_them_back_if_it_serves_on(p: Pod) -> None:
+    p.agent.start("v2", handoff={"stopDelaySeconds": 600})
+    client, own = p.db.ask(), call(p, OWN)
+    p.agent.say("rollback", upgrade="v2")
+    assert (answer(client), answer(own)) == (f"v1 {CLIENT}", f"v1 {OWN}")
+    assert answer(call(p, OWN)) == f"v1 {OWN}"
+
+
+def test_no_client_comes_in_after_the_container_was_killed_in_the_gap(p: Pod) -> None:
+    stop(p, keeps=True)
+    start(p, keeps=True)
+    p.app.kill()
+    clients = [p.db.ask() for _ in range(20)]
+    p.take("v3")
+    p.agent.reaches("listening")
+    assert answer(call(p, OWN)) == f"LOADING {OWN}"
+    assert p.finish("v3")["waited"] == len(clients)
+    assert {answer(each) for each in clients} == {f"v3 {CLIENT}"}
