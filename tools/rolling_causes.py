@@ -81,7 +81,14 @@ CURES: dict[Find, Cures] = {
     },
     workload.unreadable_template: {"The pod template has a value of an unknown type.": NEWER},
     workload.changed_unknown_fields: {"A field of a newer Kubernetes has changed.": NEWER},
-    workload.post_start: {"The app has a `postStart` hook.": "Move it into the command."},
+    lifecycle.post_start: {
+        "The app has a `postStart` hook, and its container does not start again.": "Move it into "
+        "the command, or [stop first with scope Image](rules.md#starts-after-a-stop)."
+    },
+    lifecycle.post_start_request: {
+        "The app has a `postStart` hook of kind `httpGet`.": "Move it into the command, or into a "
+        "hook of kind `exec`."
+    },
     workload.readiness_gates: {
         "The pod has `readinessGates`, other than those of OpenKruise and of the load balancers of "
         "AWS and Google.": "Use [a webhook](analysis.md#gates-and-smoke-tests) instead."

@@ -21,10 +21,16 @@ from hotupgrade_api.twin import (
     annotation_of,
     twin_name,
 )
-from hotupgrade_operator.admission import keeper, probe_gate, twin_probes, twin_resources
+from hotupgrade_operator.admission import (
+    keeper,
+    post_start,
+    probe_gate,
+    twin_probes,
+    twin_resources,
+)
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
 from hotupgrade_operator.admission.twin_resources import TwinResources
-from hotupgrade_operator.delivery import workload
+from hotupgrade_operator.delivery import lifecycle, workload
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.kube.limit_range import Range
 from hotupgrade_operator.kube.pod_template import PROBES
@@ -108,7 +114,7 @@ def with_twin(pod: Object, support: TwinSupport, keeps: bool, before: Object | N
         _replace(app, twin_probes.with_parking(app))
     else:
         twin = _twin_of(app, name, resources.of_twin, last)
-    _replace(app, twin_probes.app_with_moved_probes(app))
+    _replace(app, post_start.with_hook_of(app, twin_probes.app_with_moved_probes(app)))
     for container, role in ((app, Role.APP), (twin, Role.TWIN)):
         container["env"] = [*container["env"], *_variables(role, resources.shared_memory_bytes)]
     agent["env"].append(AGENT_VARIABLE)
@@ -137,7 +143,8 @@ def without_twin(pod: Object) -> Object:
     agent["env"] = [each for each in agent["env"] if each["name"] != layout.ENV_TWIN_SOCKET]
     for container in (*spec["containers"], *spec["initContainers"]):
         if _has_role(container, Role.APP):
-            _replace(container, twin_probes.restored(container, record.probes, readiness))
+            probed = twin_probes.restored(container, record.probes, readiness)
+            _replace(container, post_start.restored(probed))
             container["env"] = [e for e in container["env"] if e["name"] not in TWIN_ENV]
             keeper.pull_as_before(spec, container)
         if mounts := container.get("volumeMounts"):
@@ -170,11 +177,13 @@ def _resources(
 
 
 def _of_table(spec: Object, container: str, handoff: Handoff, keeps: bool) -> str:
-    """Only obstacles that no edit of the HotUpgrade removes. The twin needs the postStart hook."""
+    """Only obstacles that no edit of the HotUpgrade removes. Only a keeper's pod can have a
+    postStart hook: the kubelet would run it in an idle container."""
     wanted = msgspec.structs.replace(UNREAD, container=container, handoff=handoff)
     read = read_spec({"template": {"spec": spec}})
     facts = Facts.of_admission(wanted, read, frozenset(), can_change_images=True)
-    checks = (workload.twin, *[workload.second_container] * (not keeps), workload.post_start)
+    of_move = () if keeps else (workload.second_container, lifecycle.post_start)
+    checks = (workload.twin, *of_move, lifecycle.post_start_request)
     return next((each.text for check in checks for each in check(facts)), "")
 
 

@@ -65,6 +65,24 @@ def exec_probes(facts: Facts) -> Iterator[Finding]:
             yield Finding(f"{app.path}.{name}.exec", why, warning=True)
 
 
+def post_start(facts: Facts) -> Iterator[Finding]:
+    """With a keeper the container starts again, and the launcher runs the hook."""
+    hook = facts.app.lifecycle.post_start
+    if hook.exec is not None or hook.sleep is not None:
+        field = f"{facts.app.path}.lifecycle.postStart.{hook.kind or 'sleep'}"
+        command = f"{scope_image_command(facts.spec.workload_ref)} --overlap Never"
+        remedy = f"move it into the command, or run: {command}"
+        yield Finding(field, "runs only when a container starts", remedy)
+
+
+def post_start_request(facts: Facts) -> Iterator[Finding]:
+    """The launcher would not see its end, and the kubelet changes no image while it waits."""
+    if (kind := facts.app.lifecycle.post_start.kind) not in ("", "exec"):
+        why = "is sent by the kubelet, whose request would wait with the clients"
+        remedy = "move it into the command, or into a hook of kind exec"
+        yield Finding(f"{facts.app.path}.lifecycle.postStart.{kind}", why, remedy)
+
+
 def hook(facts: Facts) -> Iterator[Finding]:
     """A process that stops first is alone, so a command reaches only that one."""
     return termination(facts, is_alone=True)

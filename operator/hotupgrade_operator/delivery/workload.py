@@ -55,13 +55,6 @@ def present_unknown_fields(facts: Facts) -> Iterator[Finding]:
         yield Finding(name, why, "check its spelling, or upgrade hotupgrade", warning=True)
 
 
-def post_start(facts: Facts) -> Iterator[Finding]:
-    hook = facts.app.lifecycle.post_start
-    if kind := hook.kind or ("sleep" if hook.sleep is not None else ""):
-        field = f"{facts.app.path}.lifecycle.postStart.{kind}"
-        yield Finding(field, "runs only when a container starts", "move it into the command")
-
-
 def readiness_gates(facts: Facts) -> Iterator[Finding]:
     for gate in facts.pod.readiness_gates:
         if not gate.condition_type.startswith(GATES_OF_THE_POD):
