@@ -125,7 +125,8 @@ func (g gate) inGap() (code int, decided bool) {
 		switch u := s.Upgrade; {
 		case p.State == protocol.ProcessExited || p.State == protocol.ProcessDraining:
 		case u != nil && !u.State.Final() && u.Generation == p.Number:
-			if g.kind != liveness || g.request == "" && len(g.words) == 0 || float64(time.Now().UnixMilli())/1000 < p.StartedAt+*found.StartSeconds {
+			// The kubelet sends no probe while a postStart hook runs.
+			if g.kind != liveness || u.HookRuns || g.request == "" && len(g.words) == 0 || float64(time.Now().UnixMilli())/1000 < p.StartedAt+*found.StartSeconds {
 				return 0, true
 			}
 			return g.probeNew(u.ID), true
