@@ -102,7 +102,9 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     A rollback after the stop leaves no process; another `start` with stop_first ends that. pause:
     stay in the state `stopped` until `resume`. pre_stop: a command that runs before the stop
     signal, and whose connections reach the old process. Send these only to a launcher that has
-    reported `stopsFirst`.
+    reported `stopsFirst`. open_ports: TCP ports on which new connections from outside of the pod
+    reach the new process before the release, once its postStart hook has succeeded. An older
+    launcher ignores them.
     """
 
     upgrade: Id
@@ -118,6 +120,7 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     stop_first: bool = False
     pause: bool = False
     pre_stop: list[str] = []
+    open_ports: list[int] = []
     v: int = VERSION
 
 

@@ -85,6 +85,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         stop_first=True,
         pause=True,
         pre_stop=["save", "now"],
+        open_ports=[6222],
     ),
     "command-give": GiveCommand(),
     "command-keep": m.KeepCommand(upgrade="u1", handoff=m.LauncherHandoff(max_wait_seconds=5.5)),

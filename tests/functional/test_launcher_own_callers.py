@@ -145,6 +145,18 @@ def test_everybody_waits_if_the_proxy_of_a_mesh_connects_from_loopback(p: Pod) -
     assert answer(relayed) == f"v2 {OWN}"
 
 
+def test_open_port_admits_callers_from_outside_but_no_relay(p: Pod) -> None:
+    with sidecar(PGBOUNCER):
+        p.agent.start("v2", "second", openPorts=[p.db.port + 1])
+        Path(f"{p.db.file}.v2.second").touch()
+        p.agent.reaches("listening")
+        p.agent.listens_on(3)
+        client, relayed = p.db.ask(), p.db.ask(OWN, p.db.port + 1)
+        assert answer(p.db.ask(port=p.db.port + 1)) == f"LOADING {CLIENT}"
+        assert finish(p) == 2
+    assert (answer(client), answer(relayed)) == (f"v2 {CLIENT}", f"v2 {OWN}")
+
+
 def test_without_an_agent_loopback_is_a_client(p: Pod, folder: Path) -> None:
     (folder / layout.AGENT_PORTS_FILE).unlink()
     stop(p, keeps=False)

@@ -88,6 +88,18 @@ def test_launcher_runs_it_in_a_gap_and_the_kubelet_does_not_wait(p: Pod) -> None
     assert (answer(client), hooks(p)) == (f"v2 {CLIENT}", ["LOADING"])
 
 
+def test_open_port_stays_closed_until_it_has_succeeded(p: Pod) -> None:
+    p.agent.start("v2", openPorts=[p.db.port])
+    until("the hook's call", lambda: hooks(p))
+    early = p.db.ask()
+    end_hooks(p, 0)
+    until_hook_has_ended(p)
+    assert answer(p.db.ask()) == f"LOADING {CLIENT}"
+    p.db.load("v2")
+    p.agent.finish("v2")
+    assert answer(early) == f"v2 {CLIENT}"
+
+
 def test_failed_hook_is_a_failed_start_and_the_next_start_runs_it_again(p: Pod) -> None:
     end_hooks(p, 7)
     p.agent.start("v2")

@@ -42,6 +42,7 @@ def start(
         stop_first=stop is not None,
         pause=stop is not None,
         pre_stop=stop.pre_stop if stop else [],
+        open_ports=journal.service_ports.published if stop and journal.service_ports else [],
         # With a stop first, the agent has the timeout and the delay.
         handoff=LauncherHandoff(
             ready_timeout_seconds=0 if stop else timeout,

@@ -117,7 +117,7 @@ func (l *Launcher) describeServing() protocol.LauncherAnswer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.generations.Serving
-	if u := l.upgrades.active().find(func(u *upgrade) bool { return u.first != nil && u.New != nil }); u != nil {
+	if u := l.upgrades.afterStop(); u != nil {
 		g = u.New
 	}
 	if g == nil {

@@ -220,7 +220,9 @@ func (l *Launcher) advanceGapLocked(pause time.Duration) {
 	}
 	l.sockets.ClearFreeLocked()
 	if l.gap.endsContainer {
-		l.pair.ParkedLocked() // now with the slots for the pod's own callers
+		if l.gap.own != (ownCallers{}) { // now the keeper can have their slots, too
+			l.pair.ParkedLocked()
+		}
 		table.Stopping = true
 		l.exit(reaper.ExitCode(table.Serving.Status))
 	} else if u := l.upgrades.awaitingStop(); u != nil {

@@ -26,15 +26,19 @@ type ownCallers struct {
 }
 
 // admitOwnCallersLocked lets the pod's own callers reach the new process of the gap, if they can be told from clients.
+// It also opens the ports whose Services publish unready pods.
 func (l *Launcher) admitOwnCallersLocked() {
-	p := l.gap
+	p, open := l.gap, []uint16(nil)
+	if u := l.upgrades.afterStop(); u != nil {
+		open = u.first.portsOpenNow()
+	}
 	agent, found := l.agentPorts()
 	if !found || p.own.relayed {
-		l.sockets.AdmitLocked(steer.Nobody)
+		l.sockets.AdmitLocked(steer.Nobody, open...)
 		return
 	}
 	callers, why := l.sockets.FindCallersLocked(agent)
-	l.sockets.AdmitLocked(callers)
+	l.sockets.AdmitLocked(callers, open...)
 	if p.own.relayed = callers == steer.Nobody; p.own.relayed {
 		logging.Event("the pod's own callers wait with the clients", "why", why)
 	} else if !p.own.watched {

@@ -44,8 +44,10 @@ func (l *Launcher) postStartAfterStopLocked(u *upgrade) {
 	}
 	l.runsPostStart, u.first.hookRuns = true, true
 	l.runPostStartLocked(u.New, func(failure string) {
-		if u.first.hookRuns = false; failure != "" {
+		if failure != "" {
 			l.RollBackLocked(u.New, protocol.RollbackStartFailed, failure)
+		} else if u.first.hookRuns = false; l.gap != nil {
+			l.admitOwnCallersLocked()
 		}
 	})
 }

@@ -110,7 +110,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
-		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted hangups closed queues paths"},
+		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
 			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt",
 		},

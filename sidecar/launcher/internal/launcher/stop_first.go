@@ -23,12 +23,26 @@ type stopFirst struct {
 	paused     bool
 	hook       []string           // preStop
 	hookRuns   bool               // the postStart hook of the new process
+	open       []uint16           // the ports on which callers from outside need not wait for the release
 	executable program.Executable // verified before the stop, and open until the start
 }
 
 func (s *stopFirst) closeExecutable() {
 	s.executable.Close()
 	s.executable = program.Executable{}
+}
+
+// portsOpenNow returns none while the postStart hook runs.
+func (s *stopFirst) portsOpenNow() []uint16 {
+	if s.hookRuns {
+		return nil
+	}
+	return s.open
+}
+
+// afterStop returns the active upgrade that has stopped the old process and started the new one, or nil.
+func (all upgrades) afterStop() *upgrade {
+	return all.find(func(u *upgrade) bool { return !u.State.Final() && u.first != nil && u.New != nil })
 }
 
 // awaitingStop returns the active upgrade whose new process has not started yet, or nil.
@@ -87,6 +101,7 @@ func (l *Launcher) startAfterStopLocked(u *upgrade) {
 	u.State, u.New, u.beganAt, u.oomKills = protocol.UpgradeStarting, g, time.Now(), cgroup.Own().OOMKills()
 	l.setTimerLocked(u)
 	l.postStartAfterStopLocked(u)
+	l.admitOwnCallersLocked()
 }
 
 // awaitMissingPortsLocked is called while a new process generation lacks an address.
@@ -195,6 +210,7 @@ func (l *Launcher) rollBackFirstLocked(u *upgrade, reason protocol.RollbackReaso
 		return
 	}
 	u.conflict = l.droppedAddressLocked(g, reason)
+	u.Used = u.Used || len(u.first.portsOpenNow()) > 0 && l.sockets.ListensLocked(&g.Owner) // it may have their writes in memory
 	logParkingError(l.parkLocked(g, h))
 	u.first.gap, l.gap.stoppedOld, l.generations.Serving = l.gap, true, u.Old
 	if l.gap.worker || u.Used || reason == protocol.RollbackRequested { // on request, it may be in the middle of a migration

@@ -74,7 +74,7 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	spec.Configured, err = serving.Configure(c.Configuration)
 	u := upgrade{id: c.Upgrade, spec: spec, autoPromote: c.AutoPromote, held: c.Hold, beganAt: time.Now()}
 	if c.StopFirst {
-		u.held, u.first = false, &stopFirst{paused: c.Pause, hook: c.PreStop}
+		u.held, u.first = false, &stopFirst{paused: c.Pause, hook: c.PreStop, open: c.OpenPorts}
 		if err == nil {
 			refused, err = l.startStopFirst(c, &u)
 		}

@@ -22,19 +22,24 @@ import (
 // process IDs, and works for every user.
 const unixCallerGrace = time.Second
 
-// AdmitLocked says which callers reach a new process during the wait.
-func (set *Set) AdmitLocked(callers steer.Callers) {
-	set.admitted = callers
+// AdmitLocked says which of the pod's own callers reach a new process during the wait. On the open TCP ports, new connections
+// from outside of the pod do so, too.
+func (set *Set) AdmitLocked(own steer.Callers, open ...uint16) {
+	set.admitted, set.open = own, open
 	for _, g := range set.groups {
 		p := g.parkingSlot()
 		if p == nil || !g.canPark() {
 			continue
 		}
 		// An image with another user needs the remaining spares for its listeners.
-		if callers != steer.Nobody && !g.address.IsUnix() && !p.isAdded() && g.callersSlot() == nil && g.hasSpares(minSpares/2) {
+		if own != steer.Nobody && !g.address.IsUnix() && !p.isAdded() && g.callersSlot() == nil && g.hasSpares(minSpares/2) {
 			if err := g.addParking(p, parkingCallers); err != nil {
 				logging.Event("the pod's own callers wait with the clients until the new process listens", "error", err.Error())
 			}
+		}
+		callers := own
+		if !g.address.IsUnix() && slices.Contains(open, g.address.Port) {
+			callers |= steer.Remote
 		}
 		if p.admits != callers {
 			p.admits = callers
@@ -71,7 +76,7 @@ func callersTarget(order []*slot) (callers steer.Callers, index int) {
 	if index = slices.IndexFunc(order, (*slot).isForCallers); index < 0 {
 		return steer.Nobody, 0
 	}
-	return callers, index
+	return callers &^ steer.Remote, index // forwarding would hide their addresses
 }
 
 // forwardCallers passes the callers that wait on a parking slot to the new process, if that listens.
@@ -85,7 +90,7 @@ func (g *group) forwardCallers(s *slot, now time.Time) {
 	case s.isForCallers():
 		// While the kernel reorders a group, it may put a client here. That one must not reach an unproven process.
 		go forward.Start(forward.Only(forward.Accept(s.fd, g.address), func(client int) bool {
-			return callers.Include(netfd.Ends(client))
+			return (callers &^ steer.Remote).Include(netfd.Ends(client))
 		}))
 	case g.address.IsUnix() && now.Sub(to.listenedAt) >= unixCallerGrace:
 		g.transport.forward(s)

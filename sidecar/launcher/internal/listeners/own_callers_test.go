@@ -24,7 +24,6 @@ func packetBetween(source, destination netip.Addr) []byte {
 }
 
 func TestProgramAndForwardingAgreeOnWhoIsAnOwnCaller(t *testing.T) {
-	const never = steer.Local + 1
 	for _, c := range []struct {
 		source, destination string
 		from                steer.Callers
@@ -33,17 +32,17 @@ func TestProgramAndForwardingAgreeOnWhoIsAnOwnCaller(t *testing.T) {
 		{"::1", "::1", steer.Loopback},
 		{"10.1.2.3", "10.1.2.3", steer.Local}, // also Linkerd
 		{"fd00::1", "fd00::1", steer.Local},
-		{"127.0.0.6", "10.1.2.3", never}, // Istio
-		{"::6", "fd00::1", never},
-		{"10.1.2.4", "10.1.2.3", never},
-		{"fd01::1", "fd00::1", never},
-		{"10.1.2.4", "127.0.0.1", never}, // a firewall rule has redirected it
+		{"127.0.0.6", "10.1.2.3", steer.Remote}, // Istio
+		{"::6", "fd00::1", steer.Remote},
+		{"10.1.2.4", "10.1.2.3", steer.Remote},
+		{"fd01::1", "fd00::1", steer.Remote},
+		{"10.1.2.4", "127.0.0.1", steer.Remote}, // a firewall rule has redirected it
 	} {
 		source, destination := netip.MustParseAddr(c.source), netip.MustParseAddr(c.destination)
-		for callers := steer.Nobody; callers < never; callers++ {
+		for _, callers := range []steer.Callers{steer.Nobody, steer.Loopback, steer.Local, steer.Remote, steer.Remote | steer.Loopback, steer.Remote | steer.Local} {
 			code := steer.ProgramWithCallers([]steer.Share{{Indexes: []int{0}}}, nil, callers, 1)
 			steered, forwarded := interpret(code, packetBetween(source, destination), 0) == 1, callers.Include(source, destination)
-			if want := callers >= c.from; steered != want || forwarded != want {
+			if want := callers&c.from == c.from; steered != want || forwarded != want {
 				t.Errorf("%v to %v with callers %d: steered %v, forwarded %v, want %v", source, destination, callers, steered, forwarded, want)
 			}
 		}

@@ -166,7 +166,7 @@ func (set *Set) parkAddedLocked(g *group, s *slot) error {
 			other.dropAll()
 		}
 	}
-	defer set.AdmitLocked(set.admitted)
+	defer set.AdmitLocked(set.admitted, set.open...)
 	return g.addParking(s, role)
 }
 

@@ -39,6 +39,7 @@ type Set struct {
 	parked    bool          // no owner has weight, and clients wait on the parking slots
 	waitLimit time.Time     // until when they may
 	admitted  steer.Callers // who need not
+	open      []uint16      // the ports on which callers from outside need not
 
 	hangups netfd.Watcher // reports listeners that the app has shut down
 	closed  closedWatcher

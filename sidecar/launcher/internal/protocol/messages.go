@@ -169,6 +169,7 @@ type Command struct {
 	StopFirst bool     `json:"stopFirst,omitempty"`
 	Pause     bool     `json:"pause,omitempty"`
 	PreStop   []string `json:"preStop,omitempty"`
+	OpenPorts []uint16 `json:"openPorts,omitempty"`
 
 	Configuration *Configuration `json:"configuration,omitempty"`
 

@@ -8,22 +8,31 @@ import (
 	"hotupgrade.io/launcher/internal/bpf"
 )
 
-// Callers names the connections that come from the pod itself, by their addresses. Each value includes those before it.
+// Callers is a set of connections, by their addresses.
 type Callers int
 
 const (
-	Nobody   Callers = iota
-	Loopback         // from 127.0.0.1 to 127.0.0.1, or from ::1 to ::1
-	Local            // from any address to the same one, which only this host can send
+	Nobody   Callers = 0
+	Loopback Callers = 1            // from 127.0.0.1 to 127.0.0.1, or from ::1 to ::1
+	Local    Callers = 2 | Loopback // from any address to the same one, which only this host can send
+	Remote   Callers = 4            // from any address to another one
 )
 
 const loopback4 = 127<<24 | 1
 
+func (c Callers) has(other Callers) bool { return c&other == other }
+
 // Include reports what the code of ProgramWithCallers decides for a connection.
 func (c Callers) Include(source, destination netip.Addr) bool {
-	source, destination = source.Unmap(), destination.Unmap()
-	isLoopback := source == netip.AddrFrom4([4]byte{127, 0, 0, 1}) || source == netip.IPv6Loopback()
-	return source.IsValid() && source == destination && (c == Local || c == Loopback && isLoopback)
+	switch source, destination = source.Unmap(), destination.Unmap(); {
+	case !source.IsValid():
+		return false
+	case source != destination:
+		return c.has(Remote)
+	case source == netip.AddrFrom4([4]byte{127, 0, 0, 1}), source == netip.IPv6Loopback():
+		return c.has(Loopback)
+	}
+	return c.has(Local)
 }
 
 // ProgramWithCallers is like Program, but selects the member with the given index for the callers.
@@ -39,16 +48,23 @@ func ProgramWithCallers(shares []Share, probes []Probe, callers Callers, index i
 
 // findCaller emits code that returns the index for a packet of the callers. Other packets continue after this code.
 func findCaller(a *bpf.Classic, callers Callers, index int) {
-	const others = "not a caller"
-	check := func(source, destination uint32, loopback ...uint32) {
-		for i, word := range loopback {
-			offset := bpf.NetOff + 4*uint32(i)
-			sameWord(a, offset+source, offset+destination, others)
-			if callers == Loopback {
-				a.SkipUnless(bpf.JeqK, word, others)
-			}
+	const remote, local, others = "remote caller", "local caller", "not a caller"
+	decide := func(kind Callers) {
+		if callers.has(kind) {
+			a.Op(bpf.RetK, uint32(index))
+		} else {
+			a.Far(others)
 		}
-		a.Op(bpf.RetK, uint32(index))
+	}
+	check := func(source, destination uint32, loopback ...uint32) {
+		for i := range uint32(len(loopback)) {
+			sameWord(a, bpf.NetOff+source+4*i, bpf.NetOff+destination+4*i, remote)
+		}
+		for i, word := range loopback {
+			a.Op(bpf.LdWordAbs, bpf.NetOff+source+4*uint32(i))
+			a.SkipUnless(bpf.JeqK, word, local)
+		}
+		decide(Loopback)
 	}
 	a.Op(bpf.LdByteAbs, bpf.NetOff)
 	a.Op(bpf.RshK, 4)
@@ -57,5 +73,9 @@ func findCaller(a *bpf.Classic, callers Callers, index int) {
 	check(8, 24, 0, 0, 0, 1)
 	a.Label("caller4")
 	check(12, 16, loopback4)
+	a.Label(local)
+	decide(Local)
+	a.Label(remote)
+	decide(Remote)
 	a.Label(others)
 }

@@ -79,7 +79,7 @@ func findProbe(a *bpf.Classic, probes []Probe, spread bool) {
 	a.Label("user")
 }
 
-// sameWord emits code that jumps to the label unless the words at the two offsets are equal. The accumulator then has the word.
+// sameWord emits code that jumps to the label unless the words at the two offsets are equal.
 func sameWord(a *bpf.Classic, one, two uint32, otherwise string) {
 	a.Op(bpf.LdWordAbs, one)
 	a.Op(bpf.Tax, 0)
