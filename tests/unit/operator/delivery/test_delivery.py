@@ -292,6 +292,26 @@ def test_enable_stops_no_pod_of_a_deployment_unasked_and_names_the_option(app):
         assert words in told
 
 
+@pytest.mark.parametrize(
+    ("hook", "way"),
+    [
+        ({"exec": {"command": ["./prepare"]}}, Way.KEEPER),
+        ({"sleep": {"seconds": 1}}, Way.KEEPER),
+        ({"httpGet": {"port": 80}}, Way.ROLLING),
+    ],
+)
+def test_post_start_hook_goes_hot_where_the_container_starts_again(hook, way):
+    workload = Case("", {"lifecycle": {"postStart": hook}}, top=RECREATE).facts().workload
+
+    def delivered(options):
+        written = chosen(enabling.new_spec("Deployment", "web"), workload, options)
+        typed = msgspec.convert(written, HotUpgradeSpec)
+        return pods.plan(typed, workload, whole_images=options.whole_images).delivery
+
+    assert delivered(Options()).way is way
+    assert "postStart" in delivered(Options(whole_images=False)).why_not_hot
+
+
 def test_status_names_the_field_for_an_image_that_was_not_held():
     w = CASES["SCTP"].world()
     w.settle(rounds=2)
