@@ -13,6 +13,7 @@ from tests.e2e import manifests
 from tests.e2e.manifests import GO, MOVE, PORT, PROBE_SECONDS
 from tests.e2e.mesh import destination_rule, virtual_service
 from tests.e2e.meshed import OPTIONS, TO_ISTIOD, Meshed, policy
+from tests.e2e.own_callers import Hook, only_own_callers
 from tests.e2e.prometheus import analysed
 from tests.e2e.release import DEPLOYMENT_NAME
 from tests.e2e.sidecars import CLASSIC, PROXY, Order, has_sidecar
@@ -114,6 +115,23 @@ def test_good_version_arrives_and_an_unready_one_gets_no_request(
     web.until_only("v4")
     report = load.stop()
     assert (report.failed, set(report.versions)) == (0, {"v2", "v4"}), report
+    assert_same_and_always_ready(namespace, pod)
+
+
+@pytest.mark.long
+def test_clients_of_the_proxy_wait_in_a_gap_and_own_callers_do_not(namespace, sidecars, images):
+    hook, options = Hook(namespace), replace(OPTIONS, handoff=STOP_FIRST)
+    web = Meshed(namespace, sidecars, release(images, "0", "v2"), options=options)
+    web.upgrade["spec"] |= {"artifact": WHOLE}
+    web.template["spec"]["containers"][0]["lifecycle"] = hook.lifecycle
+    (pod,) = web.deploy()
+    load = web.load()
+    with only_own_callers(namespace, pod, hook, "v4"):
+        set_image(namespace, release(images, "1", "v4"))
+    until_upgraded(namespace)
+    web.until_only("v4")
+    report = load.stop()
+    assert (report.failed, hook.calls) == (0, 2), report
     assert_same_and_always_ready(namespace, pod)
 
 

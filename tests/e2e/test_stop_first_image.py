@@ -14,6 +14,7 @@ from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
 from tests.e2e.manifests import PORT, PROBE_SECONDS, UID
 from tests.e2e.node import processes_of
+from tests.e2e.own_callers import Hook, only_own_callers
 from tests.e2e.whole_image import (
     as_root,
     assert_same_and_always_ready,
@@ -138,6 +139,24 @@ def test_agent_and_operator_are_killed_in_the_gap(namespace, images, cluster):
         namespace.until("a leader to kill", partial(kill_leader, cluster))
         until_upgraded(namespace, SET)
         assert (starts(pod), restarts(namespace)) == (["v2", "v4"], [1, 0])
+
+
+@pytest.mark.long
+def test_clients_wait_for_the_post_start_hook_and_own_callers_do_not(namespace, images):
+    hook = Hook(namespace)
+    app = {"lifecycle": hook.lifecycle}
+    pod = database(namespace, release(images, "0", "v2"), app, goBack="Always")
+    with nobody_is_refused(namespace, pod):
+        with only_own_callers(namespace, pod, hook, "v4"):
+            set_image(namespace, release(images, "1", "v4"), SET)
+        until_upgraded(namespace, SET)
+        assert (starts(pod), hook.calls) == (["v2", "v4"], 2)
+
+        hook.failures = 1
+        set_image(namespace, unprepared := release(images, "2", "v2"), SET)
+        assert "the postStart hook failed" in until_rejected(namespace, unprepared, SET)
+        namespace.until("it has gone back", lambda: hook.calls == 4)
+        assert starts(pod) == ["v2", "v4", "v2", "v4"]
 
 
 def test_device_stays_with_the_pod(namespace, images):
