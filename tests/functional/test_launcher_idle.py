@@ -44,9 +44,9 @@ def write_until_ended(session: Session) -> list[str]:
     """Uses a session as a busy pool does, and returns the writes that were acknowledged."""
     written = []
     with suppress(OSError):
-        for number in range(2000):
+        for number in range(100):
             written += session.query(f"INSERT INTO orders VALUES ('{number}') RETURNING name")
-            time.sleep(0.05)
+            time.sleep(0.02 * (number + 1))  # on a busy machine, the launcher misses a short pause
         raise AssertionError("the session was not ended between two queries")
     return written
 

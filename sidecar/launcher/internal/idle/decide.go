@@ -31,8 +31,8 @@ const (
 type holder struct {
 	pid int
 	// rests is true if only a client or a signal can give it work: it has no child, all its threads wait, none of them with a
-	// timeout, and none for a file or for another server. A timeout may be the pause of a stream. The processes that serve
-	// replicas always have one, to send keepalives.
+	// timeout, and none for a file or for another server. A timeout may be the pause of a stream. PostgreSQL's process for a
+	// replica always has one, to send keepalives.
 	rests       bool
 	connections []connection
 }

@@ -14,9 +14,19 @@ import (
 const (
 	// idleDelay is the time after the stop signal in which a server can end its connections in its own way.
 	idleDelay = 100 * time.Millisecond
-	// The pause between two looks grows, because a look takes processor time from a server that finishes long requests.
-	minIdlePause, maxIdlePause = 20 * time.Millisecond, 200 * time.Millisecond
+	// A look takes about 2 ms and more with each process. Only slow looks make a pause longer than usualIdlePause.
+	minIdlePause, usualIdlePause, maxIdlePause = 20 * time.Millisecond, 200 * time.Millisecond, 500 * time.Millisecond
 )
+
+// idlePause returns the time until the next look. It grows, because the looks use the container's CPU limit, which the server
+// needs for its last requests. A look that has ended connections leaves fewer for the next one.
+func idlePause(sinceSignal, lastLook time.Duration, ended int) time.Duration {
+	pause := min(max(sinceSignal/5, minIdlePause), usualIdlePause)
+	if ended > 0 {
+		return pause
+	}
+	return min(max(pause, 5*lastLook), maxIdlePause)
+}
 
 // endIdleConnectionsLocked ends the idle connections of a process generation until it has exited. Call it before the stop
 // signal, at which many servers close their listeners.
@@ -39,10 +49,7 @@ func (l *Launcher) endIdleConnectionsLocked(g *process.Generation) {
 				hasFailed = true
 				logging.Event("cannot end idle connections", "generation", g.Number, "error", err.Error())
 			}
-			pause = min(max(minIdlePause, time.Since(began)/20), maxIdlePause)
-			if ended == 0 {
-				pause = max(pause, 2*time.Since(lookedAt))
-			}
+			pause = idlePause(time.Since(began), time.Since(lookedAt), ended)
 		}
 	})
 }
