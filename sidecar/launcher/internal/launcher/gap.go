@@ -144,14 +144,12 @@ func (l *Launcher) awaitQuiet(p *gap, g *process.Generation, h protocol.Handoff)
 	clock.Sleep(l.clock, g.Gone, listeners.HandshakeGrace-time.Since(p.beganAt))
 	l.clock.Poll(g.Gone, queueInterval, time.Until(until), queues.Empty)
 	l.clock.Poll(g.Gone, connectionInterval, acceptGrace, func() bool {
-		if h.EndIdle && idle.AllSilent(clients.Endpoints, acceptGrace) { // each connection has had that time already
-			return true
-		}
 		all := procfs.Processes()
 		l.mu.Lock()
 		pids := g.PIDsIn(all)
 		l.mu.Unlock()
-		return !clients.HasClients(pids, time.Now())
+		// A connection that was silent for so long has had that time already.
+		return !clients.HasClients(pids, time.Now()) || h.EndIdle && idle.AllSilent(clients.Endpoints, acceptGrace)
 	})
 	l.awaitResponses(g, time.Until(until))
 }
