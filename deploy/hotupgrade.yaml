@@ -2162,7 +2162,7 @@ spec:
                       description: Stable, Rejected or Superseded. Empty while it is under way.
                     method:
                       type: string
-                      description: Hot, or Rolled if a rolling update replaced pods. Empty while that is not known.
+                      description: Hot if the pods stayed, or Rolled if pods were replaced. Empty while that is not known.
                     reason:
                       type: string
                       description: Why it was rejected, or else why it was rolled.
@@ -2666,7 +2666,7 @@ rules:
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods
+  - list  # whether the Services of a pod that stops first also publish unready pods, and whether one selects on a version label
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:
@@ -2990,6 +2990,8 @@ spec:
           value: "false"
         - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
           value: "false"
+        - name: HOTUPGRADE_OPERATOR_VERSION_LABELS
+          value: "version,chart,appVersion,app-version,app_version,app.version,chartVersion,chart-version,chart_version,imageTag,image-tag,build,commit,git-commit,git-sha,app.openshift.io/runtime-version,tags.datadoghq.com/version"
         - name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES
           value: "false"
         - name: HOTUPGRADE_OPERATOR_AUTOSCALING
@@ -3820,8 +3822,8 @@ spec:
     expression: oldObject.metadata.?annotations.orValue({})
   - name: versionLabels
     expression: >-
-      false && 'hotupgrade.io/name' in variables.oldLabels ?
-        ['app.kubernetes.io/version', 'helm.sh/chart'] : []
+      (false && 'hotupgrade.io/name' in variables.oldLabels ?
+        ['app.kubernetes.io/version', 'helm.sh/chart'] : [])
   # A pod of an enabled Deployment leaves its ReplicaSet until a successor is ready, and then returns.
   # That is only for one without an agent, or one that was created before its HotUpgrade.
   - name: detaches
@@ -4041,6 +4043,7 @@ spec:
         one.metadata.?finalizers == other.metadata.?finalizers &&
         one.metadata.?labels.orValue({}).all(key,
           key in ['app.kubernetes.io/version', 'helm.sh/chart', 'pod-template-hash'] ||
+          key in [] ||
           other.metadata.?labels[?key] == one.metadata.labels[?key])))
     message: the operator may not change a ReplicaSet's pods besides their image
   - expression: >-

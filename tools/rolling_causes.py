@@ -62,10 +62,12 @@ CURES: dict[Find, Cures] = {
         "container that fills a volume of the app.": "Let the app or a sidecar fetch those values."
     },
     workload.edited_template: {
-        "More than the app's image changes in the pod template. The labels "
-        "`app.kubernetes.io/version` and `helm.sh/chart` count only if a variable or volume reads "
-        "them.": "For `checksum/*` annotations and `env` values, set "
-        "[`restartOn`](configuration.md#restart-automatically). Other changes need new pods."
+        "More than the app's image and its [version labels](rules.md#version-labels) changes in "
+        "the pod template. The message names the fields.": "For `checksum/*` annotations and `env` "
+        "values, set [`restartOn`](configuration.md#restart-automatically). For a label, add it "
+        "to the chart's `images.versionLabels`. Other changes need new pods.",
+        "A version label changes, and something [selects on it or reads it]"
+        "(rules.md#version-labels).": "Remove the label from what the message names.",
     },
     workload.required_restart: {
         "Scope Path: a file outside of the app's folder differs, such as the base image, the "
@@ -266,6 +268,10 @@ OTHERS: dict[str, Cures] = {
         "The launcher lacked processes, files or kernel memory in three tries.": (
             "Raise the limit that the message names."
         )
+    },
+    Reason.POD_REPLACED.value: {
+        "A version [did not start](rollback.md#a-version-fails-after-the-old-one-has-stopped) in "
+        "a pod, or somebody deleted a pod during the upgrade.": ONCE
     },
     Reason.SCALED_TO_ZERO.value: {"The workload had no pods.": ONCE},
 }

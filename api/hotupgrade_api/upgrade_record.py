@@ -13,7 +13,7 @@ class Result(StrEnum):
 
 class Method(StrEnum):
     HOT = "Hot"
-    ROLLED = "Rolled"  # a rolling update replaced pods
+    ROLLED = "Rolled"  # pods were replaced
 
 
 class Author(Wire, frozen=True, kw_only=True):
@@ -67,7 +67,7 @@ class UpgradeRecord(Wire, frozen=True, kw_only=True):
     result: str = ""
     """Stable, Rejected or Superseded. Empty while it is under way."""
     method: str = ""
-    """Hot, or Rolled if a rolling update replaced pods. Empty while that is not known."""
+    """Hot if the pods stayed, or Rolled if pods were replaced. Empty while that is not known."""
     reason: str = ""
     """Why it was rejected, or else why it was rolled."""
     message: str = ""

@@ -21,10 +21,28 @@ images:
   all: false
   enabled: false
   follow: false
+  versionLabels:
+  - version
+  - chart
+  - appVersion
+  - app-version
+  - app_version
+  - app.version
+  - chartVersion
+  - chart-version
+  - chart_version
+  - imageTag
+  - image-tag
+  - build
+  - commit
+  - git-commit
+  - git-sha
+  - app.openshift.io/runtime-version
+  - tags.datadoghq.com/version
   whole: false
 istio:
   propagationSeconds: 12
-keysDigest: d8a25023d47c
+keysDigest: c99b0ab0dabd
 logFormat: text
 namespaces: []
 networkPolicy:

@@ -78,6 +78,25 @@ images:
   enabled: false  # lets the operator inspect container images, and copy artifacts out of them; docs/upgrade.md
   follow: false  # lets it upgrade pods hot after `kubectl set image`; needs enabled
   whole: false  # lets it change images of running pods, for scope Image and init containers; needs follow; docs/security.md
+  # Labels that may change with the image, besides app.kubernetes.io/version and helm.sh/chart; docs/rules.md
+  versionLabels:
+  - version
+  - chart
+  - appVersion
+  - app-version
+  - app_version
+  - app.version
+  - chartVersion
+  - chart-version
+  - chart_version
+  - imageTag
+  - image-tag
+  - build
+  - commit
+  - git-commit
+  - git-sha
+  - app.openshift.io/runtime-version
+  - tags.datadoghq.com/version
 
 autoscaling:
   enabled: false  # lets the operator hold autoscalers during upgrades; docs/cluster.md
@@ -131,4 +150,4 @@ monitoring:  # the custom resources need the Prometheus Operator; docs/monitor.m
     enabled: false
     labels: {grafana_dashboard: "1"}
 
-keysDigest: "d8a25023d47c"  # do not set: tells the values of this release from those that --reuse-values kept
+keysDigest: "c99b0ab0dabd"  # do not set: tells the values of this release from those that --reuse-values kept

@@ -12,6 +12,7 @@ from hotupgrade_api import tls
 from hotupgrade_api.log_lines import LOG_FORMATS
 from hotupgrade_api.proxies import Proxies, proxy_url
 from hotupgrade_operator.allowed_requests import AllowedHosts
+from hotupgrade_operator.kube.labels import KEY_FORM, is_key
 from hotupgrade_operator.kube.resource import ALL_NAMESPACES
 from hotupgrade_operator.limits import agent_resources, memory
 from hotupgrade_operator.limits.agent_resources import AgentResources
@@ -69,6 +70,7 @@ class Settings:
     log_format: str  # also of the agents in new pods
     inspect_images: bool  # whether the operator may create pods that inspect images
     follow_images: bool  # whether the operator may hold and finish rollouts of workloads
+    version_labels: tuple[str, ...]  # that it may set on running pods, besides HARMLESS_LABELS
     whole_images: bool  # whether the operator may change images of running pods
     autoscaling: bool  # whether the operator may patch autoscalers
     resize_pods: bool  # whether the operator may enlarge containers of running pods
@@ -130,6 +132,7 @@ class Settings:
             log_format=read.choice("LOG_FORMAT", "text", LOG_FORMATS),
             inspect_images=read.flag("INSPECT_IMAGES"),
             follow_images=read.flag("FOLLOW_IMAGES"),
+            version_labels=read.parsed("VERSION_LABELS", "", _label_keys),
             whole_images=read.flag("WHOLE_IMAGES"),
             autoscaling=read.flag("AUTOSCALING"),
             resize_pods=read.flag("RESIZE_PODS"),
@@ -191,6 +194,13 @@ def _namespaces(text: str) -> tuple[str, ...]:
         if not NAMESPACE.fullmatch(name):
             raise ValueError(f"it has {name!r}: must be names of namespaces, separated by commas")
     return names or ALL_NAMESPACES
+
+
+def _label_keys(text: str) -> tuple[str, ...]:
+    keys = tuple(filter(None, text.split(",")))
+    if wrong := next((key for key in keys if not is_key(key)), ""):
+        raise ValueError(f"the label {wrong!r} {KEY_FORM}")
+    return keys
 
 
 def _proxy(text: str) -> str:

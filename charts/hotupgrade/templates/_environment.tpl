@@ -62,6 +62,8 @@
   value: {{ .Values.images.enabled | quote }}
 - name: HOTUPGRADE_OPERATOR_FOLLOW_IMAGES
   value: {{ .Values.images.follow | quote }}
+- name: HOTUPGRADE_OPERATOR_VERSION_LABELS
+  value: {{ join "," .Values.images.versionLabels | quote }}
 - name: HOTUPGRADE_OPERATOR_WHOLE_IMAGES
   value: {{ .Values.images.whole | quote }}
 - name: HOTUPGRADE_OPERATOR_AUTOSCALING

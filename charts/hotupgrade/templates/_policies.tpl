@@ -66,6 +66,33 @@ $(NAME) after an even number of other $, as in kube/env_expansion.py. `contains`
 ({{ . }}.contains('$(') && {{ . }}.matches('(^|[^$])([$][$])*[$][(][^)]*[)]'))
 {{- end }}
 
+{{/* Whether the pod belongs to the policy's parameter. The argument is the kind of that workload. */}}
+{{- define "hotupgrade.ofThisWorkload" -}}
+- name: of-this-workload
+  expression: >-
+    params != null && oldObject.metadata.?ownerReferences.orValue([]).exists(owner,
+    {{- if eq . "Deployment" }}
+      owner.kind == 'ReplicaSet' && (
+        owner.name == params.metadata.name + '-' + oldObject.metadata.labels[?'pod-template-hash'].orValue('') ||
+        params.spec.template.metadata.?labels[?'hotupgrade.io/name'] == oldObject.metadata.labels[?'hotupgrade.io/name']))
+    {{- else }}
+      owner.uid == params.metadata.uid)
+    {{- end }}
+{{- end }}
+
+{{/* Whether the pod is enabled, and has an owner with which a policy can compare it. */}}
+{{- define "hotupgrade.ofAWorkload" -}}
+'hotupgrade.io/name' in variables.oldLabels &&
+oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.apiVersion == 'apps/v1' && (
+  owner.kind in ['StatefulSet', 'DaemonSet'] ||
+  owner.kind == 'ReplicaSet' && 'pod-template-hash' in variables.oldLabels))
+{{- end }}
+
+{{/* images.versionLabels as a list in CEL, if they apply. admission-version-labels.yaml restricts their values. */}}
+{{- define "hotupgrade.versionLabels" -}}
+{{ ternary (.Values.images.versionLabels | default list) list .Values.images.follow | toJson | replace "\"" "'" | replace "," ", " }}
+{{- end }}
+
 {{/* The two pod templates in variables.templates may differ only in images, version labels, and
 what a hot restart brings: values of env, and the annotations that ask for a restart. It names no other field, so it also covers those that Kubernetes adds later. */}}
 {{- define "hotupgrade.onlyImages" -}}
@@ -91,6 +118,7 @@ what a hot restart brings: values of env, and the annotations that ask for a res
       one.metadata.?finalizers == other.metadata.?finalizers &&
       one.metadata.?labels.orValue({}).all(key,
         key in ['app.kubernetes.io/version', 'helm.sh/chart', 'pod-template-hash'] ||
+        key in {{ include "hotupgrade.versionLabels" . }} ||
         other.metadata.?labels[?key] == one.metadata.labels[?key])))
   message: the operator may not change a ReplicaSet's pods besides their image
 - expression: >-

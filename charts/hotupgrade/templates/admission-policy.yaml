@@ -31,8 +31,12 @@ spec:
     expression: oldObject.metadata.?annotations.orValue({})
   - name: versionLabels
     expression: >-
-      {{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
-        ['app.kubernetes.io/version', 'helm.sh/chart'] : []
+      ({{ .Values.images.follow }} && 'hotupgrade.io/name' in variables.oldLabels ?
+        ['app.kubernetes.io/version', 'helm.sh/chart'] : [])
+      {{- if and .Values.images.follow .Values.images.versionLabels }} + (
+      {{- include "hotupgrade.ofAWorkload" . | nindent 6 }} ?
+        {{ include "hotupgrade.versionLabels" . }} : [])
+      {{- end }}
   # A pod of an enabled Deployment leaves its ReplicaSet until a successor is ready, and then returns.
   # That is only for one without an agent, or one that was created before its HotUpgrade.
   - name: detaches
@@ -70,10 +74,8 @@ spec:
     message: the operator may change one image at a time, to one with a digest
   # admission-whole-images.yaml compares the image with the template of such a workload.
   - expression: >-
-      variables.changed.size() == 0 || 'hotupgrade.io/name' in variables.oldLabels &&
-      oldObject.metadata.?ownerReferences.orValue([]).exists(owner, owner.apiVersion == 'apps/v1' && (
-        owner.kind in ['StatefulSet', 'DaemonSet'] ||
-        owner.kind == 'ReplicaSet' && 'pod-template-hash' in variables.oldLabels))
+      variables.changed.size() == 0 ||
+      {{- include "hotupgrade.ofAWorkload" . | nindent 6 }}
     message: the operator may change images only in pods of a Deployment, StatefulSet or DaemonSet with a HotUpgrade
 {{- else }}
   validations:

@@ -25,16 +25,7 @@ spec:
       scope: Namespaced
   matchConditions:
     {{- include "hotupgrade.byTheOperator" $ | nindent 4 }}
-    - name: of-this-workload
-      expression: >-
-        params != null && oldObject.metadata.?ownerReferences.orValue([]).exists(owner,
-        {{- if eq $kind "Deployment" }}
-          owner.kind == 'ReplicaSet' && (
-            owner.name == params.metadata.name + '-' + oldObject.metadata.labels[?'pod-template-hash'].orValue('') ||
-            params.spec.template.metadata.?labels[?'hotupgrade.io/name'] == oldObject.metadata.labels[?'hotupgrade.io/name']))
-        {{- else }}
-          owner.uid == params.metadata.uid)
-        {{- end }}
+    {{- include "hotupgrade.ofThisWorkload" $kind | nindent 4 }}
   variables:
   {{- include "hotupgrade.pair" $ | nindent 2 }}
   # A keeper has the agent's image, which is not for the app.

@@ -2071,7 +2071,7 @@ spec:
                       description: Stable, Rejected or Superseded. Empty while it is under way.
                     method:
                       type: string
-                      description: Hot, or Rolled if a rolling update replaced pods. Empty while that is not known.
+                      description: Hot if the pods stayed, or Rolled if pods were replaced. Empty while that is not known.
                     reason:
                       type: string
                       description: Why it was rejected, or else why it was rolled.

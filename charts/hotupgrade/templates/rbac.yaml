@@ -54,7 +54,7 @@
 - apiGroups: [""]
   resources: [services]
   verbs:
-  - list  # whether the Services of a pod that stops first also publish unready pods
+  - list  # whether the Services of a pod that stops first also publish unready pods, and whether one selects on a version label
 - apiGroups: [policy]
   resources: [poddisruptionbudgets]
   verbs:
@@ -78,6 +78,10 @@
   resources: [resourcequotas]
   verbs:
   - list  # whether the injected pods fit
+- apiGroups: [networking.istio.io]
+  resources: [destinationrules]
+  verbs:
+  - list  # whether a subset selects on a label that a release changes
 - apiGroups: [apps]
   resources: [controllerrevisions]
   verbs:

@@ -44,6 +44,15 @@
 {{- end }}
 {{- end }}
 
+{{- range .Values.images.versionLabels }}
+{{- if not (regexMatch "^([a-z0-9]([-a-z0-9]*[a-z0-9])?([.][a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?[A-Za-z0-9]([A-Za-z0-9._-]{0,61}[A-Za-z0-9])?$" .) }}
+{{- fail (printf "images.versionLabels has %q: must be the key of a label, such as version or example.com/build" .) }}
+{{- end }}
+{{- if regexMatch "^(hotupgrade[.]io/|(apps|statefulset)[.]kubernetes[.]io/|(pod-template-(hash|generation)|controller-revision-hash)$)" . }}
+{{- fail (printf "images.versionLabels has %q: must not be a label of hotupgrade or of a workload's controller" .) }}
+{{- end }}
+{{- end }}
+
 {{- with .Values.agent }}
 {{- if eq (int .port) (int .metricsPort) }}
 {{- fail (printf "agent.port and agent.metricsPort are both %d: must be two different ports" (int .port)) }}

@@ -1,11 +1,14 @@
 """What the webhook does with a changed workload whose image a HotUpgrade follows.
 
-A rollout that changes only the app's image, also in init containers, is held: the webhook marks the
-workload, and held_controllers.py keeps its controller from replacing pods. The operator then
-upgrades the pods hot. With spec.restartOn, so is one that changes what kube/template_settings.py
-names. If steps or an analysis apply, so is every rollout of a Deployment that has a new image: the
-operator replaces its pods step by step. If the app stops first, such a rollout is held until
-new pods can get a launcher. Any other rollout goes on as usual.
+A rollout that changes only the app's image, also in init containers, and version labels is held:
+the webhook marks the workload, and held_controllers.py keeps its controller from replacing pods.
+The operator then upgrades the pods hot, unless kube/label_selections.py finds a use of such a
+label.
+
+With spec.restartOn, a rollout that changes what kube/template_settings.py names is held, too. If
+steps or an analysis apply, so is every rollout of a Deployment that has a new image: the operator
+replaces its pods step by step. If the app stops first, such a rollout is held until new pods can
+get a launcher. Any other rollout goes on as usual.
 """
 
 from collections.abc import Collection
@@ -31,13 +34,17 @@ from hotupgrade_operator.kube.hold import (
     read_hold,
 )
 from hotupgrade_operator.kube.init_containers import with_image
+from hotupgrade_operator.kube.label_selections import downward_labels
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import has_old_pods
+from hotupgrade_operator.kube.template_edit import edited_fields
 from hotupgrade_operator.kube.template_image import (
+    HARMLESS_LABELS,
     differ_only_in_image,
     digest_without_image,
     image_of,
     version_labels,
+    with_version,
 )
 from hotupgrade_operator.kube.template_settings import TemplateSettings, with_replaced
 
@@ -49,6 +56,7 @@ class AlsoHeld:
     restart_on: Collection[RestartOn] = ()
     in_steps: bool = False  # anything, together with the image: the release may roll in steps
     briefly: bool = False  # the same until the operator has prepared the rolling update
+    labels: Collection[str] = ()  # version labels besides HARMLESS_LABELS
 
 
 ONLY_IMAGE = AlsoHeld()
@@ -71,12 +79,10 @@ def hold(
     if held.record and has_lost_label(after):
         return after
     old, new = before["spec"]["template"], after["spec"]["template"]
-    record = unchanged = held.record or _new_record(before, container)
-    if record and OF_TEMPLATE.intersection(also.restart_on):
-        record = _with_settings(record, old, new, RestartOn.POD_TEMPLATE not in also.restart_on)
-    if record is None or unchanged is None or not hot_upgrade:
+    unchanged = held.record or _new_record(before, container)
+    if unchanged is None or not hot_upgrade:
         return _marked(after, "", FREE)
-    image = image_of(new, container)
+    record, image = _with_changes(unchanged, old, new, also), image_of(new, container)
     if image != record.image:
         record = _with_init_containers(record, old, new, image)
         in_steps = also.in_steps and _can_go_back(unchanged, old, after, image)
@@ -91,6 +97,16 @@ def hold(
     replaced = 0 if event is HoldEvent.HOT_CHANGE else held.replaced
     kept = Hold(state, record, held.failure, replaced=replaced)
     return _marked(after, hot_upgrade, kept if state.is_held else FREE)
+
+
+def unheld_fields(old: Object, new: Object, container: str, also: AlsoHeld) -> tuple[str, ...]:
+    """The fields in which two templates differ, besides those that a hot upgrade brings."""
+    image, good_image = image_of(new, container), image_of(old, container)
+    record = _with_changes(_record_of(old, container), old, new, also)
+    if image == good_image and not record.good_settings:
+        return edited_fields(old, new)  # a label comes only together with a new process
+    rest = _with_init_containers(record, old, new, image).with_good_rest(new)
+    return edited_fields(old, with_version(rest, container, good_image, version_labels(rest)))
 
 
 def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: str) -> HoldEvent:
@@ -120,6 +136,17 @@ def _with_init_containers(held: HoldRecord, old: Object, new: Object, image: str
     return msgspec.structs.replace(held, init_containers=sorted(names))
 
 
+def _with_changes(held: HoldRecord, old: Object, new: Object, also: AlsoHeld) -> HoldRecord:
+    """Adds the version labels and the settings that this edit changes."""
+    was, now = (each["metadata"].get("labels") or {} for each in (old, new))
+    keys = {key for key in (*HARMLESS_LABELS, *also.labels) if was.get(key) != now.get(key)}
+    former = {key: was.get(key) for key in sorted(keys - downward_labels(keys, new["spec"]))}
+    held = msgspec.structs.replace(held, former_labels=former | held.former_labels)
+    if not OF_TEMPLATE.intersection(also.restart_on):
+        return held
+    return _with_settings(held, old, new, RestartOn.POD_TEMPLATE not in also.restart_on)
+
+
 def _with_settings(held: HoldRecord, old: Object, new: Object, only_checksums: bool) -> HoldRecord:
     nothing = TemplateSettings()
     good = with_replaced(held.good_settings or nothing, old, new, held.container, only_checksums)
@@ -129,9 +156,13 @@ def _with_settings(held: HoldRecord, old: Object, new: Object, only_checksums: b
 def _new_record(workload: Object, container: str) -> HoldRecord | None:
     """None if no hold can begin. The old pods of a rolling update lack more than the image, or
     could not be upgraded hot."""
-    spec, template = workload["spec"], workload["spec"]["template"]
+    spec = workload["spec"]
     if spec.get("replicas") == 0 or has_old_pods(workload) or is_stopped_by_user(workload):
         return None
+    return _record_of(spec["template"], container)
+
+
+def _record_of(template: Object, container: str) -> HoldRecord:
     image, rest = image_of(template, container), digest_without_image(template, container)
     return HoldRecord(container, image, image, rest, version_labels(template))
 

@@ -1,6 +1,8 @@
 """Answers for changed workloads: holds those rollouts that the operator can bring hot."""
 
 import logging
+from collections.abc import Collection
+from dataclasses import replace
 
 import msgspec
 from aiohttp import web
@@ -54,9 +56,12 @@ class _Workload(msgspec.Struct):
 class RolloutWebhook:
     """Any client in the cluster can call it, so it only reads, except in crashed_pods.py."""
 
-    def __init__(self, cluster: Cluster, can_change_images: bool) -> None:
+    def __init__(
+        self, cluster: Cluster, can_change_images: bool, version_labels: Collection[str]
+    ) -> None:
         self._cluster = cluster
         self._can_change_images = can_change_images
+        self._version_labels = version_labels
 
     async def review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming, _Workload)
@@ -96,14 +101,14 @@ class RolloutWebhook:
         user = request.user_info.username[:MAX_USER_CHARACTERS]
         if not container:
             return workload
-        also = AlsoHeld(spec.restart_on)
+        also = AlsoHeld(spec.restart_on, labels=self._version_labels)
         if facts and found:
             # The operator may delete a broken pod, for which a StatefulSet waits, only in a hold.
             prepares = (found.rules.is_ordered and is_labelled(before)) or _awaits_command(
                 facts.workload, spec, resource
             )
-            also = AlsoHeld(
-                spec.restart_on, found.can_roll_in_steps, prepares and not found.may_overlap
+            also = replace(
+                also, in_steps=found.can_roll_in_steps, briefly=prepares and not found.may_overlap
             )
         return hold(before, workload, name, container, user, also=also)
 

@@ -73,7 +73,7 @@ class Webhook:
     def __init__(self, cluster: Cluster, settings: Settings, precedence: Precedence) -> None:
         self._precedence = precedence
         self._reader = InjectionReader(cluster, settings)
-        self._rollouts = RolloutWebhook(cluster, settings.whole_images)
+        self._rollouts = RolloutWebhook(cluster, settings.whole_images, settings.version_labels)
         self._controllers = ControllerWebhook(cluster)
         self._recreations = RecreationWebhook(cluster)
         self._settings = settings

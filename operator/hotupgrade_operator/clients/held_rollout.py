@@ -22,6 +22,7 @@ from hotupgrade_operator.kube.hold import (
     state_annotation,
 )
 from hotupgrade_operator.kube.resource import PODS, Object, workloads
+from hotupgrade_operator.kube.template_edit import Revision
 from hotupgrade_operator.kube.template_image import image_of
 from hotupgrade_operator.kube.template_settings import TemplateSettings
 
@@ -50,6 +51,10 @@ class HeldRollout:
     async def owned(self, workload: Object) -> list[Object]:
         """The ReplicaSets of a Deployment, or the pods of another workload."""
         return await self._writer.owned(workload)
+
+    async def revisions(self, workload: Object) -> list[Revision]:
+        """The templates that its controller keeps."""
+        return await self._writer.revisions(workload)
 
     @api_call()
     async def report(self, namespace: str, name: str, image: str, reported: Hold) -> None:

@@ -29,6 +29,7 @@ from hotupgrade_operator.kube.revision_labels import (
     pods_with,
     update_revision,
 )
+from hotupgrade_operator.kube.template_edit import Revision, read_replica_set, read_revision
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -74,6 +75,9 @@ class ReplicaSetWriter:
         for each in stored_replica_sets(workload, await self.owned(workload), template):
             await self._write(each)
 
+    async def revisions(self, workload: Object) -> list[Revision]:
+        return [read_replica_set(each) for each in await self.owned(workload)]
+
     async def scale(self, workload: Object) -> None:
         for each in scaled_replica_sets(workload, await self.owned(workload)):
             meta, size = each["metadata"], each["spec"]["replicas"]
@@ -105,6 +109,9 @@ class RevisionLabelWriter:
         former = labels_to_replace(workload, revisions, container) - {held}
         for pod in {*pods_with(former, await self.owned(workload))}.intersection(pods):
             await self._label(workload, pod, held)
+
+    async def revisions(self, workload: Object) -> list[Revision]:
+        return [read_revision(workload, e) for e in await list_owned(self._revisions, workload)]
 
     async def _label(self, workload: Object, pod: str, revision: str) -> None:
         body = {"metadata": {"labels": {REVISION_HASH: revision}}}

@@ -20,9 +20,11 @@ from hotupgrade_operator.controller.image_inspector import ImageInspector
 from hotupgrade_operator.controller.injection_checker import InjectionChecker
 from hotupgrade_operator.controller.pod_observer import PodObserver
 from hotupgrade_operator.controller.reading_observer import ReadingObserver
+from hotupgrade_operator.controller.template_observer import TemplateObserver
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.inspection import InspectionPod, Question, check_of
 from hotupgrade_operator.kube.resource import ObjectKey
+from hotupgrade_operator.kube.template_edit import NO_EDIT
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_spec
 from hotupgrade_operator.measuring.runner import QueryRunner
@@ -55,6 +57,7 @@ class Observer:
         self.inspector: ImageInspector | None = None  # set if the operator may create pods
         self.injection: InjectionChecker | None = None  # the same
         self.readings: ReadingObserver | None = None  # set if autoscalers are watched
+        self.edits: TemplateObserver | None = None  # set if the operator may hold rollouts
         self._admission = AdmissionObserver(cluster, pods)
         self._pod_observers: dict[ObjectKey, PodObserver] = {}
         self._templates: dict[ObjectKey, tuple[str, Workload]] = {}  # with a pod's UID
@@ -100,7 +103,8 @@ class Observer:
         inspections = await self.inspector.observe(seen) if self.inspector else ()
         admission = await self._admission.observe(seen)
         injection = await self.injection.observe(seen) if self.injection else None
-        seen = replace(seen, admission=admission, injection=injection)
+        edit = await self.edits.observe(seen) if self.edits else NO_EDIT
+        seen = replace(seen, admission=admission, injection=injection, edit=edit)
         misread = await self.readings.observe(seen) if self.readings else ()
         # The agents come late, because their answers are the first to be outdated.
         seen = replace(seen, pods=await pods.with_agents())
@@ -135,6 +139,8 @@ class Observer:
         self._admission.forget(key)
         if self.injection:
             self.injection.forget(key)
+        if self.edits:
+            self.edits.forget(key)
         if self.readings:
             self.readings.forget(key)
         self._cluster.workloads.remove_reader(key)

@@ -176,11 +176,13 @@ class WorkloadActions:
         """Gives them the version labels of the template. Returns False if that is not allowed: then
         only new pods get them. Raises ApiError."""
         labels = wanted.seen.workload.spec.template.metadata.labels
+        record = wanted.seen.workload.hold.record
+        keys = (*HARMLESS_LABELS, *(record.former_labels if record else ()))
 
         async def label(observed: PodObservation) -> None:
             pod = self._pods.find(wanted.seen.namespace, observed.name)
             own = pod.metadata.labels if pod else labels
-            changed = {k: labels.get(k) for k in HARMLESS_LABELS if own.get(k) != labels.get(k)}
+            changed = {k: labels.get(k) for k in keys if own.get(k) != labels.get(k)}
             if pod and changed and not observed.is_ending:
                 async with self._label_limit:
                     self._pods.update(await self._cluster.label_pod(pod.key, changed))

@@ -15,6 +15,7 @@ from hotupgrade_operator.kube.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.kube.init_containers import Reruns
 from hotupgrade_operator.kube.pod_template import Container, PodSpec
 from hotupgrade_operator.kube.rollout_rules import RolloutRules
+from hotupgrade_operator.kube.template_edit import NO_EDIT, TemplateEdit
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.model.delivery import Way
 from hotupgrade_operator.model.identity import sign_of
@@ -39,6 +40,7 @@ class Facts:
     alone: str  # why the running pods allow no second process
     identity_sign: str  # see model/identity.py
     admission: Admission  # what other webhooks do to a pod
+    edit: TemplateEdit  # what keeps the changed template from running pods
     no_injection: str  # why new pods get no launcher
     begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
 
@@ -61,6 +63,7 @@ class Facts:
             alone="",
             identity_sign="",
             admission=NOT_ASKED,
+            edit=NO_EDIT,
             no_injection="",
             begun=frozenset(),
         )
@@ -107,6 +110,7 @@ class Facts:
             alone=_why_alone(spec, seen.pods),
             identity_sign=sign_of(seen),
             admission=seen.admission,
+            edit=seen.edit,
             no_injection=seen.status.injection.problem,
             begun=frozenset(_begun(seen)),
         )

@@ -12,6 +12,7 @@ a reason and the check's message to status.upgrades:
     ResourceShortage  a pod's last try (ways/rolling.py)
     another Cause     the row that has it
     WorkloadRolling   no check: the rollout was not held to its end (MUST_ROLL in kube/hold.py)
+    PodReplaced       no check: a single pod did not stay (`replaced_pod` in that file)
     ScaledToZero      no check: there were no pods
 
 tools/rolling_causes.py has the cause and the cure of each row, for the manual.

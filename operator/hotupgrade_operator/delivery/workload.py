@@ -35,7 +35,9 @@ def required_restart(facts: Facts) -> Iterator[Finding]:
 
 def edited_template(facts: Facts) -> Iterator[Finding]:
     if facts.workload.hold.rolls:
-        yield Finding("spec.template", "has changed in more than the image")
+        yield Finding("", facts.edit.text or "spec.template has changed in more than the image")
+    if facts.edit.used_label:
+        yield Finding("", facts.edit.used_label)
 
 
 def unreadable_template(facts: Facts) -> Iterator[Finding]:

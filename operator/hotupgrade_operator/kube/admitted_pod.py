@@ -1,7 +1,7 @@
 """What other webhooks make of a workload's pods, and what they would change with a release."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from hotupgrade_operator.kube import service_mesh
@@ -109,14 +109,15 @@ def _leaves(path: str, value: object) -> Iterator[tuple[str, object]]:
     if isinstance(value, dict):
         for name, each in value.items():
             yield from _leaves(f"{path}.{name}", each)
-    elif isinstance(value, list) and (key := _key(value)):
+    elif isinstance(value, list) and (key := item_key(value)):
         for each in value:
             yield from _leaves(f"{path}[{key}={_stable(each[key])}]", each)
     else:
         yield path, _stable(value)
 
 
-def _key(items: list[object]) -> str:
+def item_key(items: Sequence[object]) -> str:
+    """The field that identifies each of them. Empty if there is none."""
     return next((k for k in KEYS if all(isinstance(e, dict) and k in e for e in items)), "")
 
 

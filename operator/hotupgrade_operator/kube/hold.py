@@ -31,7 +31,14 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.kube.init_containers import with_image, with_init_image
 from hotupgrade_operator.kube.resource import Object
-from hotupgrade_operator.kube.template_image import digest_without_image, image_of, with_version
+from hotupgrade_operator.kube.template_image import (
+    differ_only_in_image,
+    digest_without_image,
+    image_of,
+    plain_template,
+    with_labels,
+    with_version,
+)
 from hotupgrade_operator.kube.template_settings import TemplateSettings, with_settings
 
 ANNOTATION_HOLD = "hotupgrade.io/hold"
@@ -93,7 +100,8 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     when the hold began. rest: the digest of everything else in that template. good_settings: what
     that template had where spec.restartOn has let it change. init_containers: those whose image has
     changed with the app's. rolls: more than that has changed with the image, and the hold is kept
-    for the steps, or until new pods can get a launcher."""
+    for the steps, or until new pods can get a launcher. former_labels: the version labels that have
+    changed during the hold, with their values before; None for one that was missing."""
 
     container: str
     image: str  # that is held
@@ -104,16 +112,17 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     good_settings: TemplateSettings | None = None
     init_containers: list[str] = []
     rolls: bool = False
+    former_labels: dict[str, str | None] = {}
 
     def is_edited(self, template: Object) -> bool:
         """Whether the pods lack more of this template than a hot upgrade brings."""
         following = with_image(template["spec"], image_of(template, self.container))
-        rest = digest_without_image(self._with_good_rest(template), self.container)
+        rest = digest_without_image(self.with_good_rest(template), self.container)
         return rest != self.rest or not {*following}.issuperset(self.init_containers)
 
     def good(self, template: Object) -> Object:
         """The template or pod with what it had when the hold began."""
-        before = self._with_good_rest(template)
+        before = self.with_good_rest(template)
         return with_version(before, self.container, self.good_image, self.good_labels)
 
     def new_settings(self, template: Object) -> TemplateSettings | None:
@@ -122,8 +131,14 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
         found = good and good.found_in(template, self.container)
         return None if found == good else found
 
-    def _with_good_rest(self, template: Object) -> Object:
-        good = self.good_settings
+    def changed_labels(self, labels: Mapping[str, str]) -> dict[str, str | None]:
+        """The new values of those that differ from before the hold. labels: of the template."""
+        former = self.former_labels
+        return {key: labels.get(key) for key in former if labels.get(key) != former[key]}
+
+    def with_good_rest(self, template: Object) -> Object:
+        """Without what a hot upgrade brings besides the app's image."""
+        good, template = self.good_settings, with_labels(template, self.former_labels)
         template = with_init_image(template, self.init_containers, self.good_image)
         return with_settings(template, self.container, good) if good else template
 
@@ -198,8 +213,20 @@ def brought_templates(workload: Object) -> list[Object]:
     """Pods that differ from one of these only in their image have the workload's template after the
     hot upgrade."""
     template, hold = workload["spec"]["template"], hold_record(workload)
-    brings_more = hold and (hold.good_settings or hold.init_containers)
+    brings_more = hold and (hold.good_settings or hold.init_containers or hold.former_labels)
     return [template, hold.good(template)] if hold and brings_more else [template]
+
+
+def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
+    """Whether pods with this template have the workload's after the hot upgrade. They may have the
+    version labels of any image that was held in between."""
+    hold = hold_record(workload)
+    former = hold.former_labels if hold else {}
+    own, brought = with_labels(of_pods, former), brought_templates(workload)
+    return any(
+        differ_only_in_image(plain_template(own), plain_template(with_labels(e, former)), container)
+        for e in brought
+    )
 
 
 def is_labelled(workload: Object) -> bool:

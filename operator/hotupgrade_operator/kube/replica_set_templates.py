@@ -13,10 +13,9 @@ import hashlib
 import json
 from collections.abc import Sequence
 
-from hotupgrade_operator.kube.hold import brought_templates, hold_record
+from hotupgrade_operator.kube.hold import gets_template, hold_record
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.kube.resource import Object
-from hotupgrade_operator.kube.template_image import differ_only_in_image
 
 ANNOTATION_STORED = "hotupgrade.io/stored-early"
 REVISION = "deployment.kubernetes.io/revision"
@@ -99,9 +98,8 @@ def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container:
     """Whether the pods need nothing but the image that they were upgraded to. Else a change that
     was made just before is still to be rolled out."""
     active, new = active_replica_set(replica_sets), deployment["spec"]["template"]
-    if active is None or not any(
-        differ_only_in_image(_marked(active["spec"]["template"], False), each, container)
-        for each in brought_templates(deployment)
+    if active is None or not gets_template(
+        _marked(active["spec"]["template"], False), deployment, container
     ):
         return False
     # The controller prefers an older ReplicaSet with the template, unless that gets another one.

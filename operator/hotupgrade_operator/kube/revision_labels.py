@@ -8,10 +8,10 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from hotupgrade_operator.kube.hold import brought_templates
+from hotupgrade_operator.kube.hold import brought_templates, gets_template
 from hotupgrade_operator.kube.pod_status import PodCondition, is_node_lost
 from hotupgrade_operator.kube.resource import Object
-from hotupgrade_operator.kube.template_image import differ_only_in_image, digest_without_image
+from hotupgrade_operator.kube.template_image import digest_without_image, plain_template
 
 REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSets, of revisions
 
@@ -19,10 +19,10 @@ REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSet
 def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
     """What the label of a pod with the present template must be; empty until the controller has
     seen the template. revisions: the ControllerRevisions that the workload owns."""
-    template = _plain(workload["spec"]["template"])
-    same = [each for each in revisions if _template(each) == template]
+    template = plain_template(workload["spec"]["template"])
+    same = [each for each in revisions if template_of(each) == template]
     newest = max(same, key=lambda each: each.get("revision", 0), default=None)
-    return _label(workload, newest) if newest else ""
+    return label_of(workload, newest) if newest else ""
 
 
 def held_revision(template: Object, container: str) -> str:
@@ -34,9 +34,9 @@ def labels_to_replace(workload: Object, revisions: Iterable[Object], container: 
     """The labels of the pods that lack nothing but the new image. container: whose image it is."""
     templates = brought_templates(workload)
     return {held_revision(template, container) for template in templates} | {
-        _label(workload, each)
+        label_of(workload, each)
         for each in revisions
-        if any(differ_only_in_image(_template(each), _plain(t), container) for t in templates)
+        if gets_template(template_of(each), workload, container)
     }
 
 
@@ -82,20 +82,12 @@ def _is_lost(pod: Object) -> bool:
     return is_node_lost(msgspec.convert(conditions, list[PodCondition]))
 
 
-def _label(workload: Object, revision: Object) -> str:
+def label_of(workload: Object, revision: Object) -> str:
     meta = revision["metadata"]
     if workload["kind"] == "StatefulSet":
         return str(meta["name"])
     return str((meta.get("labels") or {}).get(REVISION_HASH, ""))
 
 
-def _template(revision: Object) -> Object:
-    return _plain(revision["data"]["spec"]["template"])
-
-
-def _plain(template: Object) -> Object:
-    """Without the directive of a revision's patch, and without `creationTimestamp: null`, which
-    Kubernetes writes up to 1.33."""
-    metadata = template.get("metadata") or {}
-    kept = {key: value for key, value in metadata.items() if value is not None}
-    return {"metadata": kept, "spec": template["spec"]}
+def template_of(revision: Object) -> Object:
+    return plain_template(revision["data"]["spec"]["template"])

@@ -15,7 +15,10 @@ Annotations = dict[str, str]
 EXCLUDED_PORTS = "traffic.sidecar.istio.io/excludeInboundPorts"
 # If Istio's webhook was first, it has read the annotation already, for an option of this container.
 ISTIO_INIT, EXCLUDE_OPTION = "istio-init", "-d"
-PROXIES = ("istio-proxy", "linkerd-proxy", "kuma-sidecar", "consul-dataplane")
+ISTIO_PROXY = "istio-proxy"
+PROXY_VOLUMES = ("istio-podinfo", "linkerd-podinfo")  # with all labels of the pod
+ISTIO_VERSION = "version"  # the label by which Istio tells the versions of a service apart
+PROXIES = (ISTIO_PROXY, "linkerd-proxy", "kuma-sidecar", "consul-dataplane")
 VERSION_LABEL = "service.istio.io/canonical-revision"  # a copy of app.kubernetes.io/version
 # The path of a probe that Istio has rewritten, and its proxy's variable with the originals by path.
 ISTIO_PATH, ISTIO_PROBERS = "/app-health/", "ISTIO_KUBE_APP_PROBERS"

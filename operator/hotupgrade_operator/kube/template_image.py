@@ -4,10 +4,12 @@ import hashlib
 import json
 from collections.abc import Mapping
 
+from hotupgrade_operator.kube.label_selections import downward_labels
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.kube.resource import Object
 
-# Labels that charts change with each version. Running pods get them when the hold ends.
+# Labels that charts change with each version. Running pods get them when the hold ends. The chart's
+# images.versionLabels names more. Those stay in the digest, which holds and pods have stored.
 HARMLESS_LABELS = ("app.kubernetes.io/version", "helm.sh/chart")
 
 
@@ -15,6 +17,14 @@ def image_of(template: Object, container: str) -> str:
     """Empty if there is no such container."""
     containers = template["spec"]["containers"]
     return next((each.get("image", "") for each in containers if each["name"] == container), "")
+
+
+def plain_template(template: Object) -> Object:
+    """Without the directive of a revision's patch, and without `creationTimestamp: null`, which
+    Kubernetes writes up to 1.33."""
+    metadata = template.get("metadata") or {}
+    kept = {key: value for key, value in metadata.items() if value is not None}
+    return {"metadata": kept, "spec": template["spec"]}
 
 
 def differ_only_in_image(one: Object, other: Object, container: str) -> bool:
@@ -45,15 +55,20 @@ def with_version(template: Object, container: str, image: str, labels: Mapping[s
     return {**template, "metadata": metadata, "spec": {**spec, "containers": containers}}
 
 
+def with_labels(template: Object, labels: Mapping[str, str | None]) -> Object:
+    """template: or a pod. None removes a label."""
+    if not labels:
+        return template
+    merged = {**(template["metadata"].get("labels") or {}), **labels}
+    kept = {key: value for key, value in merged.items() if value is not None}
+    return {**template, "metadata": {**template["metadata"], "labels": kept}}
+
+
 def _without_image(template: Object, container: str) -> Object:
     metadata = template.get("metadata") or {}
     labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != TEMPLATE_HASH}
     unhashed = {"metadata": {**metadata, "labels": labels}, "spec": template["spec"]}
     # A running container cannot get a new value of a variable, and a file would change too late.
-    spec = json.dumps(template["spec"])
-    read = {
-        key: value
-        for key, value in version_labels(template).items()
-        if f"metadata.labels['{key}']" in spec or '"fieldPath": "metadata.labels"' in spec
-    }
+    own = version_labels(template)
+    read = {key: own[key] for key in downward_labels(own, template["spec"])}
     return with_version(unhashed, container, "", read)

@@ -39,6 +39,7 @@ class Workload:
     generation: int = 0
     replicas: int | None = None
     rolling: bool = False
+    only_unobserved: bool = False  # its status is of an earlier generation, and shows no old pod
     token: str = ""
     unrollable: str = ""
     spec: WorkloadSpec = field(default_factory=WorkloadSpec)

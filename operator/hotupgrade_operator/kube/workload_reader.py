@@ -14,6 +14,7 @@ from hotupgrade_operator.kube.object_references import object_names
 from hotupgrade_operator.kube.ownership import Owner, controller_name
 from hotupgrade_operator.kube.pod_template import WorkloadSpec
 from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.kube.revision_labels import has_old_pods
 from hotupgrade_operator.kube.template_settings import settings_digest
 from hotupgrade_operator.kube.workload import Workload
 
@@ -79,6 +80,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
         hold=hold,
         rolling=not held and _rolling(found, spec, kind),
+        only_unobserved=_is_unobserved(found) and not has_old_pods(whole),
         token=spec.template.metadata.annotations.get(ANNOTATION_ROLLED, ""),
         unrollable="" if held and hold.record is None else _unrollable(spec, kind),
         creation_failure=found.status.creation_failure,
@@ -128,14 +130,18 @@ def _rolling(found: _Object, spec: WorkloadSpec, kind: str) -> bool:
     status, partition = found.status, spec.update_strategy.rolling_update.partition or 0
     if kind not in ROLLABLE:
         return False
-    seen = status.observed_generation
-    if seen is not None and seen < found.metadata.generation:
+    if _is_unobserved(found):
         return True
     if spec.update_strategy.type == "OnDelete":
         return False
     if kind == "DaemonSet":
         return status.updated_number_scheduled < status.current_number_scheduled
     return status.updated_replicas < status.replicas - partition
+
+
+def _is_unobserved(found: _Object) -> bool:
+    seen = found.status.observed_generation
+    return seen is not None and seen < found.metadata.generation
 
 
 def _left_behind(status: _Status, spec: WorkloadSpec) -> int:

@@ -69,6 +69,7 @@ class Reason(StrEnum):
     PAUSED_BY_REQUEST = "PausedByRequest"
     PAUSED_BY_SPEC = "PausedBySpec"
     POD_CREATION_FAILED = "PodCreationFailed"
+    POD_REPLACED = "PodReplaced"
     PODS_NOT_REPLACED = "PodsNotReplaced"
     PODS_READY = "PodsReady"
     PREFLIGHT = "Preflight"

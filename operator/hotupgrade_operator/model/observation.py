@@ -35,6 +35,7 @@ from hotupgrade_operator.kube.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.kube.inspection import InspectionPod
 from hotupgrade_operator.kube.pod_spec import Limits
 from hotupgrade_operator.kube.resource import ObjectKey
+from hotupgrade_operator.kube.template_edit import NO_EDIT, TemplateEdit
 from hotupgrade_operator.kube.termination import Termination
 from hotupgrade_operator.kube.twin_pod import TwinPod
 from hotupgrade_operator.kube.workload import Workload
@@ -233,6 +234,7 @@ class Observation:
     shared_images: tuple[ImageConfig, ...] = ()  # results that the operator has in memory
     budgets: tuple[Budget, ...] = ()  # only those of pods that missed their injection are read
     admission: Admission = NOT_ASKED
+    edit: TemplateEdit = NO_EDIT
     injection: InjectionView | None = None  # None: the image is not followed
     can_follow: bool = True  # whether the operator may hold rollouts
     can_change_images: bool = True  # whether it may change images of pods

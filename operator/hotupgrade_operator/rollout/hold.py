@@ -55,6 +55,8 @@ def _event(
         return HoldEvent.MUST_ROLL
     if failure:  # it stays held, whatever happens to the pods or to the rest of the template
         return HoldEvent.REJECTED
+    if wanted.seen.edit.used_label and not may_roll(wanted.spec):
+        return HoldEvent.MUST_ROLL  # as after any other edit: a Service may wait for the new label
     if _cannot_be_pulled(wanted, now) or _steps_have_ended(wanted, decision, state, now):
         return HoldEvent.MUST_ROLL
     if not (_awaits_valid_spec(wanted) or _awaits_new_pod(wanted, state.standings)):

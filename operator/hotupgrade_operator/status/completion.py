@@ -2,7 +2,7 @@
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.delivery.table import is_gated, may_roll, pod_obstacles
-from hotupgrade_operator.model.condition import ConditionContent, Reason, false
+from hotupgrade_operator.model.condition import ConditionContent, ConditionType, Reason, false
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.stability import none_is_ready
 from hotupgrade_operator.model.standing import FINISHED, Standing
@@ -38,6 +38,15 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
 def replaces_pods(wanted: Wanted) -> bool:
     """Whether the followed image comes to new pods, in a normal rolling update."""
     return wanted.follows_workload and wanted.seen.workload.rolling
+
+
+def awaits_controller(wanted: Wanted) -> bool:
+    """Whether the workload only seems to roll, because its hold has just ended. The webhook has
+    kept its observed generation one behind, and its controller has yet to correct that."""
+    workload, before = wanted.seen.workload, wanted.seen.status
+    was = next((c.reason for c in before.conditions if c.type == ConditionType.READY), "")
+    is_known = before.workload_generation == workload.generation and was != Reason.WORKLOAD_ROLLING
+    return is_known and workload.only_unobserved
 
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:

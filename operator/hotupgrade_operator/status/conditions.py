@@ -32,7 +32,12 @@ from hotupgrade_operator.model.upgrade_records import open_record
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.completion import is_scaled_to_zero, replaces_pods, stall
+from hotupgrade_operator.status.completion import (
+    awaits_controller,
+    is_scaled_to_zero,
+    replaces_pods,
+    stall,
+)
 from hotupgrade_operator.status.plain_messages import plain
 from hotupgrade_operator.status.pod_problems import first_of, other_image, problem_of, with_standing
 from hotupgrade_operator.status.preflight import most_serious
@@ -115,7 +120,7 @@ def delivery_status(
         way, why = DeliveryWay.BLOCKED, fallback.why_stuck
     elif last and last.method == Method.ROLLED:
         way, why = DeliveryWay.ROLLING, last.message
-    elif fallback or replaces_pods(wanted):
+    elif fallback or (replaces_pods(wanted) and not awaits_controller(wanted)):
         way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message
     elif decided.obstacles and (
         decided.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused

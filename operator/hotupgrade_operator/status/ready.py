@@ -25,9 +25,15 @@ from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import users
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.completion import is_scaled_to_zero, replaces_pods, stall
+from hotupgrade_operator.status.completion import (
+    awaits_controller,
+    is_scaled_to_zero,
+    replaces_pods,
+    stall,
+)
 from hotupgrade_operator.status.pod_problems import first_of
 from hotupgrade_operator.status.preflight import most_serious
+from hotupgrade_operator.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.ways.missed_injection import missed, why_kept
 from hotupgrade_operator.ways.rolling import BY_CONTROLLER, Replacement
 
@@ -166,9 +172,11 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
         return false(
             Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
         )
+    if awaits_controller(wanted):
+        return false(Reason.UPGRADING, "the workload's rollout has not ended yet")
     text = "the workload is rolling out its image: its controller replaces the pods"
     why = _brought(wanted, plan) if wanted.image.refused else ""
-    return false(Reason.WORKLOAD_ROLLING, text + why + _ungated(wanted))
+    return false(Reason.WORKLOAD_ROLLING, with_edit(wanted, text + why) + _ungated(wanted))
 
 
 def _ungated(wanted: Wanted) -> str:
@@ -237,6 +245,8 @@ def _brought(wanted: Wanted, plan: Plan) -> str:
     image = wanted.image
     if wanted.follows_workload and image.refused:
         return f"; {image.ref} could not come hot: {image.refused}"
+    if edit := recorded_edit(wanted):
+        return f"; {wanted.app.image} could not come hot: {edit}"
     if not plan.target.image or plan.target.image != image.ref:
         return ""
     hot = any(pod.committed_revision == plan.target.revision for pod in wanted.pods)

@@ -7,6 +7,8 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
+from hotupgrade_operator.kube.template_edit import TEMPLATE
+from hotupgrade_operator.model.actions import ReplacePods
 from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.image_source import tag_of
@@ -19,8 +21,7 @@ from hotupgrade_operator.ways.rolling import STARTED
 
 MAX_NAME_CHARACTERS = 253
 NOT_HELD = (
-    "more than the image changed, a running pod could not pull it, or the workload's rollout was "
-    "not held to its end"
+    "the workload's rollout was not held to its end, or a running pod could not pull the image"
 )
 
 
@@ -117,11 +118,43 @@ def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[st
     has_new_image = wanted.seen.workload.rolling or before is None or before.image
     if wanted.follows_workload and not wanted.followed_image and not restarts and has_new_image:
         if wanted.image.refused and wanted.image.ref == wanted.app.image:
-            return Cause.REQUIRES_RESTART.value, wanted.image.refused
-        return Reason.WORKLOAD_ROLLING.value, NOT_HELD
+            return Cause.REQUIRES_RESTART.value, with_edit(wanted, wanted.image.refused)
+        return Reason.WORKLOAD_ROLLING.value, wanted.seen.edit.text or NOT_HELD
     if status.fallback_revision == plan.target.revision:
         return Reason.SCALED_TO_ZERO.value, "the workload had no pods"
     return None
+
+
+def with_edit(wanted: Wanted, why: str) -> str:
+    """Adds the fields of the template that need new pods, unless the text names them."""
+    edit = wanted.seen.edit.text
+    return why if edit in why else "; ".join(filter(None, (why, edit)))
+
+
+def recorded_edit(wanted: Wanted) -> str:
+    """The fields that made the template's image roll. Only the history knows them afterwards."""
+    last = next(reversed(wanted.seen.status.upgrades), None)
+    if last is None or (last.image, last.reason) != (wanted.app.image, Reason.WORKLOAD_ROLLING):
+        return ""
+    return last.message if last.message.startswith(TEMPLATE) else ""
+
+
+def deleted_pod(plan: Plan) -> str:
+    """The name of one that the plan replaces; empty if there is none."""
+    deleted = (pod for each in plan.actions if isinstance(each, ReplacePods) for pod in each.pods)
+    return next((pod.name for pod in deleted), "")
+
+
+def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
+    """Which pod has not stayed during this upgrade, without a rolling update; empty if all have.
+    Somebody else may have deleted it."""
+    if name := deleted_pod(plan):
+        return f"the operator replaced the pod {name}"
+    present = [pod for pod in wanted.pods if not pod.is_ending]
+    new = [pod for pod in present if record.image and pod.created > record.started_at != ""]
+    if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
+        new = [p for p in new if p.first_image == record.image and not restart_of(record.revision)]
+    return f"the pod {new[0].name} was created during the upgrade" if new else ""
 
 
 def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:

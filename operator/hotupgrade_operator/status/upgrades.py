@@ -7,6 +7,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_operator.model.condition import Reason
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.upgrade_records import records_of, running
 from hotupgrade_operator.model.wanted import Wanted
@@ -34,6 +35,7 @@ def with_upgrades(
         records = change.reject(records, rejected)
     if (new := facts.wanted_version(wanted, plan, after)) is not None:
         records = change.advance(change.go_to(records, new), new)
+    records = change.note_replacement(records)
     if len(records) > len(after.upgrades):
         records = _shortened(records, wanted)
     return replace(after, upgrades=records)
@@ -59,7 +61,7 @@ class _Change:
         elif found is None or not _is_same(found, version):
             records = self._begin(self._supersede(records), version)
             found = records[-1]
-        ended = found if found.result else _ended(found, self._after.analysis, self._time)
+        ended = found if found.result else self._end(found, self._after.analysis)
         changed = _with_reason(
             replace(ended, result=Result.REJECTED.value), why.reason, why.message
         )
@@ -74,7 +76,9 @@ class _Change:
         stable = running(records)
         if stable is None or not _is_same(stable, new):
             return self._begin(records, new)
-        ends_halt = self._wanted.seen.status.started.revision and self._plan.goal is not Goal.HALT
+        # Until the hold has ended, status.started also names a version that has become stable.
+        started = self._wanted.seen.status.started.revision
+        ends_halt = started not in ("", stable.revision) and self._plan.goal is not Goal.HALT
         if self._is_undo or ((is_open or ends_halt) and not self._complete):
             return self._begin(records, new)
         # The workload may get another image while the HotUpgrade has no artifact.
@@ -106,8 +110,34 @@ class _Change:
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
         if facts.has_arrived(wanted, plan, after, self._complete):
             measured = [] if after.going_back else after.analysis
-            last = replace(_ended(last, measured, self._time), result=Result.STABLE.value)
+            last = replace(self._end(last, measured), result=Result.STABLE.value)
         return [*records[:-1], last]
+
+    def note_replacement(self, records: Records) -> Records:
+        """The operator may also replace a pod after the rejection, to go back. An open record gets
+        its method at the end, because its other pods still get the version hot."""
+        last = records[-1]
+        if last.result == Result.REJECTED and last.method == Method.HOT:
+            is_replaced = facts.deleted_pod(self._plan)
+            last = replace(last, method=Method.ROLLED.value) if is_replaced else last
+        elif not last.result:
+            last = self._with_replacement(last, is_over=False)
+        return [*records[:-1], last]
+
+    def _with_replacement(self, record: UpgradeRecord, *, is_over: bool) -> UpgradeRecord:
+        """Until the end, an obstacle that is recorded comes first: the rolling update follows."""
+        if record.method or record.reason == Reason.POD_REPLACED or (record.reason and not is_over):
+            return record
+        why = facts.replaced_pod(self._wanted, self._plan, record)
+        return _with_reason(record, Reason.POD_REPLACED, why) if why else record
+
+    def _end(self, record: UpgradeRecord, analysis: list[MetricStatus]) -> UpgradeRecord:
+        values = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
+        record = self._with_replacement(record, is_over=True)
+        method = Method.ROLLED if record.reason == Reason.POD_REPLACED else Method.HOT
+        return replace(
+            record, ended_at=self._time, method=record.method or method.value, metrics=values
+        )
 
     @property
     def _is_undo(self) -> bool:
@@ -130,7 +160,7 @@ class _Change:
         last, before = records[-1], self._wanted.seen.status
         if last.result:
             return records
-        ended = _ended(last, before.analysis, self._time)
+        ended = self._end(last, before.analysis)
         is_new = last.revision != (running(records) or NO_RECORD).revision
         is_stable = last.revision == self._after.stable_revision != IMAGE_REVISION
         if is_stable and is_new and before.phase != Phase.ROLLING_BACK:
@@ -178,12 +208,6 @@ def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
     return record.image == version.image and not is_restart
 
 
-def _ended(record: UpgradeRecord, analysis: list[MetricStatus], time: str) -> UpgradeRecord:
-    metrics = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
-    method = record.method or Method.HOT.value
-    return replace(record, ended_at=time, method=method, metrics=metrics)
-
-
 def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRecord:
     return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
 
@@ -192,7 +216,7 @@ def _with_obstacle(record: UpgradeRecord, why: str) -> UpgradeRecord:
     """It is recorded before the hold ends. The method follows when the rollout has begun."""
     if why:
         return _with_reason(record, Cause.REQUIRES_RESTART.value, why)
-    return _with_reason(record, "", "") if record.reason else record
+    return _with_reason(record, "", "") if record.reason == Cause.REQUIRES_RESTART.value else record
 
 
 def _numbered(records: Records) -> Records:

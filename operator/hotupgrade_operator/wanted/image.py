@@ -22,7 +22,7 @@ from hotupgrade_operator.delivery.table import new_image_obstacle
 from hotupgrade_operator.kube.hold import HOLD_FIELDS
 from hotupgrade_operator.kube.image_container import NO_PERMISSION, PREFIX
 from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.delivery import Delivery, Way
+from hotupgrade_operator.model.delivery import Cause, Delivery, Way
 from hotupgrade_operator.model.image_process import ImageFacts, process_change
 from hotupgrade_operator.model.image_source import image_source, is_resolved, name_with_digest
 from hotupgrade_operator.model.observation import Observation
@@ -130,7 +130,7 @@ def _recorded_obstacle(seen: Observation, image: str) -> str:
     last = open_record(seen.status.upgrades)
     if last is None or last.method or last.image != image:
         return ""
-    return last.message if last.reason else ""
+    return last.message if last.reason == Cause.REQUIRES_RESTART.value else ""
 
 
 def _of_followed(

@@ -1,0 +1,135 @@
+"""Status and history say whether the pods stayed, and which field made them roll."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+
+from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.strategy import Strategy, StrategyType
+from hotupgrade_operator.kube.template_edit import TemplateEdit
+from hotupgrade_operator.kube.timestamps import format_time
+from tests.worlds.followed_image import FOLLOWS, until_it_rolls, until_started
+from tests.worlds.image_world import image_world
+from tests.worlds.stopping_world import CLAIMS, run, stopping
+from tests.worlds.world import pod
+
+FIELD = "spec.template.spec.serviceAccountName"
+SELECTED = TemplateEdit(used_label="labels.version has changed, and the Service web selects on it")
+
+
+def summary(w):
+    return [(r.version, r.result, r.method) for r in w.seen.status.upgrades[1:]]
+
+
+def settled(**more):
+    w = image_world(FOLLOWS, **more)
+    w.settle()
+    return w
+
+
+def roll(w):
+    for _ in range(20):
+        w.reconcile()
+        w.roll_one()
+    w.settle()
+
+
+def test_an_edit_is_named_during_the_rollout_and_after_it():
+    w = settled()
+    w.roll_out("app:2")
+    w.seen = replace(w.seen, edit=TemplateEdit((FIELD,)))
+    w.reconcile()
+    assert FIELD in w.message("Ready")
+    assert FIELD in w.seen.status.delivery.message
+    w.seen = replace(w.seen, edit=TemplateEdit())
+    roll(w)
+    assert summary(w) == [("2", "Stable", "Rolled")]
+    assert w.seen.status.upgrades[-1].message == f"{FIELD} has changed"
+    assert FIELD in w.message("Ready")
+
+
+def test_an_edit_without_a_new_image_is_named():
+    w = settled()
+    w.change_workload(rolling=True)
+    w.seen = replace(w.seen, edit=TemplateEdit((FIELD,)))
+    w.reconcile()
+    assert f"its controller replaces the pods; {FIELD} has changed" in w.message("Ready")
+
+
+def test_a_selected_label_rolls_and_is_named():
+    w = settled()
+    w.set_image("app:2")
+    w.seen = replace(w.seen, edit=SELECTED)
+    until_it_rolls(w)
+    w.seen = replace(w.seen, edit=TemplateEdit())
+    roll(w)
+    assert (w.started, summary(w)) == ([], [("2", "Stable", "Rolled")])
+    assert w.seen.status.upgrades[-1].message == SELECTED.used_label
+
+
+@pytest.mark.parametrize("kind", [StrategyType.HOT_IF_POSSIBLE, StrategyType.HOT_ONLY])
+def test_a_selected_label_never_keeps_a_service_waiting(kind):
+    w = stopping(FOLLOWS, 1, top=CLAIMS, strategy=Strategy(type=kind))
+    run(w, 2)
+    w.set_image("app:2")
+    w.seen = replace(w.seen, edit=SELECTED)
+    while w.seen.workload.held and w.writes < 20:
+        run(w, 1)
+    w.seen = replace(w.seen, edit=TemplateEdit())
+    w.reconcile()
+    assert (w.releases, w.stopped) == ([False], [])
+    assert w.seen.status.upgrades[-1].message == SELECTED.used_label
+
+
+def test_a_hot_release_has_one_entry_while_the_controller_catches_up():
+    w = stopping(FOLLOWS, 1, top=CLAIMS)
+    run(w, 2)
+    w.set_image("app:2")
+    for _ in range(200):
+        w.reconcile()
+        if w.releases:
+            break
+        w.wait(1)
+        w.run_containers()
+        w.finish()
+    assert (w.releases, bool(w.seen.status.started.revision)) == ([True], True)
+    w.change_workload(rolling=True, only_unobserved=True)
+    for _ in range(2):
+        w.reconcile()
+        assert w.condition("Ready") == ("False", "Upgrading")
+        assert "replaces" not in w.message("Ready")
+        assert w.seen.status.delivery.way == "StopFirst"
+    w.change_workload(rolling=False, only_unobserved=False)
+    run(w, 3)
+    assert summary(w) == [("2", "Stable", "Hot")]
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
+def test_a_pod_that_the_operator_replaces_has_not_stayed():
+    w = stopping(FOLLOWS, 2, top=CLAIMS)
+    run(w, 2)
+    w.set_image("app:2")
+    for _ in range(20):
+        run(w, 1)
+        if (last := w.seen.pods[-1]).stop and last.stop.started:
+            break
+    w.progress(last, state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED, message="exit 1")
+    again = Progress(id="again", revision=last.progress.revision, state=PodState.STAGED, failures=2)
+    w.change(last, recovery=again, clock=w.now.timestamp())
+    run(w, 40)
+    assert (w.created_pods, summary(w)) == (1, [("2", "Stable", "Rolled")])
+    record = w.seen.status.upgrades[-1]
+    assert (record.reason, record.message) == ("PodReplaced", "the operator replaced the pod web-1")
+
+
+@pytest.mark.parametrize(("stays", "method"), [(True, "Hot"), (False, "Rolled")])
+def test_an_added_pod_is_no_replacement(stays, method):
+    w = settled(pods=1)
+    w.set_image("app:2")
+    until_started(w)
+    w.wait(5)
+    added = msgspec.structs.replace(pod("web-9", "app:1"), created=format_time(w.now))
+    w.seen = replace(w.seen, pods=(*(w.seen.pods if stays else ()), added))
+    w.settle()
+    assert summary(w) == [("2", "Stable", method)]
