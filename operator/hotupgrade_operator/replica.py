@@ -111,7 +111,8 @@ async def _serve(settings: Settings, stopped: Future[None], reconcile: Reconcile
         certificates = await _load_certificates(admission_api, settings, stop)
         precedence = Precedence()
         if settings.agent_image:
-            webhook = Webhook(Cluster(admission_api), settings, precedence)
+            cluster = Cluster(admission_api, follows_images=settings.follow_images)
+            webhook = Webhook(cluster, settings, precedence)
             certificates.subscribe(webhook.set_identity)
             stack.push_async_callback((await webhook.start()).cleanup)
         readiness = server.Readiness()

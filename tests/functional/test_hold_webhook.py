@@ -185,7 +185,7 @@ STATES = {
 )
 async def test_undo_deletes_the_pods_that_crash_with_the_failed_version(case, deleted):
     spec = {"strategy": {"type": "HotOnly"}} if case == "HotOnly" else {}
-    async with webhook(follows_images=True) as asked:
+    async with webhook(FOLLOW_IMAGES="true") as asked:
         before = await put_failed_release(asked, STATES, **spec)
         after = before | {
             "spec": stateful_set("web:2" if case == "same image" else "web:1")["spec"]

@@ -50,10 +50,10 @@ class Asked:
 
 
 @asynccontextmanager
-async def webhook(*, follows_images: bool = False, **variables: str) -> AsyncIterator[Asked]:
+async def webhook(**variables: str) -> AsyncIterator[Asked]:
     chosen = settings(**variables)
     async with embedded_api() as (server, api):
-        cluster = Cluster(api, follows_images=follows_images)
+        cluster = Cluster(api, follows_images=chosen.follow_images)
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
         await rotation.refresh()
         admission = Webhook(cluster, chosen, Precedence())
