@@ -74,7 +74,7 @@ class LauncherHandoff(Wire, frozen=True, kw_only=True):
     max_wait_seconds: float = 60.0  # stop first: after that, clients are reset until the release
     stop_signal: str = "SIGTERM"
     kept_connections: KeptConnections = KeptConnections.LEAVE
-    end_idle_connections: bool = False  # stop first: if the process still runs after its signal
+    shorten_gap: bool = False  # stop first: idle connections are ended after the stop signal
 
 
 class StatusCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="status"):

@@ -59,7 +59,7 @@ func parseUpgrade(args []string, getenv func(string) string) (upgradeOptions, er
 	flags.BoolVar(&o.hold, "hold", false, "stop before the flip: weight, promote and rollback go on, and others may be held beside it")
 	flags.BoolVar(&o.command.StopFirst, "stop-first", false, "stop the old process before the new one starts, while new connections wait; on Linux")
 	flags.Var(cli.DurationFlag(0, func(d time.Duration) { seconds := d.Seconds(); o.command.Handoff.MaxWaitSeconds = &seconds }), "max-wait", "`TIME`: with --stop-first, reset clients once no process has served for so long; 1m unless given")
-	flags.BoolVar(&o.command.Handoff.EndIdleConnections, "end-idle-connections", false, "with --stop-first, end the idle connections of an old process that still runs after its stop signal")
+	flags.BoolVar(&o.command.Handoff.ShortenGap, "shorten-gap", false, "with --stop-first, end the idle connections of an old process that still runs after its stop signal")
 	cli.HandoffFlags(flags, &o.command.Handoff)
 	words, err := cli.ParseMixed(flags, args)
 	switch {

@@ -77,7 +77,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
             max_wait_seconds=5.5,
             stop_signal="SIGQUIT",
             kept_connections=KeptConnections.MOVE,
-            end_idle_connections=True,
+            shorten_gap=True,
         ),
         auto_promote=True,
         ignore_memory=True,

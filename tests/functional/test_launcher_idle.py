@@ -31,7 +31,7 @@ from tests.functional.stop_first import Agent
 ROOT_ONLY = pytest.mark.skipif(os.geteuid() != 0, reason="only root can change the user")
 SERVER = ROOT / "tests/functional/servers/waits_for_clients.py"
 # No test waits as long as this grace period, so a server that stops has not been killed.
-ENDS_IDLE = {"endIdleConnections": True, "drainSeconds": 3600}
+ENDS_IDLE = {"shortenGap": True, "drainSeconds": 3600}
 # Longer than any silence that the launcher asks for. On a busy machine it only looks less often.
 LONG_PAUSE = 1.5
 
@@ -158,7 +158,7 @@ def test_idle_connection_stays_unless_the_command_says_otherwise(folder: Path) -
 def test_option_of_the_command_line_ends_idle_connections(folder: Path) -> None:
     port = free_port()
     with web_server(folder, "threads", port) as (launcher, _), used_once(port) as idle:
-        launcher.must("upgrade", "--stop-first", "--end-idle-connections", "--drain", "1h")
+        launcher.must("upgrade", "--stop-first", "--shorten-gap", "--drain", "1h")
         assert idle.sock.recv(1) == b""
 
 

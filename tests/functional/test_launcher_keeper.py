@@ -56,6 +56,22 @@ def test_hook_reaches_the_app_while_clients_wait(folder: Path) -> None:
         assert answer(waiting) == f"v2 {CLIENT}"
 
 
+def test_app_serves_during_the_sleep_at_the_start_of_its_hook(folder: Path) -> None:
+    with started(folder) as p, socket.socket(socket.AF_UNIX) as kubelet:
+        p.keep("v2", shortenGap=True)
+        kubelet.connect(str(p.app.socket))
+        kubelet.sendall(b'{"command": "park", "exec": ["sh", "-c", "sleep 3600 && false"]}\n')
+        until("the sleep", lambda: "serves during the sleep" in p.app.log.read_text())
+        assert answer(p.db.ask()) == f"v1 {CLIENT}"
+        ran = p.app.say("park", exec=["/bin/sh", "-c", "sleep 0.1; echo stops; false"])["probed"]
+        assert ran["output"] == "stops"
+        waiting = p.db.ask()
+        p.stop()
+        p.take("v2")
+        p.finish("v2")
+        assert answer(waiting) == f"v2 {CLIENT}"
+
+
 def run_hook(p: Pod, store: Path, gap: str) -> None:
     """As the kubelet does. The hook fails unless the old version answers it."""
     (store / "gap.json").write_text(gap)

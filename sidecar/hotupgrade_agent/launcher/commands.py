@@ -52,7 +52,7 @@ def start(
             stop_delay_seconds=0 if stop else command.stop_delay_seconds,
             stop_signal=handoff.stop_signal,
             kept_connections=handoff.kept_connections,
-            end_idle_connections=shortens_gap(journal),
+            shorten_gap=shortens_gap(journal),
         ),
         ignore_memory=handoff.resources is HandoffResources.IGNORE,
     )

@@ -28,5 +28,5 @@ def test_only_with_the_field_and_if_no_other_pod_serves(
     )
     stop = StopProgress(permit=Permit.STOP, withdrawn=others_serve)
     journal = with_progress(begun(command, "image", "image", 0), stop_first=stop)
-    assert commands.start(journal, None, Path(), 0).handoff.end_idle_connections is ends
-    assert commands.keep(journal).handoff.end_idle_connections is ends
+    assert commands.start(journal, None, Path(), 0).handoff.shorten_gap is ends
+    assert commands.keep(journal).handoff.shorten_gap is ends

@@ -15,6 +15,7 @@
 //	kept.go           a gap across a restart of the container
 //	own_callers.go    who reaches the new process in a gap
 //	post_start.go     the postStart hook of a process that starts in a gap
+//	hook_sleep.go     the sleep with which a preStop hook begins, before such a gap
 //	probation.go      which process has the kept connections, and the command "retire"
 //	guards.go         the memory limit and core dumps during an upgrade
 //	drain.go          stopping a process generation that gets no new connections

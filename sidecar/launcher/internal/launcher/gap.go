@@ -149,7 +149,7 @@ func (l *Launcher) awaitQuiet(p *gap, g *process.Generation, h protocol.Handoff)
 		pids := g.PIDsIn(all)
 		l.mu.Unlock()
 		// A connection that was silent for so long has had that time already.
-		return !clients.HasClients(pids, time.Now()) || h.EndIdle && idle.AllSilent(clients.Endpoints, acceptGrace)
+		return !clients.HasClients(pids, time.Now()) || h.ShortenGap && idle.AllSilent(clients.Endpoints, acceptGrace)
 	})
 	l.awaitResponses(g, time.Until(until))
 }
@@ -189,7 +189,7 @@ func (l *Launcher) signalAllLocked(all []*process.Generation, how stop) {
 		if !g.Alive() {
 			continue
 		}
-		if h.EndIdle && g.Drain.SignalledAt.IsZero() {
+		if h.ShortenGap && g.Drain.SignalledAt.IsZero() {
 			l.endIdleConnectionsLocked(g)
 		}
 		l.giveUpOldLocked(g, h)

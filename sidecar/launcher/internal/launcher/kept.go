@@ -82,6 +82,7 @@ func (l *Launcher) handleKeeperEndLocked() {
 
 // park carries out the command "park", which the wrapper of a preStop hook sends. It changes nothing unless the launcher is kept.
 func (l *Launcher) park(c protocol.Command) protocol.LauncherAnswer {
+	hook := l.serveDuringSleep(c.Exec)
 	l.mu.Lock()
 	g, h, kept := l.generations.Serving, l.pair.KeptHandoffLocked(), l.pair.IsKeptLocked() && !l.generations.Stopping
 	if kept {
@@ -94,7 +95,7 @@ func (l *Launcher) park(c protocol.Command) protocol.LauncherAnswer {
 	if kept {
 		l.awaitQuiet(p, g, h)
 		h.Drain = protocol.MaxTime // the kubelet limits the hook
-		ran := l.runHook(p, g, c.Exec, h)
+		ran := l.runHook(p, g, hook, h)
 		outcome = &ran
 	}
 	status := l.status()

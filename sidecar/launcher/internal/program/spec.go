@@ -180,9 +180,9 @@ type HandoffState struct {
 
 	Kept protocol.KeptConnections `json:"Kept,omitempty"`
 
-	StopDelay time.Duration `json:"StopDelay,omitempty"`
-	MaxWait   time.Duration `json:"-"` // a gap prevents a reexec
-	EndIdle   bool          `json:"-"` // the same
+	StopDelay  time.Duration `json:"StopDelay,omitempty"`
+	MaxWait    time.Duration `json:"-"` // a gap prevents a reexec
+	ShortenGap bool          `json:"-"` // the same
 }
 
 // Save returns the saved form.

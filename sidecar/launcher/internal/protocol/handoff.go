@@ -15,9 +15,9 @@ type Handoff struct {
 	Stop     string
 	Kept     KeptConnections // "" is KeptLeave
 
-	StopDelay time.Duration // the least time from the start of a drain to the stop signal
-	MaxWait   time.Duration // how long clients may wait while no process serves
-	EndIdle   bool          // in a gap, idle connections are ended if the process still runs after its stop signal
+	StopDelay  time.Duration // the least time from the start of a drain to the stop signal
+	MaxWait    time.Duration // how long clients may wait while no process serves
+	ShortenGap bool          // clients wait neither for idle connections, nor for the first sleep of a hook that parks
 }
 
 // KeptConnections says what happens to established connections when the weights change.
@@ -72,6 +72,6 @@ func (h Handoff) Over(l LauncherHandoff) Handoff {
 	if l.KeptConnections != "" {
 		h.Kept = l.KeptConnections
 	}
-	h.EndIdle = l.EndIdleConnections
+	h.ShortenGap = l.ShortenGap
 	return h
 }

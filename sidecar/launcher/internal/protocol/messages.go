@@ -141,7 +141,7 @@ type LauncherHandoff struct {
 
 	KeptConnections KeptConnections `json:"keptConnections,omitempty"`
 
-	EndIdleConnections bool `json:"endIdleConnections,omitempty"`
+	ShortenGap bool `json:"shortenGap,omitempty"`
 }
 
 // Command is a request to the launcher. The field Command determines which other fields apply.
