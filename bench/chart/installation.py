@@ -186,6 +186,7 @@ def _client(image: str, seconds: int) -> list[Object]:
         "image": image,
         "command": ["python3", "-c", f"import time; time.sleep({seconds})"],
         "workingDir": "/code",
+        "resources": {"requests": {"cpu": "100m"}},  # a client that waits for the CPU sees a gap
         "volumeMounts": [{"name": "code", "mountPath": "/code"}],
         "securityContext": {
             "runAsNonRoot": True,

@@ -30,8 +30,10 @@ exec sleep 86400"""
 RUN_NEW = f"""until [ -p {FOLDER}/start ]; do sleep 1; done
 read line <{FOLDER}/start
 exec "$@" """
-STOP = f'read pid <{FOLDER}/pid; echo; eval "$1" >&2 && read line <{FOLDER}/ended && echo'
-START = f"echo >{FOLDER}/start; echo"
+# These act only after a line of input, so that no figure includes the start of `kubectl exec`.
+STOP = f"""read pid <{FOLDER}/pid; echo; read line
+eval "$1" >&2 && read line <{FOLDER}/ended && echo"""
+START = f"echo; read line; echo >{FOLDER}/start"
 
 
 def changed_container(old: Object, new: Object) -> tuple[Object, Object]:
@@ -110,6 +112,7 @@ class OwnRestart:
         with copy.session(*shell, STOP, "sh", self._stop) as stop:
             stop.line()
             signalled = time.monotonic()
+            stop.send("")
             stop.line()
             stop_seconds = time.monotonic() - signalled
         with copy.client("wait", copy.options.timeout) as client:
@@ -119,6 +122,7 @@ class OwnRestart:
             with copy.session(*shell, START) as start:
                 start.line()
                 started = time.monotonic()
+                start.send("")
                 client.until(UP)
                 return Restart(stop_seconds, time.monotonic() - started)
 

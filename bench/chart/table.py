@@ -1,5 +1,6 @@
 """The figures of one chart, as a row of a Markdown table."""
 
+import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
@@ -41,6 +42,12 @@ def release_figures(
             raise ValueError(f"the client's {which} connection failed: {each.failure}")
     failed = sum(bool(each.failure) for each in ordered)
     return Release(longest_gap(ordered).seconds, failed, len(ordered), pods_stayed, helm_seconds)
+
+
+def longest_pause(connections: Sequence[Connection]) -> float:
+    """The most seconds in which the client began no connection."""
+    times = sorted(each.began for each in connections)
+    return max((later - earlier for earlier, later in itertools.pairwise(times)), default=0.0)
 
 
 def row(name: str, own: Restart | None, hot: Release | None, plain: Release | None) -> str:

@@ -1,13 +1,16 @@
 """`helm upgrade --wait` from the old image to the new one, while the client runs."""
 
 import json
+import sys
 import time
 from dataclasses import dataclass
 
 from bench.chart.client import UP
 from bench.chart.installation import PLUGIN, CannotMeasure, Installation
-from bench.chart.table import Release, release_figures
+from bench.chart.table import Release, longest_pause, release_figures
 from bench.release_picture import Connection
+
+LATE_SECONDS = 0.5
 
 
 @dataclass(frozen=True)
@@ -57,6 +60,9 @@ class Upgrade:
                 lines = client.rest()
                 (self.copy.logs / "connections.jsonl").write_text("".join(lines))
         connections = [Connection(*json.loads(line)) for line in lines]
+        if (pause := longest_pause(connections)) > 1 / self.copy.options.per_second + LATE_SECONDS:
+            why = f"the client began no connection for {pause:.1f} s, because its node is busy"
+            print(f"{self.copy.name}: the gap may be too long: {why}", file=sys.stderr)
         try:
             return release_figures(connections, self._pods() == before, seconds)
         except ValueError as error:

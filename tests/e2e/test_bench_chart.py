@@ -1,5 +1,6 @@
 """`make bench-chart` on the example chart."""
 
+import re
 import subprocess
 import sys
 
@@ -24,6 +25,6 @@ def test_example_chart_gets_a_complete_row_and_nothing_is_left(cluster, operator
     assert (name, stayed) == ("helm-chart", "yes")
     assert failed.startswith("0 / ")
     assert len([float(each) for each in (own, *gaps.split(" / "))]) == 3
-    assert "pods_stayed=False" in next(e for e in done.stderr.splitlines() if "bench-plain" in e)
+    assert re.search("bench-plain.*pods_stayed=False", done.stderr)
     assert "hotupgrade/bench-hot-" in (tmp_path / "hot/commands.log").read_text()
     assert "bench-" not in cluster.kubectl("get", "deployments", "--all-namespaces", "-o", "name")

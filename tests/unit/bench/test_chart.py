@@ -6,7 +6,7 @@ from bench.chart.installation import CannotMeasure
 from bench.chart.options import parse
 from bench.chart.own_restart import NEXT, with_both_versions
 from bench.chart.protocols import Target, parse_target, scram_final
-from bench.chart.table import HEAD, Release, Restart, release_figures, row
+from bench.chart.table import HEAD, Release, Restart, longest_pause, release_figures, row
 from bench.release_picture import Connection
 from hotupgrade_api.image_status import ImageConfig
 
@@ -32,6 +32,10 @@ def test_outage_without_an_answer_on_both_sides_has_no_figure(began, which):
     connections = [Connection(1, 1), Connection(2, 2), Connection(began, began, "refused")]
     with pytest.raises(ValueError, match=f"{which} connection failed: refused"):
         release_figures(connections, True, 9)
+
+
+def test_pause_of_the_client_does_not_include_its_wait_for_answers():
+    assert longest_pause([Connection(3, 9), Connection(0, 9), Connection(1, 1)]) == 2
 
 
 def test_row_adds_stop_and_start_and_names_hotupgrade_first():
