@@ -85,7 +85,7 @@ CURES: dict[Find, Cures] = {
     workload.changed_unknown_fields: {"A field of a newer Kubernetes has changed.": NEWER},
     lifecycle.post_start: {
         "The app has a `postStart` hook, and its container does not start again.": "Move it into "
-        "the command, or [stop first with scope Image](rules.md#starts-after-a-stop)."
+        "the command, or [stop first with scope Image](rules.md#the-poststart-hook)."
     },
     lifecycle.post_start_request: {
         "The app has a `postStart` hook of kind `httpGet`.": "Move it into the command, or into a "

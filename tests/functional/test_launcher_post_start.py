@@ -88,6 +88,18 @@ def test_launcher_runs_it_in_a_gap_and_the_kubelet_does_not_wait(p: Pod) -> None
     assert (answer(client), hooks(p)) == (f"v2 {CLIENT}", ["LOADING"])
 
 
+def test_liveness_probe_is_sent_only_after_it(p: Pod) -> None:
+    store = p.app.folder / "store"
+    (store / "gap.json").write_text('{"startSeconds": 0}')
+    gate = [launcher_binary(), "gate", "liveness", f"--socket={p.app.socket}", "--", "/bin/false"]
+    p.agent.start("v2")
+    until("the hook's call", lambda: hooks(p))
+    assert subprocess.call(gate, env={layout.ENV_STORE: str(store)}) == 0
+    end_hooks(p, 0)
+    until_hook_has_ended(p)
+    assert subprocess.call(gate, env={layout.ENV_STORE: str(store)}) == 1
+
+
 def test_open_port_stays_closed_until_it_has_succeeded(p: Pod) -> None:
     p.agent.start("v2", openPorts=[p.db.port])
     until("the hook's call", lambda: hooks(p))
