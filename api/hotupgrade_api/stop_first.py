@@ -37,10 +37,12 @@ class Permit(StrEnum):
 
 class StopFirst(Wire, frozen=True, kw_only=True):
     """go_back: the agent starts the previous version if the new one fails. Otherwise the pod keeps
-    the new one, as a pod of Kubernetes would. pre_stop: the command of the container's hook."""
+    the new one, as a pod of Kubernetes would. pre_stop: the command of the container's hook.
+    stays_ready: the pod has no readiness probe, so it cannot leave its Services."""
 
     go_back: bool = False
     pre_stop: list[str] = []
+    stays_ready: bool = False
 
 
 class ServicePorts(Wire, frozen=True, kw_only=True):

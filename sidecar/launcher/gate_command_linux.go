@@ -109,7 +109,7 @@ func parseGate(args []string) (g gate, err error) {
 func (g gate) inGap() (code int, decided bool) {
 	found := currentGap()
 	if found == nil && g.kind == liveness {
-		return 0, gap.IsStarting(storeRoot(), time.Now())
+		return 0, gap.IsStarting(storeRoot(), g.socket, time.Now())
 	}
 	if found != nil && g.kind == readiness && !found.IsReady(time.Now()) {
 		return cli.Fail(errors.New("the app is stopped for an upgrade")), true

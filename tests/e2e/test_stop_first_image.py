@@ -1,6 +1,5 @@
 """With scope Image, an app that must run alone starts once with each image. Its clients wait."""
 
-import os
 from contextlib import contextmanager
 from functools import partial
 
@@ -9,10 +8,11 @@ import pytest
 from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.commands import plugin
+from tests.e2e.database import ASK, SET, database
 from tests.e2e.device import offered_device
 from tests.e2e.leader import kill_leader
 from tests.e2e.load import Load
-from tests.e2e.manifests import PORT, PROBE_SECONDS, UID
+from tests.e2e.manifests import PORT
 from tests.e2e.node import processes_of
 from tests.e2e.own_callers import Hook, only_own_callers
 from tests.e2e.whole_image import (
@@ -27,36 +27,7 @@ from tests.e2e.whole_image import (
 )
 from tests.e2e.workload import response
 
-SET = "StatefulSet"
 DEVICE = "example.com/only"
-ASK = ["/app/server", "check", f"http://127.0.0.1:{PORT}/ready"]
-COMMAND = {"exec": {"command": ASK}, "periodSeconds": 2, "timeoutSeconds": PROBE_SECONDS}
-
-
-def database(namespace, image, app=None, spec=None, **handoff):
-    """A StatefulSet with a claim, and with commands as probes and as its hook."""
-    folder = namespace.cluster.layout.data / namespace.name
-    folder.mkdir()
-    os.chown(folder, UID, UID)
-    folder.chmod(0o777)
-    kind, size = {"accessModes": ["ReadWriteOnce"], "storageClassName": ""}, {"storage": "1G"}
-    disk = {**kind, "capacity": size, "hostPath": {"path": str(folder)}}
-    claim = {**kind, "volumeName": namespace.name, "resources": {"requests": size}}
-    volume = {"kind": "PersistentVolume", "metadata": {"name": namespace.name}, "spec": disk}
-    namespace.cluster.apply({"apiVersion": "v1", **volume})
-    own = {
-        "env": [{"name": "STARTS_FILE", "value": "/data/starts"}],
-        "volumeMounts": [{"name": "data", "mountPath": "/data"}],
-        "imagePullPolicy": "Always",
-        "readinessProbe": COMMAND,
-        "lifecycle": {"preStop": {"exec": {"command": ASK}}},
-    }
-    claims = {"volumeClaimTemplates": [{"metadata": {"name": "data"}, "spec": claim}]}
-    handoff = {"rollbackWindowSeconds": 1, "maxWaitSeconds": 90, **handoff}
-    app = own | (app or {})
-    return deployed(
-        namespace, image, SET, app, spec, workload_spec=claims, handoff=handoff, user=None
-    )
 
 
 def starts(pod):

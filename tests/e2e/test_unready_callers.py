@@ -3,8 +3,8 @@
 import pytest
 
 from tests.e2e import manifests
+from tests.e2e.database import SET, database
 from tests.e2e.load import Load
-from tests.e2e.test_stop_first_image import SET, database
 from tests.e2e.whole_image import release, set_image
 from tests.e2e.workload import response
 

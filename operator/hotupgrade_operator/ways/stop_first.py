@@ -45,7 +45,8 @@ def options(
         return None
     is_back = status.going_back or target.revision == stable_target(status, pod).revision
     alone = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
-    return StopFirst(go_back=alone, pre_stop=pod.termination.command(wanted.spec.handoff))
+    hook = pod.termination.command(wanted.spec.handoff)
+    return StopFirst(go_back=alone, pre_stop=hook, stays_ready=not pod.has_readiness_gate)
 
 
 def stop_together(wanted: Wanted) -> bool:

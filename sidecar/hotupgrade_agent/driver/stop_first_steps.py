@@ -23,7 +23,6 @@ from hotupgrade_agent.upgrade.start_times import (
     liveness_delay,
     new_process,
     shortens_gap,
-    skips_timers,
 )
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.launcher_messages import (
@@ -136,14 +135,13 @@ class StopFirstSteps:
             self._store.commit(journal.command.revision)
 
     async def _await_listening(self, journal: Journal, status: LauncherStatus) -> Event | None:
-        """A program may open its other ports only when it is ready, or has got a call."""
+        """A program may open its other ports only when it has got a call, such as its key."""
         await self._health.check_listening(journal, status)
         is_open = not self._seconds_until_release(journal, status, probed=0.0)
-        if skips_timers(journal, status) or (is_open and listens_for_clients(status)):
+        if is_open and listens_for_clients(status):
             return await self._probe(journal, status)
         await self._upgrade.report_wait("the new process to listen")
-        is_urgent = is_open or shortens_gap(journal)
-        await self._wait(journal, status, PORT_SECONDS if is_urgent else WAIT_SECONDS)
+        await self._wait(journal, status, PORT_SECONDS if is_open else WAIT_SECONDS)
         return None
 
     async def _probe(self, journal: Journal, status: LauncherStatus) -> Event | None:

@@ -6,6 +6,8 @@ in its Services, so callers from outside wait with the clients. That must end as
 of an ordinary Service can arrive, or such a program would stay down.
 """
 
+import math
+
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.start_times import hook_runs
 from hotupgrade_agent.upgrade.stop_first import progress_of
@@ -26,5 +28,7 @@ def seconds_until_release(
         return 0.0
     if stop.withdrawn:
         return max(0.0, PEER_SECONDS - probed)
+    if journal.command.stop_first and journal.command.stop_first.stays_ready:
+        return math.inf
     wait_ends = stop.gap_since + journal.command.handoff.max_wait_seconds
     return max(0.0, wait_ends + startup.unready_seconds + UNREADY_SECONDS - now)

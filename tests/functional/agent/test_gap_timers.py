@@ -12,7 +12,7 @@ import pytest
 
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.agent.test_stop_first import PATIENT, gap, permit, reaches, stage, versions
+from tests.functional.agent.stopping_pod import PATIENT, gap, permit, reaches, stage, versions
 from tests.functional.launcher_process import (
     Load,
     free_port,
@@ -105,6 +105,10 @@ def test_liveness_keeps_its_timing_and_an_early_failure_does_not_count(tmp_path,
         assert pod.status()["progress"]["state"] == "watching"
         alive.touch()
         assert pod.finished("u-v2")["state"] == "committed"
+        pod.launcher.__exit__()
+        pod.launcher.socket.unlink(missing_ok=True)
+        pod.launcher.__enter__()
+        assert subprocess.call(words, env=env) == 1  # a new container has the kubelet's delay
 
 
 @pytest.mark.parametrize("guarded", [False, True])

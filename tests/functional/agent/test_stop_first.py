@@ -10,6 +10,15 @@ import pytest
 
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
 from tests.functional.agent.app_pod import AppPod
+from tests.functional.agent.stopping_pod import (
+    PATIENT,
+    QUICK,
+    gap,
+    permit,
+    reaches,
+    stage,
+    versions,
+)
 from tests.functional.agent_process import revision
 from tests.functional.launcher_process import (
     Load,
@@ -21,10 +30,6 @@ from tests.functional.launcher_process import (
     until,
 )
 
-QUICK = {"readyTimeoutSeconds": 30, "rollbackWindowSeconds": 0, "drainSeconds": 5}
-
-PATIENT = ("-timeout", "60s")  # clients wait through a gap, and through a restart of the agent
-
 
 @contextmanager
 def started_pod(folder, startup, **app_env):
@@ -33,36 +38,6 @@ def started_pod(folder, startup, **app_env):
     with AppPod(folder, command, app_port=port, env=env, launcher_env=app_env) as pod:
         until("the server listens", lambda: listens("127.0.0.1", port))
         yield pod
-
-
-def stage(pod, artifacts, name, go_back=False, health=None, **handoff):
-    file = go_server("v2") if name == "v2" else go_server("v3", name)
-    more = {
-        "stopFirst": {"goBack": go_back},
-        "health": health or pod.health,
-        "handoff": QUICK | handoff,
-    }
-    assert pod.upgrade(name, f"{artifacts.url}/{name}", file, **more)[0] == 202
-    reaches(pod, "staged")
-    return file
-
-
-def permit(pod, name, how_far):
-    answer = pod.request("PUT", "/v1/permit", {**pod.target("r", f"u-{name}"), "permit": how_far})
-    assert answer[0] == 200, answer
-
-
-def reaches(pod, state):
-    until(state, lambda: pod.reachable() and pod.status()["progress"]["state"] == state)
-
-
-def gap(pod):
-    file = pod.store / "gap.json"
-    return json.loads(file.read_text()) if file.exists() else None
-
-
-def versions(pod):
-    return set(Load(pod.url, "-requests", "20").finish()["versions"])
 
 
 def undo(pod):

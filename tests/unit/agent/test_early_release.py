@@ -1,5 +1,7 @@
 """When everybody may reach a new process that has not passed its probes."""
 
+import math
+
 import pytest
 from msgspec.structs import replace
 
@@ -8,8 +10,8 @@ from hotupgrade_agent.upgrade.events import ServicesRead
 from hotupgrade_agent.upgrade.start_times import successes_needed
 from hotupgrade_api.health import Health, Startup
 from hotupgrade_api.launcher_messages import UpgradeState
-from hotupgrade_api.stop_first import Permit, ServicePorts
-from tests.unit.agent.test_stop_first import AGAIN, EXITED, STARTED, after, in_gap
+from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst
+from tests.unit.agent.stop_journals import AGAIN, EXITED, STARTED, after, in_gap
 
 LISTENING = in_gap(UpgradeState.LISTENING)
 PUBLISHED = ServicesRead(ServicePorts(published=[80]))
@@ -41,3 +43,10 @@ def test_skipped_timers_keep_the_number_of_successes(own, of_probe, needed):
     assert (
         successes_needed(Health(success_threshold=own), Startup(ready_successes=of_probe)) == needed
     )
+
+
+def test_wait_never_ends_in_a_pod_that_cannot_leave_its_services():
+    journal = after(*STARTED)
+    command = replace(journal.command, stop_first=StopFirst(stays_ready=True))
+    found = seconds_until_release(replace(journal, command=command), LISTENING, Startup(), 1, 9999)
+    assert found == math.inf

@@ -13,39 +13,17 @@ from hotupgrade_agent.upgrade.events import (
     Recover,
     RolledBack,
 )
-from hotupgrade_agent.upgrade.failure import Failed
-from hotupgrade_agent.upgrade.journal import Journal, begun
+from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.keeping import Step
 from hotupgrade_agent.upgrade.pair import Pair
 from hotupgrade_agent.upgrade.start_times import has_timeout
-from hotupgrade_agent.upgrade.transition import transition
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.launcher_messages import UpgradeState
-from hotupgrade_api.stop_first import Permit, StopFirst
+from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Part, Role
-from tests.unit.agent.paired_launchers import COMMAND, NEW, app, launcher
-
-EXITED, REQUESTED = (
-    Failed(FailureReason.PROCESS_EXITED, "exit"),
-    Failed(FailureReason.REQUESTED, ""),
-)
-STOPPED = (Fact.STARTING, Fact.START_ACCEPTED, Fact.OLD_ENDED)
-STARTED = (*STOPPED, Fact.NEW_MAY_START)
-AGAIN = Recover(None)
-
-
-def after(*events, go_back=False):
-    journal = begun(replace(COMMAND, stop_first=StopFirst(go_back=go_back)), "old", "old", 100)
-    for event in events:
-        journal = transition(journal, event, 100)
-    return journal
-
-
-def in_gap(state):
-    status = app(Part.ALONE, NEW, ("u", state), generations=[])
-    number = 0 if state is UpgradeState.STOPPED else 2
-    return replace(status, upgrade=replace(status.upgrade, generation=number))
+from tests.unit.agent.paired_launchers import NEW, app, launcher
+from tests.unit.agent.stop_journals import AGAIN, EXITED, REQUESTED, STARTED, STOPPED, after, in_gap
 
 
 @pytest.mark.parametrize(

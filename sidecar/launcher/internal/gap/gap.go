@@ -38,15 +38,17 @@ func (g Gap) IsReady(now time.Time) bool { return float64(now.UnixMilli())/1000 
 func (g Gap) IsWithdrawn() bool { return g.ReadyUntil == 0 }
 
 // IsStarting reports whether the process of the last upgrade is younger than the delay of its liveness probe. The kubelet
-// counts that delay from the container's start, and would restart a process that got its clients early.
-func IsStarting(store string, now time.Time) bool {
+// counts that delay from the container's start, and would restart a process that got its clients early. A container that
+// has started since has a newer command socket, and the kubelet's own delay.
+func IsStarting(store, socket string, now time.Time) bool {
 	raw, err := os.ReadFile(filepath.Join(store, startName))
 	var start struct{ At, Seconds float64 }
 	if err != nil || json.Unmarshal(raw, &start) != nil {
 		return false
 	}
-	age := float64(now.UnixMilli())/1000 - start.At
-	return age >= 0 && age < start.Seconds
+	at := time.UnixMilli(int64(start.At * 1000))
+	created, err := os.Stat(socket)
+	return err == nil && !created.ModTime().After(at) && !now.Before(at) && now.Sub(at).Seconds() < start.Seconds
 }
 
 // AwaitsAgent reports whether a container that starts in a gap must leave the start to the agent: its program is not the
