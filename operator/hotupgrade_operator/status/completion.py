@@ -43,10 +43,24 @@ def replaces_pods(wanted: Wanted) -> bool:
 def awaits_controller(wanted: Wanted) -> bool:
     """Whether the workload only seems to roll, because its hold has just ended. The webhook has
     kept its observed generation one behind, and its controller has yet to correct that."""
-    workload, before = wanted.seen.workload, wanted.seen.status
-    was = next((c.reason for c in before.conditions if c.type == ConditionType.READY), "")
-    is_known = before.workload_generation == workload.generation and was != Reason.WORKLOAD_ROLLING
-    return is_known and workload.only_unobserved
+    is_known = _is_unchanged(wanted) and last_ready_reason(wanted) != Reason.WORKLOAD_ROLLING
+    return is_known and wanted.seen.workload.only_unobserved
+
+
+def rolls_after_hold(wanted: Wanted) -> bool:
+    """Whether the hold has just ended, and the controller has pods to replace."""
+    has_ended = _is_unchanged(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
+    return has_ended and replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
+
+
+def last_ready_reason(wanted: Wanted) -> str:
+    conditions = wanted.seen.status.conditions
+    return next((each.reason for each in conditions if each.type == ConditionType.READY), "")
+
+
+def _is_unchanged(wanted: Wanted) -> bool:
+    """Whether the workload has the spec that the last status was written for."""
+    return wanted.seen.status.workload_generation == wanted.seen.workload.generation
 
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:

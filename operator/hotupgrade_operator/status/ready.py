@@ -11,7 +11,6 @@ from hotupgrade_operator.delivery.table import is_gated
 from hotupgrade_operator.model import second_process
 from hotupgrade_operator.model.condition import (
     ConditionContent,
-    ConditionType,
     PreflightCheck,
     Reason,
     false,
@@ -21,6 +20,7 @@ from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry, is_rejected, version_name
 from hotupgrade_operator.model.standing import Standing
+from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import users
 from hotupgrade_operator.rollout.decision import Goal
@@ -28,6 +28,7 @@ from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.completion import (
     awaits_controller,
     is_scaled_to_zero,
+    last_ready_reason,
     replaces_pods,
     stall,
 )
@@ -151,7 +152,7 @@ def _waits_for_workload(
 ) -> ConditionContent | None:
     """As for `kubectl rollout status`, a rolling update ends when its last pod is ready."""
     workload, before = wanted.seen.workload, wanted.seen.status
-    was = next((c.reason for c in before.conditions if c.type == ConditionType.READY), "")
+    was = last_ready_reason(wanted)
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_rolled = is_new or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
     starts = has_rolled and after.ready_pods < (workload.replicas or 0)
@@ -175,6 +176,10 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
     if awaits_controller(wanted):
         return false(Reason.UPGRADING, "the workload's rollout has not ended yet")
     text = "the workload is rolling out its image: its controller replaces the pods"
+    stable, seen = running(wanted.seen.status.upgrades), wanted.seen
+    if seen.workload.only_unobserved and stable and stable.image == image and not seen.edit.fields:
+        text = "the workload's controller has not seen its last change yet"  # such as its replicas
+        return false(Reason.WORKLOAD_ROLLING, text)
     why = _brought(wanted, plan) if wanted.image.refused else ""
     return false(Reason.WORKLOAD_ROLLING, with_edit(wanted, text + why) + _ungated(wanted))
 

@@ -17,12 +17,13 @@ from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.ways.rolling import STARTED
+from hotupgrade_operator.ways.rolling import STARTED, Replacement
 
 MAX_NAME_CHARACTERS = 253
 NOT_HELD = (
     "the workload's rollout was not held to its end, or a running pod could not pull the image"
 )
+NOT_KEPT = "the pods were upgraded hot, but the workload replaced them when its hold ended"
 
 
 def image_version(wanted: Wanted) -> str:
@@ -148,6 +149,9 @@ def deleted_pod(plan: Plan) -> str:
 def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     """Which pod has not stayed during this upgrade, without a rolling update; empty if all have.
     Somebody else may have deleted it."""
+    if plan.fallback and plan.replacement is Replacement.IN_STEPS:
+        is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
+        return plan.fallback.message if is_begun else ""
     if name := deleted_pod(plan):
         return f"the operator replaced the pod {name}"
     present = [pod for pod in wanted.pods if not pod.is_ending]

@@ -14,6 +14,7 @@ from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status import upgrade_facts as facts
+from hotupgrade_operator.status.completion import rolls_after_hold
 from hotupgrade_operator.status.plain_messages import plain
 
 MAX_BYTES = 64 << 10
@@ -114,12 +115,18 @@ class _Change:
         return [*records[:-1], last]
 
     def note_replacement(self, records: Records) -> Records:
-        """The operator may also replace a pod after the rejection, to go back. An open record gets
-        its method at the end, because its other pods still get the version hot."""
+        """The operator may also replace a pod after the rejection, to go back. And the controller
+        replaces upgraded pods if a policy has refused their labels or their ReplicaSet. An open
+        record gets its method at the end, because its other pods still get the version hot."""
         last = records[-1]
         if last.result == Result.REJECTED and last.method == Method.HOT:
             is_replaced = facts.deleted_pod(self._plan)
             last = replace(last, method=Method.ROLLED.value) if is_replaced else last
+        elif (last.result, last.method) == (Result.STABLE, Method.HOT):
+            if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
+                why = self._wanted.seen.edit.text or facts.NOT_KEPT
+                last = replace(last, method=Method.ROLLED.value)
+                last = _with_reason(last, Reason.WORKLOAD_ROLLING, why)
         elif not last.result:
             last = self._with_replacement(last, is_over=False)
         return [*records[:-1], last]

@@ -9,7 +9,7 @@ from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.kube.template_edit import TemplateEdit
 from hotupgrade_operator.kube.timestamps import format_time
-from tests.worlds.followed_image import FOLLOWS, until_it_rolls, until_started
+from tests.worlds.followed_image import FOLLOWS, until_it_rolls, until_started, upgraded
 from tests.worlds.image_world import image_world
 from tests.worlds.stopping_world import CLAIMS, run, stopping
 from tests.worlds.world import pod
@@ -104,6 +104,33 @@ def test_a_hot_release_has_one_entry_while_the_controller_catches_up():
     run(w, 3)
     assert summary(w) == [("2", "Stable", "Hot")]
     assert w.condition("Ready") == ("True", "Upgraded")
+
+
+def test_upgraded_pods_that_the_controller_replaces_have_not_stayed():
+    w = settled()
+    w.set_image("app:2")
+    for _ in range(50):
+        w.reconcile()
+        if w.releases:
+            break
+        w.wait(1)
+        w.run_containers()
+        w.finish()
+    assert (w.releases, summary(w)) == ([True], [("2", "Stable", "Hot")])
+    w.change_workload(rolling=True)
+    w.reconcile()
+    assert summary(w) == [("2", "Stable", "Rolled")]
+
+
+def test_a_later_change_of_the_workload_leaves_the_entry_hot():
+    w = upgraded()
+    w.change_workload(rolling=True, only_unobserved=True, generation=9)
+    w.reconcile()
+    assert "replaces" not in w.message("Ready"), "it may only have been scaled"
+    w.change_workload(only_unobserved=False)
+    w.reconcile()
+    assert "replaces" in w.message("Ready")
+    assert summary(w) == [("2", "Stable", "Hot")]
 
 
 def test_a_pod_that_the_operator_replaces_has_not_stayed():
