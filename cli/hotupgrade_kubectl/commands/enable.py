@@ -53,6 +53,10 @@ NO_WHOLE_IMAGES = (
     "hotupgrade with images.whole: true, and run this command again with --scope Image."
 )
 NEEDS_WHOLE_IMAGES = "If the chart of hotupgrade lacks images.whole, add --scope Path."
+AFTER_RELEASE = (
+    "A release is under way or has failed, so the settings for a stop were not added. Run this "
+    "command again when it has ended."
+)
 
 
 @dataclass(frozen=True)
@@ -62,6 +66,7 @@ class _Changes:
     stored: Object | None  # the spec of the existing HotUpgrade; None: it is new
     has_label: bool
     notes: Object  # annotations to write
+    is_releasing: bool = False  # as in Options
 
     @property
     def added(self) -> Object:
@@ -89,6 +94,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         workload = await cluster.with_claims(workload, changes.spec["container"])
         kernels = kernels_for(whole["spec"]["template"]["spec"], await cluster.nodes())
         workload = replace(workload, kernels=kernels)
+        changes = replace(changes, is_releasing=await _is_releasing(cluster, changes, workload))
         if _must_ask(asked, changes, workload, whole_images) and not _confirms(console):
             asked = replace(asked, overlap=Overlap.NEVER)
         labels, is_new = workload.spec.template.metadata.labels, changes.stored is None
@@ -96,6 +102,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
             cluster, changes.name, changes.spec, labels, is_new=is_new
         )
         changes = replace(changes, spec=access.spec)
+        is_put_off = changes.is_releasing and _adds_later(asked, changes, workload, whole_images)
         changes, fallback, hints = _choose(asked, changes, workload, whole_images)
         lines = _explain(workload, changes.spec, HotUpgradeStatus(), whole_images=whole_images)
         for line in await _about_autoscalers(cluster, changes, whole, workload, whole_images):
@@ -107,7 +114,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
             )
             hints = [NO_WHOLE_IMAGES] if spec is fallback else hints
             changes = replace(changes, spec=spec)
-        lines += [*hints, *access.lines]
+        lines += [*hints, *[AFTER_RELEASE] * is_put_off, *access.lines]
     except (CannotEnable, NotInjected, msgspec.DecodeError) as error:
         raise CannotEnable(f"cannot enable {what}: {error}") from error
     if asked.as_yaml:
@@ -175,7 +182,7 @@ def _choose(
     write if the operator refuses scope Image. Last come lines for people. Raises NotInjected."""
 
     def choice(*, is_allowed: bool) -> Object:
-        options = Options(asked.scope, asked.overlap, is_allowed)
+        options = Options(asked.scope, asked.overlap, is_allowed, changes.is_releasing)
         if changes.stored is None:
             return chosen(changes.spec, workload, options)
         former = msgspec.convert(changes.stored, HotUpgradeSpec).handoff.overlap
@@ -188,6 +195,23 @@ def _choose(
     if not whole_images:
         return replace(changes, spec=plain), None, [NO_WHOLE_IMAGES]
     return replace(changes, spec=best), plain, [NEEDS_WHOLE_IMAGES] * asked.dry_run
+
+
+async def _is_releasing(cluster: Cluster, changes: _Changes, workload: Workload) -> bool:
+    if changes.stored is None:
+        return False
+    status = (await cluster.hot_upgrade(changes.name)).status
+    is_under_way = status.update_revision not in ("", status.stable_revision)
+    return workload.held or is_under_way or bool(status.rejected_revision)
+
+
+def _adds_later(asked: Enable, changes: _Changes, workload: Workload, whole_images: bool) -> bool:
+    """Whether the command would write more after the release."""
+    now, later = (
+        _choose(asked, each, workload, whole_images)[0].spec
+        for each in (changes, replace(changes, is_releasing=False))
+    )
+    return now != later
 
 
 def _scope(spec: Object) -> OciScope:

@@ -40,11 +40,13 @@ SHORT_WINDOW = 5
 
 @dataclass(frozen=True)
 class Options:
-    """None: choose it. whole_images: the chart may have images.whole."""
+    """None: choose it. whole_images: the chart may have images.whole. is_releasing: a release
+    is under way, or has failed."""
 
     scope: OciScope | None = None
     overlap: Overlap | None = None
     whole_images: bool = True
+    is_releasing: bool = False
 
 
 def chosen(spec: Object, workload: Workload, options: Options) -> Object:
@@ -96,9 +98,13 @@ def _nearest(candidates: Sequence[Object], workload: Workload, options: Options)
 
 
 def _for_a_stop(spec: Object, workload: Workload, options: Options) -> Object:
-    """Adds the settings of a workload that stops first. Those that the spec has stay."""
+    """Adds the settings of a workload that stops first. Those that the spec has stay.
+
+    Not during a release: any edit of the spec tries a rejected version again, and a shorter window
+    would end the one that runs.
+    """
     found = _delivered(spec, workload, options)
-    if found.may_overlap:
+    if found.may_overlap or options.is_releasing:
         return spec
     settings: Object = {"shortenGap": True}
     if found.keeps_data and "analysis" not in spec:  # an analysis measures during the window
@@ -172,5 +178,5 @@ def _explain(document: Document, spec: HotUpgradeSpec | None, index: Index) -> l
 
 
 def _with(spec: Object, scope: OciScope, overlap: Overlap | None) -> Object:
-    after = {**spec, "artifact": with_scope(spec["artifact"], scope)}
+    after = {**spec, "artifact": with_scope(spec.get("artifact"), scope)}
     return {**after, "handoff": with_overlap(spec, overlap)} if overlap else after

@@ -362,3 +362,16 @@ async def test_existing_hot_upgrade_gets_the_settings_for_a_stop_that_it_lacks(o
     spec = operated.server.get("hotupgrades", "shop", "shop")["spec"]
     assert (spec["handoff"]["shortenGap"], spec["handoff"]["rollbackWindowSeconds"]) == (True, 30)
     assert spec["artifact"] == {"source": {"oci": {}}}
+
+
+@pytest.mark.parametrize(
+    "status", [{"rejectedRevision": "bad"}, {"updateRevision": "new", "stableRevision": "image"}]
+)
+async def test_spec_stays_during_a_release_and_after_a_failed_one(plugin, status):
+    await deploy(plugin, SIDECAR)
+    spec = new_spec("Deployment", "shop") | {"container": "logs", "handoff": {"overlap": "Never"}}
+    stored = {"metadata": {"name": "shop"}, "spec": spec, "status": status}
+    await plugin.server.put(kind_of("hotupgrades"), "shop", stored)
+    done = await plugin.run(*DRY[:3])
+    assert "hotupgrade/shop unchanged" in done.output
+    assert "Run this command again when it has ended" in done.output

@@ -112,6 +112,12 @@ def test_timers_are_named_where_they_hold(replicas, shortens, words):
     assert advice == [f"clients also wait for {WAITS}"] * (not shortens)
 
 
+def test_overlap_of_a_hot_upgrade_without_an_artifact():
+    whole = manifest("Deployment")
+    spec = {key: value for key, value in plain(whole).items() if key != "artifact"}
+    assert again(spec, whole, Overlap.NEVER).keys() == spec.keys()
+
+
 def unavailable(count):
     return {"strategy": {"rollingUpdate": {"maxSurge": "100%", "maxUnavailable": count}}}
 
