@@ -21,6 +21,8 @@ pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can make th
 OWN, ISTIO = "127.0.0.1", "127.0.0.6"
 ISTIO_INBOUND, LINKERD_INBOUND, PGBOUNCER = 15006, 4143, 6432
 PROXYS_USER = 1337
+PAST_THE_GRACE = 2.5  # callerGrace in listeners/own_callers.go, and one check of the queues
+FORWARDED, CLOSE_WAIT = "orphans passed on", "08"
 BOTH_SCOPES = pytest.mark.parametrize("keeps", [False, True], ids=["Path", "Image"])
 
 
@@ -133,16 +135,70 @@ def test_sidecar_that_begins_to_listen_in_the_gap_ends_the_admission(p: Pod) -> 
     assert answer(relayed) == f"v2 {OWN}"
 
 
-def test_everybody_waits_if_the_proxy_of_a_mesh_connects_from_loopback(p: Pod) -> None:
+@BOTH_SCOPES
+def test_proxy_of_a_mesh_waits_also_on_loopback_and_at_the_path(p: Pod, keeps: bool) -> None:
+    """As with a Sidecar resource that names such a defaultEndpoint."""
     with sidecar(ISTIO_INBOUND):
+        stop(p, keeps)
+        start(p, keeps)
+        assert answer(call(p, OWN)) == f"LOADING {OWN}"
         with as_user(PROXYS_USER):
-            pooled = socket.create_connection((OWN, p.db.port))
-        with pooled:
-            stop(p, keeps=False)
+            relayed, by_path = call(p, OWN), p.db.ask_path()
+        assert not select.select([relayed, by_path], [], [], PAST_THE_GRACE)[0]
+        finish(p)
+    assert (answer(relayed), answer(by_path)) == (f"v2 {OWN}", "v2 unix")
+    assert p.app.log.read_text().count(FORWARDED) == 1
+
+
+def test_caller_of_unknown_user_is_held_back_and_blocks_nobody(p: Pod) -> None:
+    with sidecar(ISTIO_INBOUND):
+        stop(p, keeps=False)
+        with as_user(PROXYS_USER):
+            call(p, OWN).close()
+        own = call(p, OWN)
         start(p, keeps=False)
-        relayed = call(p, OWN)
+        assert answer(own) == f"LOADING {OWN}"
+        assert unread_after_close(p) == 1
+        finish(p)
+        until("it is passed on", lambda: unread_after_close(p) == 0)
+    assert "orphan lost" not in p.app.log.read_text()
+
+
+def unread_after_close(p: Pod) -> int:
+    """Counts the connections whose request nobody has read, although the caller has closed."""
+    rows = [line.split() for line in Path("/proc/thread-self/net/tcp").read_text().splitlines()]
+    return sum(
+        row[1].endswith(f":{p.db.port:04X}") and row[3] == CLOSE_WAIT and row[4][-1] == "2"
+        for row in rows  # the receive queue counts the request and the FIN
+    )
+
+
+@BOTH_SCOPES
+def test_release_hands_waiting_own_callers_over(p: Pod, keeps: bool) -> None:
+    """The relay keeps them waiting, however slow the test is."""
+    stop(p, keeps)
+    client, early = p.db.ask(), [call(p, OWN) for _ in range(20)]
+    with sidecar(PGBOUNCER):
+        start(p, keeps)
         assert finish(p) == 1
-    assert answer(relayed) == f"v2 {OWN}"
+    assert {answer(each) for each in early} == {f"v2 {OWN}"}
+    assert (answer(client), answer(call(p, OWN))) == (f"v2 {CLIENT}", f"v2 {OWN}")
+    assert FORWARDED not in p.app.log.read_text()
+
+
+@pytest.mark.parametrize("caller", ["nobody", "port", "port beside a mesh", "path"])
+def test_failed_process_is_killed_only_if_nobody_has_called_it(p: Pod, caller: str) -> None:
+    with sidecar(ISTIO_INBOUND, "" if "mesh" in caller else OWN):
+        p.agent.start("v2", "" if caller == "path" else "pathless")
+        until("its start", lambda: "v2 starts" in p.db.steps())
+        status = p.agent.listens_on(2 if caller == "path" else 1)
+        assert p.db.probe(status) == "LOADING"
+        if caller != "nobody":
+            own = p.db.ask_path() if caller == "path" else call(p, OWN)
+            assert answer(own).startswith("LOADING")
+        p.agent.say("rollback", upgrade="v2", reason="ProbeFailed")
+        p.agent.runs_nothing()
+    assert ("v2 stops" in p.db.steps()) == (caller != "nobody")
 
 
 def test_open_port_admits_callers_from_outside_but_no_relay(p: Pod) -> None:

@@ -8,6 +8,7 @@ package forward
 import (
 	"errors"
 	"fmt"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,7 @@ type Pair struct {
 	client, server     int
 	to                 sockaddr.Address
 	connected          bool
+	unmark             func() // nil without a mark
 	toServer, toClient stream
 }
 
@@ -91,17 +93,11 @@ func Accept(listener int, to sockaddr.Address) (pairs []*Pair) {
 	return pairs
 }
 
-// Only returns the pairs whose client is wanted, and closes the others.
-func Only(pairs []*Pair, wanted func(client int) bool) (kept []*Pair) {
-	for _, p := range pairs {
-		if wanted(p.client) {
-			kept = append(kept, p)
-		} else {
-			p.fail(errors.New("it may not reach this process"))
-		}
-	}
-	return kept
-}
+// Ends returns the source and the destination of the client's TCP connection. The source is not valid after a reset.
+func (p *Pair) Ends() (source, destination netip.AddrPort) { return netfd.Ends(p.client) }
+
+// Mark makes Start reach the process generation of the mark, whatever its weight.
+func (p *Pair) Mark(m netfd.Mark) { p.unmark = m.SetTemporarily(p.server, p.to.Family()) }
 
 // Start connects each pair to its server, and begins to copy. It may block while the queue of a Unix listener is full.
 func Start(pairs []*Pair) {
@@ -168,6 +164,8 @@ func (p *Pair) advance() {
 		}
 		if p.connected = err == nil; !p.connected {
 			p.fail(err)
+		} else if p.unmark != nil {
+			p.unmark()
 		}
 		return
 	}

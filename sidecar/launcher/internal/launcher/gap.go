@@ -279,6 +279,9 @@ func (l *Launcher) serveOnLocked(last bool) error {
 // handOverWaitingLocked puts the parking sockets in the place of g's listeners. It returns an error if a later try may succeed.
 // If none can, replaced is false, and the clients must be reset: a relay would hide their addresses from the app.
 func (l *Launcher) handOverWaitingLocked(g *process.Generation, last bool) (waiting int, replaced bool, err error) {
+	if !last && l.handOverCallersLocked(g) {
+		return 0, false, moving.ErrNotNow
+	}
 	sockets, waiting, busy := l.sockets.ReplacementsLocked(&g.Owner)
 	if busy && !last {
 		return 0, false, moving.ErrNotNow

@@ -1,6 +1,7 @@
 package launcher
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -8,6 +9,9 @@ import (
 	"time"
 
 	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/moving"
+	"hotupgrade.io/launcher/internal/process"
+	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/steer"
 )
 
@@ -49,6 +53,20 @@ func (l *Launcher) admitOwnCallersLocked() {
 			}
 		}))
 	}
+}
+
+// handOverCallersLocked is the first part of a release: the slots on which own callers still wait take the place of g's listeners.
+// It reports whether the clients' slots must wait for a later try. If it cannot hand the callers over, they are forwarded.
+func (l *Launcher) handOverCallersLocked(g *process.Generation) (tryLater bool) {
+	sockets, busy := l.sockets.CallersReplacementsLocked(&g.Owner)
+	if busy || len(sockets) == 0 {
+		return busy
+	}
+	err := l.replaceListeners(func() []procfs.Stat { return l.processesOfLocked(g, l.generations.List()) }, sockets)
+	if err == nil {
+		l.sockets.CallersReplacedLocked(&g.Owner, sockets)
+	}
+	return errors.Is(err, moving.ErrNotNow)
 }
 
 func (l *Launcher) agentPorts() (ports []uint16, found bool) {

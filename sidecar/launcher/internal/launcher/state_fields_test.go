@@ -110,9 +110,9 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
-		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open hangups closed queues paths"},
+		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open proxyUsers heldBack hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
-			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt",
+			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt called",
 		},
 		group: {"address transport slots order overflows", "openedAt perClient unsteered followed sharedPath spares"},
 		fieldType(group, "slots"): {

@@ -162,6 +162,9 @@ func (l *Launcher) flipFirstLocked(u *upgrade, c protocol.Command, last bool) (*
 		return protocol.Refusal(protocol.CodeConflict, "cannot %s: the launcher is stopping", c.Command), nil
 	}
 	if began := time.Now(); from == protocol.UpgradeListening {
+		if refused := l.checkRunsLocked(u); refused != nil {
+			return refused, nil
+		}
 		if !l.gap.worker && !l.sockets.ListensLocked(&u.New.Owner) {
 			return nil, moving.ErrNotHeld
 		}
@@ -210,8 +213,8 @@ func (l *Launcher) rollBackFirstLocked(u *upgrade, reason protocol.RollbackReaso
 		return
 	}
 	u.conflict = l.droppedAddressLocked(g, reason)
-	u.Used = u.Used || len(u.first.portsOpenNow()) > 0 && l.sockets.ListensLocked(&g.Owner) // it may have their writes in memory
 	logParkingError(l.parkLocked(g, h))
+	u.Used = u.Used || g.MayHaveCallers() // it may have their writes in memory
 	u.first.gap, l.gap.stoppedOld, l.generations.Serving = l.gap, true, u.Old
 	if l.gap.worker || u.Used || reason == protocol.RollbackRequested { // on request, it may be in the middle of a migration
 		l.stopInGapLocked(g, stop{handoff: h, hook: u.first.hook})

@@ -87,13 +87,6 @@ func (l *Launcher) CheckReadyLocked(g *process.Generation) {
 func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
 	l.mu.Lock()
 	u := l.upgrades.withID(c.Upgrade)
-	if u != nil && (c.Command == "weight" || c.Command == "promote") && u.State == protocol.UpgradeListening && !u.New.Remote {
-		if err := u.New.Spec.CheckRuns(u.New.Executable.Env, u.New.PIDs); err != nil {
-			l.RollBackLocked(u.New, protocol.RollbackNotHotCapable, err.Error())
-			l.mu.Unlock()
-			return protocol.Refusal(protocol.CodeUnsupported, "cannot upgrade hot: %s", err.Error())
-		}
-	}
 	if u != nil && u.first != nil {
 		l.mu.Unlock()
 		return l.changeStopFirst(u, c)
@@ -104,6 +97,11 @@ func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
 	}
 	if u == nil {
 		return protocol.Refusal(protocol.CodeNotFound, "cannot %s: there is no upgrade %q here", c.Command, c.Upgrade)
+	}
+	if (c.Command == "weight" || c.Command == "promote") && u.State == protocol.UpgradeListening {
+		if refused := l.checkRunsLocked(u); refused != nil {
+			return refused
+		}
 	}
 	defer l.ChangedLocked()
 	switch c.Command {
@@ -121,6 +119,19 @@ func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
 		l.RollBackLocked(u.New, cmp.Or(c.Reason, protocol.RollbackRequested), c.Message)
 	}
 	return refused
+}
+
+// checkRunsLocked rolls an upgrade back unless its new file runs. Call it when the process listens, before it gets clients.
+func (l *Launcher) checkRunsLocked(u *upgrade) *protocol.LauncherError {
+	if u.New.Remote {
+		return nil
+	}
+	err := u.New.Spec.CheckRuns(u.New.Executable.Env, u.New.PIDs)
+	if err == nil {
+		return nil
+	}
+	l.RollBackLocked(u.New, protocol.RollbackNotHotCapable, err.Error())
+	return protocol.Refusal(protocol.CodeUnsupported, "cannot upgrade hot: %s", err.Error())
 }
 
 // setWeightLocked gives the new process generation a percentage of the new connections. Weight 100 is the flip.

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -40,7 +39,7 @@ func TestProgramAndForwardingAgreeOnWhoIsAnOwnCaller(t *testing.T) {
 	} {
 		source, destination := netip.MustParseAddr(c.source), netip.MustParseAddr(c.destination)
 		for _, callers := range []steer.Callers{steer.Nobody, steer.Loopback, steer.Local, steer.Remote, steer.Remote | steer.Loopback, steer.Remote | steer.Local} {
-			code := steer.ProgramWithCallers([]steer.Share{{Indexes: []int{0}}}, nil, callers, 1)
+			code := steer.ProgramWithCallers([]steer.Share{{Indexes: []int{0}}}, nil, []steer.Route{{Callers: callers, Index: 1}})
 			steered, forwarded := interpret(code, packetBetween(source, destination), 0) == 1, callers.Include(source, destination)
 			if want := callers&c.from == c.from; steered != want || forwarded != want {
 				t.Errorf("%v to %v with callers %d: steered %v, forwarded %v, want %v", source, destination, callers, steered, forwarded, want)
@@ -54,41 +53,54 @@ func TestOwnCallersReachOnlyAProcessThatIsNew(t *testing.T) {
 	for state, want := range map[protocol.ProcessState]int{
 		protocol.ProcessStarting: reaches, protocol.ProcessListening: reaches, protocol.ProcessWarm: waits, protocol.ProcessDraining: waits,
 	} {
-		order := []*slot{{parking: parkingRequired, admits: steer.Local}, {parking: parkingCallers}, {owner: &Owner{State: state}, listening: true}}
-		if callers, index := callersTarget(order); callers != steer.Local || index != want {
-			t.Errorf("beside a process that is %s, callers %d go to member %d, want %d", state, callers, index, want)
+		order := []*slot{{parking: parkingRequired, admits: steer.Local}, {parking: parkingCallers}, {owner: &Owner{State: state, called: true}, listening: true}}
+		if routes := admit(order); !slices.Equal(routes, []steer.Route{{Callers: steer.Local, Index: want}}) {
+			t.Errorf("beside a process that is %s, the routes are %v, want member %d", state, routes, want)
 		}
 	}
 }
 
-func TestCallersWaitIfARelayMayBeAmongThem(t *testing.T) {
-	const proxy, user = 1337, 1000
-	socket := func(owner uint32, local string, remote ...string) []sockdiag.Socket {
-		s := sockdiag.Socket{User: owner, Local: netip.MustParseAddrPort(local)}
-		for _, address := range remote {
-			s.Remote = netip.MustParseAddrPort(address)
-		}
-		return []sockdiag.Socket{s}
-	}
-	istio, pgbouncer := socket(proxy, "0.0.0.0:15006"), socket(user, "[::]:6432")
-	anywhere := []sockaddr.Address{{IP: netip.IPv4Unspecified(), Port: 5432}}
-	inside := []sockaddr.Address{{IP: netip.IPv6Loopback(), Port: 5432}, {Kind: sockaddr.UnixStream, Path: "/run/app"}}
+func TestEachDirectRouteIsRecordedAndNoneIsForLoopbackBesideAMesh(t *testing.T) {
+	const waits, reaches = 1, 2
+	route := func(callers steer.Callers, index int) steer.Route { return steer.Route{Callers: callers, Index: index} }
 	for name, c := range map[string]struct {
-		others, connected []sockdiag.Socket
-		app               []sockaddr.Address
-		want              steer.Callers
+		admits        steer.Callers
+		second        parkingRole
+		before, after bool
+		want          []steer.Route
 	}{
-		"no sidecar listens":        {nil, nil, inside, steer.Local},
-		"a relay":                   {pgbouncer, nil, anywhere, steer.Nobody},
-		"a relay behind a mesh":     {slices.Concat(istio, pgbouncer), nil, anywhere, steer.Nobody},
-		"a mesh":                    {istio, socket(proxy, "127.0.0.6:40000", "10.1.2.3:5432"), anywhere, steer.Loopback},
-		"a mesh and an own caller":  {istio, socket(user, "127.0.0.1:40000", "127.0.0.1:5432"), anywhere, steer.Loopback},
-		"a mesh that calls itself":  {istio, socket(proxy, "127.0.0.1:40000", "127.0.0.1:15000"), anywhere, steer.Loopback},
-		"a mesh that uses loopback": {istio, socket(proxy, "127.0.0.1:40000", "127.0.0.1:5432"), anywhere, steer.Nobody},
-		"a mesh that has only that": {istio, nil, inside, steer.Nobody},
+		"before the first caller": {steer.Local, parkingCallers, false, false, []steer.Route{route(steer.Local, waits)}},
+		"no slot for callers":     {steer.Local, notParking, false, true, []steer.Route{route(steer.Local, reaches)}},
+		"an open port":            {steer.Local | steer.Remote, parkingCallers, false, true, []steer.Route{route(steer.Local|steer.Remote, reaches)}},
+		"a mesh":                  {steer.Loopback, parkingCallers, true, true, []steer.Route{route(steer.Loopback, waits)}},
+		"a mesh, and no slot":     {steer.Loopback, notParking, false, false, nil},
+		"a mesh and an open port": {steer.Loopback | steer.Remote, parkingCallers, false, true, []steer.Route{route(steer.Remote, reaches), route(steer.Loopback, waits)}},
 	} {
-		if got, why := callersBeside(c.others, c.connected, c.app); got != c.want || (why != "") != (got == steer.Nobody) {
-			t.Errorf("%s: got callers %d (%q), want %d", name, got, why, c.want)
+		owner := &Owner{State: protocol.ProcessListening, called: c.before}
+		routes := admit([]*slot{{parking: parkingRequired, admits: c.admits}, {parking: c.second}, {owner: owner, listening: true}})
+		if !slices.Equal(routes, c.want) || owner.MayHaveCallers() != c.after {
+			t.Errorf("%s: got %v and called %v, want %v and %v", name, routes, owner.MayHaveCallers(), c.want, c.after)
+		}
+	}
+}
+
+func TestOnlyAnOpenSocketOfAnotherUserIsAnOwnCaller(t *testing.T) {
+	const proxy, user = 1337, 1000
+	at := netip.MustParseAddrPort
+	source, app := at("127.0.0.1:40000"), at("127.0.0.1:5432")
+	for name, c := range map[string]struct {
+		socket sockdiag.Socket
+		want   bool
+	}{
+		"another user":       {sockdiag.Socket{Inode: 7, User: user, Local: source, Remote: app}, true},
+		"an IPv6 socket":     {sockdiag.Socket{Inode: 7, User: user, Local: at("[::ffff:127.0.0.1]:40000"), Remote: at("[::ffff:127.0.0.1]:5432")}, true},
+		"the proxy":          {sockdiag.Socket{Inode: 7, User: proxy, Local: source, Remote: app}, false},
+		"closed":             {sockdiag.Socket{Local: source, Remote: app}, false},
+		"the server's end":   {sockdiag.Socket{Inode: 7, User: user, Local: app, Remote: source}, false},
+		"another connection": {sockdiag.Socket{Inode: 7, User: user, Local: source, Remote: at("127.0.0.1:80")}, false},
+	} {
+		if got := isOfOtherUser([]sockdiag.Socket{c.socket}, []uint32{proxy}, source, app); got != c.want {
+			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}
 }

@@ -179,7 +179,7 @@ func (g *group) dropUnusedParking() {
 
 // checkParkingSlotLocked forwards the pod's own callers, and resets the clients once they have waited for too long.
 func (w *queueWatcher) checkParkingSlotLocked(g *group, s *slot, now time.Time) {
-	g.forwardCallers(s, now)
+	w.passCallersLocked(g, s, now)
 	if limit := w.set.waitLimit; !limit.IsZero() && !now.Before(limit) && s.parking != parkingSink {
 		resetQueued(s.fd)
 		w.arrivals.AwaitReadable(s.fd)
@@ -280,11 +280,10 @@ func (set *Set) UnparkLocked(owner *Owner, replaced bool) {
 		case s == nil && p.parking != parkingSink:
 			p.parking = parkingLeft
 		case replaced && p.parking != parkingSink:
-			p.parking, p.owner, p.place, p.listening, p.sharing, p.sequence = notParking, owner, s.place, true, s.sharing, s.sequence
-			p.backlog, p.oversized, p.listenedAt, p.ephemeral, p.private = s.backlog, true, s.listenedAt, false, false
-			s.free()
-			set.index.add(p, g, set.groups)
-			set.hangups.AwaitHangup(p.fd)
+			set.replaceLocked(g, s, p)
+			if !g.address.IsUnix() && g.hasQueued(s) && g.callersSlot() == nil { // own callers whom the app has not accepted in time
+				s.parking = parkingCallers
+			}
 		default:
 			g.endParking(p)
 		}
@@ -295,6 +294,16 @@ func (set *Set) UnparkLocked(owner *Owner, replaced bool) {
 	}
 	set.queues.checkOftenLocked()
 	set.UpdateLocked()
+	set.forwardHeldBackLocked()
+}
+
+// replaceLocked records that the parking slot p has taken the place of the listener s.
+func (set *Set) replaceLocked(g *group, s, p *slot) {
+	p.parking, p.owner, p.place, p.listening, p.sharing, p.sequence = notParking, s.owner, s.place, true, s.sharing, s.sequence
+	p.backlog, p.oversized, p.listenedAt, p.ephemeral, p.private = s.backlog, true, s.listenedAt, false, false
+	s.free()
+	set.index.add(p, g, set.groups)
+	set.hangups.AwaitHangup(p.fd)
 }
 
 // endParking leaves a free slot, which clearFree then closes.
@@ -317,6 +326,7 @@ func (set *Set) DropParkingLocked() {
 		}
 	}
 	set.UpdateLocked()
+	set.forwardHeldBackLocked()
 }
 
 // OwesReleaseLocked reports whether the owner has begun to listen where clients have waited on after the release.

@@ -2,10 +2,10 @@ package listeners
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 
 	"hotupgrade.io/launcher/internal/procfs"
-	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -13,28 +13,29 @@ import (
 // A sidecar that relays clients, such as PgBouncer, connects from the same address as the pod's own callers. Its clients must
 // wait like all others. A relay listens on an address that other hosts reach, so this file looks for such listeners.
 
-// meshPorts are those of proxies whose connections differ from loopback connections. Istio's come from 127.0.0.6 or ::6
-// (InboundPassthroughBindIpv4 in its source), and in ambient mode from the client's address. Linkerd's come from the pod's.
+// meshPorts are those of the proxies of Istio and Linkerd. Such a proxy connects as the user with which it listens. Its address
+// says less: a Sidecar resource of Istio can name 127.0.0.1 or a Unix socket as the endpoint.
 var meshPorts = []uint16{15001, 15006, 15008, 15020, 15021, 15090, 4143, 4190, 4191}
 
-// FindCallersLocked returns the callers that cannot be relayed clients, and for steer.Nobody the reason. agent has the ports of
-// the agent.
+// FindCallersLocked returns who may be an own caller, and for steer.Nobody the reason. With steer.Loopback, the user of each
+// connection decides. agent has the ports of the agent.
 func (set *Set) FindCallersLocked(agent []uint16) (callers steer.Callers, why string) {
 	others, err := set.otherListenersLocked(agent)
-	var connected []sockdiag.Socket
-	if err == nil && len(others) > 0 {
-		connected, err = sockdiag.Connected()
-	}
 	if err != nil {
 		return steer.Nobody, err.Error()
 	}
-	var app []sockaddr.Address
-	for a, g := range set.groups {
-		if g.parkingSlot() != nil && g.canPark() {
-			app = append(app, a)
+	if at := slices.IndexFunc(others, isNotOfMesh); at >= 0 {
+		return steer.Nobody, fmt.Sprintf("another program listens on %v, and may relay clients", others[at].Local)
+	}
+	for _, listener := range others {
+		if !slices.Contains(set.proxyUsers, listener.User) {
+			set.proxyUsers = append(set.proxyUsers, listener.User)
 		}
 	}
-	return callersBeside(others, connected, app)
+	if len(set.proxyUsers) > 0 {
+		return steer.Loopback, ""
+	}
+	return steer.Local, ""
 }
 
 // otherListenersLocked returns the listeners that other hosts can reach, without those of the app and the agent.
@@ -47,8 +48,7 @@ func (set *Set) otherListenersLocked(agent []uint16) ([]sockdiag.Socket, error) 
 	}
 	others, err := sockdiag.Listeners()
 	others = slices.DeleteFunc(others, func(s sockdiag.Socket) bool {
-		a := sockaddr.Address{Kind: sockaddr.TCP, IP: s.Local.Addr(), Port: s.Local.Port()}
-		return slots[s.Inode] || a.IP.Unmap().IsLoopback() || slices.Contains(agent, a.Port)
+		return slots[s.Inode] || s.Local.Addr().Unmap().IsLoopback() || slices.Contains(agent, s.Local.Port())
 	})
 	if err != nil || !slices.ContainsFunc(others, isNotOfMesh) {
 		return others, err
@@ -62,24 +62,30 @@ func isNotOfMesh(listener sockdiag.Socket) bool {
 	return !slices.Contains(meshPorts, listener.Local.Port())
 }
 
-// callersBeside decides by the listeners of other containers, the established connections, and the addresses of the app.
-func callersBeside(others, connected []sockdiag.Socket, app []sockaddr.Address) (callers steer.Callers, why string) {
-	if len(others) == 0 {
-		return steer.Local, ""
+// proxyCallsLocked reports whether the proxy of a mesh may have a loopback connection to the port.
+func (set *Set) proxyCallsLocked(port uint16) bool {
+	connected, err := sockdiag.Connected()
+	return err != nil || slices.ContainsFunc(connected, func(c sockdiag.Socket) bool {
+		return c.Inode != 0 && slices.Contains(set.proxyUsers, c.User) && c.Remote.Port() == port && steer.Loopback.Include(c.Local.Addr(), c.Remote.Addr())
+	})
+}
+
+// callerTestLocked returns a test for the connections that have been accepted so far.
+func (set *Set) callerTestLocked(own steer.Callers) func(source, destination netip.AddrPort) bool {
+	var connected []sockdiag.Socket
+	if own != steer.Local {
+		connected, _ = sockdiag.Connected() // without them, nobody passes
 	}
-	if at := slices.IndexFunc(others, isNotOfMesh); at >= 0 {
-		return steer.Nobody, fmt.Sprintf("another program listens on %v, and may relay clients", others[at].Local)
+	return func(source, destination netip.AddrPort) bool {
+		return own.Include(source.Addr(), destination.Addr()) && (own == steer.Local || isOfOtherUser(connected, set.proxyUsers, source, destination))
 	}
-	// A Sidecar resource of Istio can name 127.0.0.1 or a Unix socket as the endpoint. The proxy then connects as any caller does.
-	if !slices.ContainsFunc(app, func(a sockaddr.Address) bool { return !a.IsUnix() && !a.IP.Unmap().IsLoopback() }) {
-		return steer.Nobody, "the app listens only inside of the pod, so the proxy of a mesh may relay clients from there"
-	}
-	for _, c := range connected {
-		isOfProxy := slices.ContainsFunc(others, func(listener sockdiag.Socket) bool { return listener.User == c.User })
-		callsApp := slices.ContainsFunc(app, func(a sockaddr.Address) bool { return a.Port == c.Remote.Port() })
-		if isOfProxy && callsApp && steer.Loopback.Include(c.Local.Addr(), c.Remote.Addr()) {
-			return steer.Nobody, fmt.Sprintf("the proxy of a mesh connects to %v, and may relay clients there", c.Remote)
-		}
-	}
-	return steer.Loopback, ""
+}
+
+// isOfOtherUser reports whether the caller's end of a connection belongs to none of the users. A closed socket has no inode, and
+// the kernel may report root for it.
+func isOfOtherUser(connected []sockdiag.Socket, users []uint32, source, destination netip.AddrPort) bool {
+	same := func(a, b netip.AddrPort) bool { return a.Addr().Unmap() == b.Addr().Unmap() && a.Port() == b.Port() }
+	return slices.ContainsFunc(connected, func(c sockdiag.Socket) bool {
+		return c.Inode != 0 && same(c.Local, source) && same(c.Remote, destination) && !slices.Contains(users, c.User)
+	})
 }

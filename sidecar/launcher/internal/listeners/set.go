@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/clock"
+	"hotupgrade.io/launcher/internal/forward"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
@@ -40,6 +41,9 @@ type Set struct {
 	waitLimit time.Time     // until when they may
 	admitted  steer.Callers // who need not
 	open      []uint16      // the ports on which callers from outside need not
+
+	proxyUsers []uint32        // of a mesh's listeners; they stay known while the proxy restarts
+	heldBack   []*forward.Pair // accepted among the pod's own callers, but not known to be one; they wait for the release
 
 	hangups netfd.Watcher // reports listeners that the app has shut down
 	closed  closedWatcher
@@ -104,6 +108,7 @@ type Owner struct {
 
 	ephemeral   ephemeralPorts
 	untrappedAt *group // where it listened with a call that was not trapped
+	called      bool   // see MayHaveCallers
 }
 
 // Alive reports whether it has not exited.

@@ -73,8 +73,7 @@ func (*tcp) close(s *slot)                     { _ = unix.Close(s.fd) }
 
 func (t *tcp) steer(order []*slot) error {
 	shares, probes := rulesFor(order)
-	callers, index := callersTarget(order)
-	return t.attach(order[0].fd, steer.ProgramWithCallers(shares, append(probes, caughtProbes(order)...), callers, index))
+	return t.attach(order[0].fd, steer.ProgramWithCallers(shares, append(probes, caughtProbes(order)...), admit(order)))
 }
 
 // refuse shuts the listener down. It can listen again later.

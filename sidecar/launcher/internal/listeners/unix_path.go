@@ -15,7 +15,6 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockopt"
-	"hotupgrade.io/launcher/internal/steer"
 )
 
 // unixPath is a Unix socket in the file system.
@@ -239,8 +238,8 @@ func (p *unixPath) steer(order []*slot) error {
 	if waiting := order[waitingIndex(order)]; best.owner == nil && waiting.isParking() || isLeftParked(order) {
 		best = waiting
 	}
-	if callers, index := callersTarget(order); callers != steer.Nobody {
-		best = order[index]
+	if routes := admit(order); len(routes) > 0 {
+		best = order[routes[0].Index]
 	}
 	if best.owner == nil && !best.isParking() || p.wasRenamed() {
 		return nil

@@ -47,10 +47,21 @@ func ConnectOnBehalf(client, fd int) error {
 }
 
 // Ends returns the source and the destination of an accepted TCP connection. The source is not valid after a reset.
-func Ends(client int) (source, destination netip.Addr) {
+func Ends(client int) (source, destination netip.AddrPort) {
 	from, _ := unix.Getpeername(client)
 	to, _ := unix.Getsockname(client)
-	return ipOf(from), ipOf(to)
+	return endOf(from), endOf(to)
+}
+
+func endOf(a unix.Sockaddr) netip.AddrPort {
+	port := 0
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		port = a.Port
+	case *unix.SockaddrInet6:
+		port = a.Port
+	}
+	return netip.AddrPortFrom(ipOf(a), uint16(port))
 }
 
 func isLoopback(a unix.Sockaddr) bool { return ipOf(a).IsLoopback() }

@@ -21,7 +21,7 @@ func (m Mark) ConnectShared(fd int, to sockaddr.Address, timeout time.Duration) 
 	if err != nil {
 		return errors.Join(err, unix.Close(fd))
 	}
-	restore := m.setTemporarily(fd, to.Family())
+	restore := m.SetTemporarily(fd, to.Family())
 	err = unix.Connect(fd, to.Sockaddr())
 	file := os.NewFile(uintptr(fd), to.String())
 	defer file.Close()
@@ -46,8 +46,8 @@ func BindLoopbackSource(fd int, to sockaddr.Address) {
 	}
 }
 
-// setTemporarily sets the mark on a socket, and returns a function that restores the previous options.
-func (m Mark) setTemporarily(fd, family int) (restore func()) {
+// SetTemporarily sets the mark on a socket, and returns a function that restores the previous options.
+func (m Mark) SetTemporarily(fd, family int) (restore func()) {
 	type option struct{ level, name, value int }
 	options := []option{{unix.IPPROTO_IP, unix.IP_TOS, m.TOS}, {unix.IPPROTO_IP, unix.IP_TTL, m.TTL}}
 	if family == unix.AF_INET6 { // an IPv6 socket can also send IPv4

@@ -19,17 +19,17 @@ type Socket struct {
 // Listeners returns the listening TCP sockets of this network namespace.
 func Listeners() ([]Socket, error) { return socketsIn(tcpListen) }
 
-// Connected returns both ends of its established TCP connections, as far as they are in this network namespace.
-func Connected() ([]Socket, error) { return socketsIn(tcpEstablished) }
+// Connected returns both ends of its TCP connections that can still receive, as far as they are in this network namespace.
+func Connected() ([]Socket, error) { return socketsIn(tcpEstablished, tcpFinWait1, tcpFinWait2) }
 
-func socketsIn(state int) (all []Socket, err error) {
+func socketsIn(states ...int) (all []Socket, err error) {
 	add := func(message []byte) {
 		if len(message) >= diagMessageBytes {
 			user := binary.NativeEndian.Uint32(message[diagUser:])
 			all = append(all, Socket{inodeIn(message), user, sourceIn(message), addressIn(message, diagRemote, diagRemotePort)})
 		}
 	}
-	_ = query(add, diagRequest(unix.AF_INET6, state)) // a kernel may lack IPv6
-	err = query(add, diagRequest(unix.AF_INET, state))
+	_ = query(add, diagRequest(unix.AF_INET6, states...)) // a kernel may lack IPv6
+	err = query(add, diagRequest(unix.AF_INET, states...))
 	return all, err
 }

@@ -2,6 +2,7 @@ package steer
 
 import (
 	"net/netip"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -35,23 +36,29 @@ func (c Callers) Include(source, destination netip.Addr) bool {
 	return c.has(Local)
 }
 
-// ProgramWithCallers is like Program, but selects the member with the given index for the callers.
-func ProgramWithCallers(shares []Share, probes []Probe, callers Callers, index int) []unix.SockFilter {
+// A Route leads callers to the member with the index.
+type Route struct {
+	Callers Callers
+	Index   int
+}
+
+// ProgramWithCallers is like Program, but the first route that includes a connection selects its member.
+func ProgramWithCallers(shares []Share, probes []Probe, routes []Route) []unix.SockFilter {
 	a := &bpf.Classic{}
 	findProbe(a, probes, true)
-	if callers != Nobody {
-		findCaller(a, callers, index)
+	if len(routes) > 0 {
+		findCaller(a, routes)
 	}
 	drawMember(a, shares, func() { a.Op(bpf.LdWordAbs, bpf.AdRandom) })
 	return a.Finish()
 }
 
-// findCaller emits code that returns the index for a packet of the callers. Other packets continue after this code.
-func findCaller(a *bpf.Classic, callers Callers, index int) {
+// findCaller emits code that returns the index of a packet's route. Other packets continue after this code.
+func findCaller(a *bpf.Classic, routes []Route) {
 	const remote, local, others = "remote caller", "local caller", "not a caller"
 	decide := func(kind Callers) {
-		if callers.has(kind) {
-			a.Op(bpf.RetK, uint32(index))
+		if at := slices.IndexFunc(routes, func(r Route) bool { return r.Callers.has(kind) }); at >= 0 {
+			a.Op(bpf.RetK, uint32(routes[at].Index))
 		} else {
 			a.Far(others)
 		}

@@ -34,7 +34,7 @@ type Share struct {
 // Program builds the program that selects a socket for a connection, by probe mark or by weight. A single share gets
 // all connections, even if its weight is 0.
 func Program(shares []Share, probes []Probe) []unix.SockFilter {
-	return ProgramWithCallers(shares, probes, Nobody, 0)
+	return ProgramWithCallers(shares, probes, nil)
 }
 
 // DatagramProgram is like Program for UDP. It uses a hash of the source instead of a random number, so that a flow

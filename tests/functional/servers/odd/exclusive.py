@@ -109,7 +109,9 @@ def database(port: int, file: Path) -> None:
     if "fails" in WAY:
         sys.exit(3)
     signal.signal(signal.SIGTERM, signal.SIG_IGN if "stubborn" in WAY else stop)
-    listeners = [listening((ANYWHERE, port)), listening(path)]
+    listeners = [listening((ANYWHERE, port))]
+    if "pathless" not in WAY:
+        listeners.append(listening(path))
     for _ in range(2 * ("forks" in WAY)):
         if not (pid := os.fork()):
             signal.signal(signal.SIGTERM, signal.SIG_DFL)
