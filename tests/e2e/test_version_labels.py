@@ -10,6 +10,7 @@ from tests.e2e import manifests
 from tests.e2e.cluster import TIMEOUT
 from tests.e2e.followed_image import FOLLOWS
 from tests.e2e.manifests import GO, Options
+from tests.e2e.namespace import AS_OPERATOR
 from tests.e2e.registry import PULL_SECRET, pull_secret
 from tests.e2e.workload import response
 
@@ -27,6 +28,11 @@ def deployment(image, version, **pod):
 def service(version):
     spec = {"selector": {"hotupgrade.io/name": "web", "version": version}, "ports": [{"port": 80}]}
     return {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "pinned"}, "spec": spec}
+
+
+def replacements(namespace):
+    events = namespace.cluster.list("event", namespace.name)
+    return [each["message"] for each in events if "replaces the pods" in each.get("message", "")]
 
 
 def release(namespace, *objects):
@@ -56,14 +62,19 @@ def test_a_version_label_comes_hot_until_a_service_selects_on_it(namespace, imag
     hot_upgrade = manifests.hot_upgrade("web", GO, Options(), FOLLOWS)
     before, _, _ = release(namespace, pull_secret(), hot_upgrade, deployment(first, "1"))
 
+    earlier = replacements(namespace)
     pod, labels, records = release(namespace, deployment(second, "2"))
     assert pod.identity == before.identity, namespace.diagnostics()
     assert (response(pod), labels["version"], labels["chart"]) == ("v4", "2", "w-2")
     assert [each.get("method") for each in records[1:]] == ["Hot"]
+    other = ("patch", "pod", pod.name, "--patch", '{"metadata":{"labels":{"version":"canary"}}}')
+    with pytest.raises(AssertionError, match="only the version labels of its Deployment"):
+        namespace.kubectl(*other, *AS_OPERATOR)
 
     pod, labels, records = release(namespace, deployment(first, "1"))
     assert pod.identity == before.identity, namespace.diagnostics()
     assert (response(pod), labels["version"], len(records)) == ("v2", "1", 3)
+    assert replacements(namespace) == earlier
 
     pod, _, records = release(namespace, service("3"), deployment(second, "3"))
     assert (pod.uid != before.uid, records[-1]["method"]) == (True, "Rolled")

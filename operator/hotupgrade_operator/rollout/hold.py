@@ -55,8 +55,8 @@ def _event(
         return HoldEvent.MUST_ROLL
     if failure:  # it stays held, whatever happens to the pods or to the rest of the template
         return HoldEvent.REJECTED
-    if wanted.seen.edit.used_label and not may_roll(wanted.spec):
-        return HoldEvent.MUST_ROLL  # as after any other edit: a Service may wait for the new label
+    if _has_used_label(wanted) and not _awaits_command(wanted):
+        return HoldEvent.MUST_ROLL
     if _cannot_be_pulled(wanted, now) or _steps_have_ended(wanted, decision, state, now):
         return HoldEvent.MUST_ROLL
     if not (_awaits_valid_spec(wanted) or _awaits_new_pod(wanted, state.standings)):
@@ -75,6 +75,13 @@ def _event(
     if is_stuck:
         return HoldEvent.STUCK
     return HoldEvent.PAUSE if _is_paused(wanted, decision, state) else HoldEvent.PROGRESS
+
+
+def _has_used_label(wanted: Wanted) -> bool:
+    """It counts like any other edit, because a Service may already wait for the new value. Only a
+    Deployment rolls such a release in steps."""
+    in_steps = wanted.delivery.can_roll_in_steps and wanted.spec.workload_ref.kind == "Deployment"
+    return bool(wanted.seen.edit.used_label) and not in_steps
 
 
 def _has_fix(wanted: Wanted, state: UpgradeState) -> bool:

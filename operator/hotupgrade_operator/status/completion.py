@@ -6,7 +6,7 @@ from hotupgrade_operator.model.condition import ConditionContent, ConditionType,
 from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.stability import none_is_ready
 from hotupgrade_operator.model.standing import FINISHED, Standing
-from hotupgrade_operator.model.upgrade_records import open_record
+from hotupgrade_operator.model.upgrade_records import open_record, running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.decision import Goal
 from hotupgrade_operator.rollout.plan import Plan
@@ -41,15 +41,15 @@ def replaces_pods(wanted: Wanted) -> bool:
 
 
 def awaits_controller(wanted: Wanted) -> bool:
-    """Whether the workload only seems to roll, because its hold has just ended. The webhook has
-    kept its observed generation one behind, and its controller has yet to correct that."""
-    is_known = _is_unchanged(wanted) and last_ready_reason(wanted) != Reason.WORKLOAD_ROLLING
-    return is_known and wanted.seen.workload.only_unobserved
+    """Whether the workload only seems to roll: its controller has not seen the last change, which
+    asks for no new pod. That is so after each hot release, because the webhook has kept the
+    observed generation one behind."""
+    return wanted.seen.workload.only_unobserved and _has_stable_template(wanted)
 
 
 def rolls_after_hold(wanted: Wanted) -> bool:
-    """Whether the hold has just ended, and the controller has pods to replace."""
-    has_ended = _is_unchanged(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
+    """Whether the hold of a hot release has just ended, and the controller has pods to replace."""
+    has_ended = _has_stable_template(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
     return has_ended and replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
 
 
@@ -58,9 +58,10 @@ def last_ready_reason(wanted: Wanted) -> str:
     return next((each.reason for each in conditions if each.type == ConditionType.READY), "")
 
 
-def _is_unchanged(wanted: Wanted) -> bool:
-    """Whether the workload has the spec that the last status was written for."""
-    return wanted.seen.status.workload_generation == wanted.seen.workload.generation
+def _has_stable_template(wanted: Wanted) -> bool:
+    """The generation cannot tell: that of a Deployment also rises with the hold's annotations."""
+    stable = running(wanted.seen.status.upgrades)
+    return stable is not None and stable.image == wanted.app.image and not wanted.seen.edit.fields
 
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:

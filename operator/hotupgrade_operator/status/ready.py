@@ -20,7 +20,6 @@ from hotupgrade_operator.model.image_process import moved_tag
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.revisions import entry, is_rejected, version_name
 from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import users
 from hotupgrade_operator.rollout.decision import Goal
@@ -174,12 +173,10 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
             Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
         )
     if awaits_controller(wanted):
-        return false(Reason.UPGRADING, "the workload's rollout has not ended yet")
+        ends_hold = last_ready_reason(wanted) == Reason.UPGRADING
+        reason = Reason.UPGRADING if ends_hold else Reason.WORKLOAD_ROLLING
+        return false(reason, "the workload's controller has not seen its last change yet")
     text = "the workload is rolling out its image: its controller replaces the pods"
-    stable, seen = running(wanted.seen.status.upgrades), wanted.seen
-    if seen.workload.only_unobserved and stable and stable.image == image and not seen.edit.fields:
-        text = "the workload's controller has not seen its last change yet"  # such as its replicas
-        return false(Reason.WORKLOAD_ROLLING, text)
     why = _brought(wanted, plan) if wanted.image.refused else ""
     return false(Reason.WORKLOAD_ROLLING, with_edit(wanted, text + why) + _ungated(wanted))
 

@@ -154,11 +154,23 @@ def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
         return plan.fallback.message if is_begun else ""
     if name := deleted_pod(plan):
         return f"the operator replaced the pod {name}"
+    if name := _deleted_for_undo(wanted, record):
+        return f"the pod {name} was replaced, to go back"
     present = [pod for pod in wanted.pods if not pod.is_ending]
     new = [pod for pod in present if record.image and pod.created > record.started_at != ""]
     if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
         new = [p for p in new if p.first_image == record.image and not restart_of(record.revision)]
     return f"the pod {new[0].name} was created during the upgrade" if new else ""
+
+
+def _deleted_for_undo(wanted: Wanted, record: UpgradeRecord) -> str:
+    """admission/crashed_pods.py deletes pods before the undo is stored, so a successor may be older
+    than the record."""
+    started, since = wanted.seen.status.started, record.author.time or record.started_at
+    if not record.image or record.image != started.replaces or started.image == started.replaces:
+        return ""
+    stayed = {pod.name for pod in wanted.pods if not pod.terminating and pod.created < since}
+    return next((name for name in started.pods if name not in stayed), "")
 
 
 def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:

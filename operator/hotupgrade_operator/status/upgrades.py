@@ -97,7 +97,8 @@ class _Change:
         revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
         if wanted.seen.workload.held and not last.method:
-            last = _with_obstacle(last, wanted.refusal.obstacle if wanted.refusal else "")
+            obstacle = wanted.refusal.obstacle if wanted.refusal else ""
+            last = _with_obstacle(last, obstacle or wanted.seen.edit.used_label)
         if (
             restart_of(revision) == after.restart.number
             and after.restart.cause
@@ -124,9 +125,8 @@ class _Change:
             last = replace(last, method=Method.ROLLED.value) if is_replaced else last
         elif (last.result, last.method) == (Result.STABLE, Method.HOT):
             if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
-                why = self._wanted.seen.edit.text or facts.NOT_KEPT
                 last = replace(last, method=Method.ROLLED.value)
-                last = _with_reason(last, Reason.WORKLOAD_ROLLING, why)
+                last = _with_reason(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
         elif not last.result:
             last = self._with_replacement(last, is_over=False)
         return [*records[:-1], last]

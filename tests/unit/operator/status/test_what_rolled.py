@@ -9,8 +9,9 @@ from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.kube.template_edit import TemplateEdit
 from hotupgrade_operator.kube.timestamps import format_time
-from tests.worlds.followed_image import FOLLOWS, until_it_rolls, until_started, upgraded
+from tests.worlds.followed_image import FOLLOWS, until_started, upgraded
 from tests.worlds.image_world import image_world
+from tests.worlds.stepwise import FOREVER, Step, set_pods
 from tests.worlds.stopping_world import CLAIMS, run, stopping
 from tests.worlds.world import pod
 
@@ -61,21 +62,23 @@ def test_a_selected_label_rolls_and_is_named():
     w = settled()
     w.set_image("app:2")
     w.seen = replace(w.seen, edit=SELECTED)
-    until_it_rolls(w)
+    w.reconcile()
     w.seen = replace(w.seen, edit=TemplateEdit())
     roll(w)
     assert (w.started, summary(w)) == ([], [("2", "Stable", "Rolled")])
     assert w.seen.status.upgrades[-1].message == SELECTED.used_label
 
 
-@pytest.mark.parametrize("kind", [StrategyType.HOT_IF_POSSIBLE, StrategyType.HOT_ONLY])
-def test_a_selected_label_never_keeps_a_service_waiting(kind):
-    w = stopping(FOLLOWS, 1, top=CLAIMS, strategy=Strategy(type=kind))
+PAUSES = Strategy(steps=[set_pods(1), Step(pause=FOREVER)])
+
+
+@pytest.mark.parametrize("strategy", [Strategy(), Strategy(type=StrategyType.HOT_ONLY), PAUSES])
+def test_a_selected_label_never_keeps_a_service_waiting(strategy):
+    w = stopping(FOLLOWS, 2, top=CLAIMS, strategy=strategy)
     run(w, 2)
     w.set_image("app:2")
     w.seen = replace(w.seen, edit=SELECTED)
-    while w.seen.workload.held and w.writes < 20:
-        run(w, 1)
+    w.reconcile()
     w.seen = replace(w.seen, edit=TemplateEdit())
     w.reconcile()
     assert (w.releases, w.stopped) == ([False], [])
@@ -94,7 +97,7 @@ def test_a_hot_release_has_one_entry_while_the_controller_catches_up():
         w.run_containers()
         w.finish()
     assert (w.releases, bool(w.seen.status.started.revision)) == ([True], True)
-    w.change_workload(rolling=True, only_unobserved=True)
+    w.change_workload(rolling=True, only_unobserved=True, generation=9)
     for _ in range(2):
         w.reconcile()
         assert w.condition("Ready") == ("False", "Upgrading")
@@ -117,7 +120,7 @@ def test_upgraded_pods_that_the_controller_replaces_have_not_stayed():
         w.run_containers()
         w.finish()
     assert (w.releases, summary(w)) == ([True], [("2", "Stable", "Hot")])
-    w.change_workload(rolling=True)
+    w.change_workload(rolling=True, generation=9)
     w.reconcile()
     assert summary(w) == [("2", "Stable", "Rolled")]
 
@@ -148,6 +151,23 @@ def test_a_pod_that_the_operator_replaces_has_not_stayed():
     assert (w.created_pods, summary(w)) == (1, [("2", "Stable", "Rolled")])
     record = w.seen.status.upgrades[-1]
     assert (record.reason, record.message) == ("PodReplaced", "the operator replaced the pod web-1")
+
+
+@pytest.mark.parametrize("is_deleted", [True, False])
+def test_a_pod_that_the_webhook_deletes_for_an_undo_has_not_stayed(is_deleted):
+    w = stopping(FOLLOWS, 1, top=CLAIMS)
+    run(w, 2)
+    w.set_image("app:2")
+    for _ in range(20):
+        run(w, 1)
+        if (last := w.seen.pods[-1]).stop and last.stop.started:
+            break
+    w.wait(5)
+    w.put(msgspec.structs.replace(last, terminating=is_deleted))
+    w.set_image("app:1")
+    w.reconcile()
+    record = w.seen.status.upgrades[-1]
+    assert (record.image, record.reason) == ("app:1", "PodReplaced" if is_deleted else "")
 
 
 @pytest.mark.parametrize(("stays", "method"), [(True, "Hot"), (False, "Rolled")])
