@@ -5,7 +5,7 @@ import shlex
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import asdict, dataclass, replace
 from datetime import UTC, datetime
@@ -142,9 +142,12 @@ class Installation:
                 process.kill()
 
     @contextmanager
-    def client(self, verb: str, number: int) -> Iterator[Session]:
-        """It gets the Service's address, so that no figure includes DNS."""
+    def client(self, verb: str, number: int, post: Sequence[str] = ()) -> Iterator[Session]:
+        """It gets the Service's address, so that no figure includes DNS. post: the path and body of
+        another request than the usual one."""
         target = parse_target(self.options.url.replace(RELEASE, self.name), self.options.body)
+        if post:
+            target = replace(target, path=post[0], body=post[1])
         address = self.get(f"service/{target.host}")["spec"].get("clusterIP", "None")
         if address == "None":
             raise CannotMeasure(f"the Service {target.host} has no cluster IP: name one that has")

@@ -28,6 +28,7 @@ class Options:
     advice: list[str]
     enable: list[str]
     stop: str
+    restart_post: list[str]
     name: str
     per_second: int
     timeout: int
@@ -57,6 +58,13 @@ def parse(words: Sequence[str]) -> Options:
     )
     add("--enable", type=shlex.split, default=[], metavar="WORDS", help="options for `enable`")
     add("--stop", default="", metavar="COMMAND", help="stops the app for its own restart")
+    add(
+        "--restart-post",
+        nargs=2,
+        default=[],
+        metavar=("PATH", "JSON"),
+        help="the HTTP request that ends the own restart; default: the client's",
+    )
     add("--name", help="of the row; default: the chart's")
     add("--per-second", type=int, default=5, metavar="N", help="new connections; default: 5")
     add("--timeout", type=int, default=300, metavar="SECONDS", help="for each step; default: 300")

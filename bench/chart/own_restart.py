@@ -115,7 +115,7 @@ class OwnRestart:
             stop.send("")
             stop.line()
             stop_seconds = time.monotonic() - signalled
-        with copy.client("wait", copy.options.timeout) as client:
+        with copy.client("wait", copy.options.timeout, copy.options.restart_post) as client:
             if client.line() != DOWN:
                 why = "the server still answers after its command has ended"
                 raise CannotMeasure(f"{why}: name a command that stops it with --stop")
