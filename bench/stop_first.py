@@ -110,6 +110,7 @@ def query(host: str) -> None:
 
 def measure(way: Way, shop: Shop, releases: int, *, busy: bool) -> Measured:
     found, versions = Measured(), itertools.cycle((Release.GOOD, Release.FIRST))
+    before = shop.namespace.pod("web-0").uid
     for version in itertools.islice(versions, math.ceil(releases / 3) if way.is_slow else releases):
         with (
             queries(shop.address, found.pool_errors.append, pre_ping=False, busy=busy),
@@ -118,6 +119,8 @@ def measure(way: Way, shop: Shop, releases: int, *, busy: bool) -> Measured:
         ):
             way.change(shop, version)
         found.releases.append(results)
+        if shop.enabled and shop.namespace.pod("web-0").uid != before:  # no figure of a hot upgrade
+            raise SystemExit(f"{way.name}: the pod was replaced\n{shop.namespace.diagnostics()}")
     return found
 
 
