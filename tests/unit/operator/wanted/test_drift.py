@@ -119,6 +119,7 @@ def test_every_field_of_the_hand_over_is_told_at_the_start_or_with_each_upgrade(
         *("rollback_window_seconds", "resources", "kept_connections", "overlap"),
         "pod_termination",
         "max_wait_seconds",
+        "shorten_gap",
         "go_back",
     }
     every = Handoff(
