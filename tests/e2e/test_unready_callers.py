@@ -1,4 +1,4 @@
-"""Whoever reaches an unready pod in Kubernetes also reaches a new process that is not ready."""
+"""Callers that can reach an unready pod in Kubernetes can also reach an unready new process."""
 
 import pytest
 
