@@ -35,7 +35,7 @@ async def loop() -> None:
 
     async def pause(path: str) -> None:
         if path == "/timer":
-            while not GOES_ON.exists():  # noqa: ASYNC110
+            while not GOES_ON.exists():  # noqa: ASYNC110  (a file has no event to await)
                 await asyncio.sleep(0.2)
         elif path == "/thread":
             await asyncio.to_thread(await_file)
