@@ -10,7 +10,6 @@ import signal
 from collections.abc import Callable, Coroutine
 from concurrent.futures import Future
 from contextlib import AsyncExitStack, suppress
-from datetime import UTC, datetime
 from functools import partial
 from itertools import count
 from random import random
@@ -18,12 +17,14 @@ from typing import Any
 
 from kubernetes.aio import client
 
+from hotupgrade_api import clock
 from hotupgrade_operator.admission.webhook import Webhook
 from hotupgrade_operator.certs.rotation import CertificateRotation, UnusableSecret
 from hotupgrade_operator.clients.api_client import load_configuration, retrying_client
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.certificate_store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kopf_session import KopfSession
 from hotupgrade_operator.clients.leader_election import Lease
 from hotupgrade_operator.concurrency.precedence import Precedence
 from hotupgrade_operator.concurrency.tasks import run_in_loop, run_until_one_ends
@@ -52,6 +53,8 @@ class LeaseLost(Exception):
 
 class Replica:
     """Use it in kopf's event loop. failure: why it has ended by itself."""
+
+    session: KopfSession  # once it leads
 
     def __init__(self, settings: Settings) -> None:
         self.settings = settings
@@ -94,7 +97,8 @@ class Replica:
     async def _reconcile(self, certificates: CertificateRotation, precedence: Precedence) -> None:
         log.info("holds the Lease: reconciles")
         async with client.ApiClient() as api:
-            leader = Leader(api, certificates, self.settings)
+            self.session = KopfSession(api, self.settings.served_namespaces)
+            leader = Leader(api, certificates, self.settings, self.session.watching)
             self._leader.set_result(leader)
             with metrics.LEADER.track_inprogress():
                 await run_until_one_ends(leader.run(), precedence.give_way())
@@ -141,9 +145,7 @@ async def _load_certificates(
 ) -> CertificateRotation:
     """Tries until the API server answers: the kubelet would wait for minutes before it starts a
     process again that has ended several times."""
-    certificates = CertificateRotation(
-        CertificateStore(api), settings, clock=lambda: datetime.now(UTC)
-    )
+    certificates = CertificateRotation(CertificateStore(api), settings, clock=clock.now)
     for failures in count(1):
         try:
             await certificates.refresh()

@@ -17,6 +17,7 @@ The modules and packages. Each may import only those listed before it (`make lin
     fetch        downloads, verifies and stages artifacts
     probe        health checks of the new process
     driver       carries out what `upgrade` decides
+    parts        connects the journal, the driver and the launchers
     server       the HTTPS API for the operator; /healthz and /metrics
     boot         the init container: stages the launcher and what a new pod runs
     verbs        `boot` and `serve`

@@ -6,7 +6,6 @@ import logging
 import signal
 import socket
 import sys
-import time
 
 from hotupgrade_agent.boot import (
     BootFailed,
@@ -55,31 +54,14 @@ async def serve(settings: Settings, listener: socket.socket | None) -> None:
     from hotupgrade_agent.server.aiohttp_import import import_aiohttp  # noqa: PLC0415
 
     import_aiohttp()
-    from hotupgrade_agent.driver.driver import Driver  # noqa: PLC0415
-    from hotupgrade_agent.driver.pod_upgrade import PodUpgrade  # noqa: PLC0415
-    from hotupgrade_agent.fetch.outbound import Outbound  # noqa: PLC0415
-    from hotupgrade_agent.launcher.client import Launcher, LauncherClient  # noqa: PLC0415
+    from hotupgrade_agent.launcher.client import LauncherClient  # noqa: PLC0415
     from hotupgrade_agent.launcher.update import update  # noqa: PLC0415
-    from hotupgrade_agent.probe.health_checker import HealthChecker  # noqa: PLC0415
+    from hotupgrade_agent.parts import connect  # noqa: PLC0415
     from hotupgrade_agent.server.server import Server  # noqa: PLC0415
 
-    upgrade = PodUpgrade(store, time.time, settings.default_health.startup)
     clients = [LauncherClient(path) for path in (settings.socket, settings.twin_socket) if path]
-    launcher: Launcher = clients[0]
-    reported, both = launcher, None
-    if settings.twin_socket:
-        from hotupgrade_agent.launcher import pair_client  # noqa: PLC0415
-
-        both = pair_client.BothLaunchers(*clients)
-        launcher = pair_client.UpgradeLauncher(both, lambda: upgrade.journal)
-        reported = pair_client.PodLauncher(both, lambda: upgrade.journal, store.current)
-    health = HealthChecker(launcher, settings.default_health, settings.pod_ip)
-    outbound = Outbound.of(settings)
-    watched = [*settings.watched, *settings.watched_of_others]
-    driver = Driver(upgrade, launcher, store, health, outbound, watched)
-    if both:
-        driver.use_twin(both)
-    await Server(settings, store, reported, upgrade, pem).start(listener)
+    parts = connect(settings, store, clients)
+    await Server(settings, store, parts.reported, parts.upgrade, pem).start(listener)
 
     async def restore() -> None:
         """In parallel with the driver: an upgrade or a rollback does not wait for a slow source."""
@@ -89,7 +71,7 @@ async def serve(settings: Settings, listener: socket.socket | None) -> None:
         except (Failed, OSError) as error:
             log.error("cannot restore revision %s: %s", store.current(), error)
 
-    tasks = [asyncio.create_task(restore()), asyncio.create_task(driver.run())]
+    tasks = [asyncio.create_task(restore()), asyncio.create_task(parts.driver.run())]
     if binary := program(LAUNCHER):
         tasks.append(asyncio.create_task(update(clients, store, binary)))
     stop = asyncio.Event()

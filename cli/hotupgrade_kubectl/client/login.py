@@ -2,7 +2,7 @@
 
 import asyncio
 from contextlib import suppress
-from datetime import UTC, datetime
+from datetime import datetime
 from typing import Any
 
 from aiohttp import ClientSession
@@ -10,6 +10,7 @@ from kubernetes.aio import client
 from kubernetes.aio.config import ConfigException
 from kubernetes.aio.config.kube_config import ConfigNode, FileOrData, KubeConfigLoader
 
+from hotupgrade_api import clock
 from hotupgrade_kubectl.client.login_plugin import credential
 from hotupgrade_kubectl.client.stored_token import stored_token
 from hotupgrade_kubectl.command_failed import CommandFailed
@@ -68,7 +69,7 @@ class Loader(KubeConfigLoader):
 
     async def _load_authentication(self) -> None:
         """As in kubectl, a token takes precedence over a plugin. Raises ConfigException."""
-        if token := stored_token(self.user, datetime.now(UTC)):
+        if token := stored_token(self.user, clock.now()):
             self.token = f"Bearer {token}"
         else:
             await super()._load_authentication()  # type: ignore[no-untyped-call]  # the library has no types
@@ -97,7 +98,7 @@ class Loader(KubeConfigLoader):
                 configuration.api_key["BearerToken"] = self.token
             return
         async with self._login:  # other requests wait for the new credential
-            if self._expires is None or datetime.now(UTC) < self._expires:
+            if self._expires is None or clock.now() < self._expires:
                 return
             try:
                 await self.load_from_exec_plugin()

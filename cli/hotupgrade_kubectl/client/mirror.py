@@ -4,7 +4,6 @@ https://kubernetes.io/docs/reference/using-api/api-concepts/#efficient-detection
 """
 
 import asyncio
-import time
 from collections.abc import Callable, Mapping
 from contextlib import aclosing
 from typing import Generic, TypeVar
@@ -12,6 +11,7 @@ from typing import Generic, TypeVar
 import msgspec
 from kubernetes.aio import client
 
+from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode, decode_shared
 from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, get, watch
 from hotupgrade_kubectl.command_failed import CommandFailed
@@ -70,7 +70,7 @@ class Mirror(Generic[T]):
 
     async def items(self) -> list[T]:
         """Raises the CommandFailed of the last list."""
-        self._read_at = time.monotonic()
+        self._read_at = clock.monotonic()
         if not self.is_running:
             self._listed.clear()
             self._task = asyncio.create_task(self._follow())
@@ -86,7 +86,7 @@ class Mirror(Generic[T]):
 
     @property
     def _is_read(self) -> bool:
-        return time.monotonic() - self._read_at < IDLE_SECONDS
+        return clock.monotonic() - self._read_at < IDLE_SECONDS
 
     async def _follow(self) -> None:
         may_watch = True

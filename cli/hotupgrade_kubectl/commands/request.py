@@ -3,10 +3,10 @@
 import asyncio
 import secrets
 from collections.abc import Callable
-from datetime import UTC, datetime
 
 from rich.console import Console
 
+from hotupgrade_api import clock
 from hotupgrade_api.request import Request, Verb
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
@@ -36,7 +36,7 @@ async def request(
     try:
         async with asyncio.timeout(seconds or None):
             before = await _current(cluster, name, seconds > 0)
-            if why := refusal(wanted, before, datetime.now(UTC)):
+            if why := refusal(wanted, before, clock.now()):
                 raise RequestFailed(f"{why} ({progress(before)})")
             await cluster.request(name, wanted)
             is_sent = True

@@ -2,13 +2,13 @@
 
 import asyncio
 from dataclasses import dataclass
-from datetime import UTC, datetime
 
 import msgspec
 from rich.console import Console
 from rich.live import Live
 from rich.tree import Tree
 
+from hotupgrade_api import clock
 from hotupgrade_api.plain_text import shown
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.cluster import Cluster
@@ -60,7 +60,7 @@ async def list_all(cluster: Cluster, console: Console, everywhere: bool, as_json
     if as_json:
         show_json(console, found)
     elif found:
-        show_table(console, tables.listing(shown(found), everywhere, datetime.now(UTC)))
+        show_table(console, tables.listing(shown(found), everywhere, clock.now()))
         for each in found:
             if each.problem:
                 show_line(console, f"{each.metadata.namespace}/{each.name}: {each.problem}")
@@ -73,7 +73,7 @@ async def history(cluster: Cluster, console: Console, name: str, as_json: bool) 
     if as_json:
         show_json(console, _history_json(found.status))
     elif records_of(found.status):
-        show_table(console, tables.history(shown(found), datetime.now(UTC)))
+        show_table(console, tables.history(shown(found), clock.now()))
     else:
         console.print("no upgrade yet: the pods run their image's program")
 
@@ -110,4 +110,4 @@ def fitting(found: Snapshot, console: Console) -> Tree:
 
 
 def _tree(found: Snapshot, most_pods: int = status_tree.MOST_PODS) -> Tree:
-    return status_tree.render(shown(found), datetime.now(UTC), most_pods)
+    return status_tree.render(shown(found), clock.now(), most_pods)

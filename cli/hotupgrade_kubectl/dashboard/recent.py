@@ -1,10 +1,11 @@
 """Shares answers for some seconds, so that more tabs cause no more requests."""
 
 import asyncio
-import time
 from collections.abc import Callable, Coroutine, Hashable
 from dataclasses import dataclass
 from typing import Any, Generic, TypeVar
+
+from hotupgrade_api import clock
 
 T = TypeVar("T")
 
@@ -53,7 +54,7 @@ class Recent(Generic[T]):
         await asyncio.gather(*tasks, return_exceptions=True)
 
     def _entry(self, key: Hashable, read: Callable[[], Coroutine[Any, Any, T]]) -> _Entry[T]:
-        expired = time.monotonic() - self._seconds
+        expired = clock.monotonic() - self._seconds
         self._entries = {
             k: entry
             for k, entry in self._entries.items()
@@ -67,7 +68,7 @@ class Recent(Generic[T]):
         )
 
         def ended(_: asyncio.Task[T]) -> None:
-            entry.ended_at = float("-inf") if entry.last is None else time.monotonic()
+            entry.ended_at = float("-inf") if entry.last is None else clock.monotonic()
 
         entry.task.add_done_callback(ended)
         return entry

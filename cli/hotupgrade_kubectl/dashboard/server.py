@@ -6,7 +6,6 @@ import signal
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
 from http import HTTPStatus
 from importlib import resources
 from pathlib import PurePath
@@ -17,6 +16,7 @@ from aiohttp.typedefs import Handler
 from kubernetes.aio import client
 from rich.console import Console
 
+from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain, shown
 from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, NotFound
@@ -93,7 +93,7 @@ class Routes:
 
     async def _list(self, request: web.Request) -> web.Response:
         found = await self.source.hot_upgrades()
-        return _json(listing(found, self.source.scope, _query(request), datetime.now(UTC)))
+        return _json(listing(found, self.source.scope, _query(request), clock.now()))
 
     async def _one(self, request: web.Request) -> web.Response:
         namespace, query = request.match_info["namespace"], _query(request)
@@ -104,7 +104,7 @@ class Routes:
             seen = msgspec.structs.replace(seen, processes=processes)
         if self.options.read_only:
             rights = replace(rights, request=False, set_image=False)
-        return _json(detail(seen, rights, query, missing, datetime.now(UTC)))
+        return _json(detail(seen, rights, query, missing, clock.now()))
 
     async def _press(self, request: web.Request) -> web.Response:
         if self.options.read_only:

@@ -1,11 +1,11 @@
 """Answers for what the controller of a workload writes: ReplicaSets, pods and the status."""
 
 import logging
-from datetime import UTC, datetime
 
 import msgspec
 from aiohttp import web
 
+from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.admission import held_controllers
 from hotupgrade_operator.admission.admission_review import (
@@ -66,7 +66,7 @@ class ControllerWebhook:
         made, before = request.object, request.old_object
         if made["kind"] in HOLD_FIELDS:
             is_held = before is not None and hold_record(made) is not None
-            return held_status(before, made, datetime.now(UTC)) if before and is_held else made
+            return held_status(before, made, clock.now()) if before and is_held else made
         if request.operation == "DELETE" and held_controllers.has_ended(made):
             return made
         owners = made["metadata"].get("ownerReferences") or []

@@ -6,7 +6,6 @@ Only while the operator learns the command of a pod's image does its controller 
 import asyncio
 import logging
 import ssl
-import time
 from dataclasses import replace
 from typing import Any
 
@@ -14,7 +13,7 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler
 
-from hotupgrade_api import tls
+from hotupgrade_api import clock, tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_operator.admission import inject, restored_pod, twin
@@ -87,12 +86,18 @@ class Webhook:
         self._ca_bundle = identity.bundle.decode()
         tls.show(self._context, identity.webhook_key + identity.webhook)
 
+    def routes(self) -> list[web.RouteDef]:
+        return [
+            web.post(PATH, self._review),
+            web.post(HOLD_PATH, self._rollouts.review),
+            web.post(CONTROLLERS_PATH, self._controllers.review),
+            web.post(RECREATE_PATH, self._recreations.review),
+        ]
+
     async def start(self) -> HttpServer:
         """Serves until it is cleaned up. `set_identity` comes first."""
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
-        app.add_routes([web.post(PATH, self._review), web.post(HOLD_PATH, self._rollouts.review)])
-        app.add_routes([web.post(CONTROLLERS_PATH, self._controllers.review)])
-        app.add_routes([web.post(RECREATE_PATH, self._recreations.review)])
+        app.add_routes(self.routes())
         return await start_server(
             app,
             (self._settings.bind_address, self._settings.webhook_port),
@@ -111,13 +116,13 @@ class Webhook:
     async def _review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming, _LabelledPod)
         operations, warning = list[dict[str, Any]](), ""
-        began = time.monotonic()
+        began = clock.monotonic()
         try:
             after, warning = await self._injected(request)
             operations = inject.pod_patch(request.object, after)
             result = "refused" if warning else "injected" if operations else "unchanged"
         except CommandUnknown as error:
-            await asyncio.sleep(began + DENIAL_SECONDS - time.monotonic())
+            await asyncio.sleep(began + DENIAL_SECONDS - clock.monotonic())
             why = f"hotupgrade reads the command of {error.record.image}: try again in some seconds"
             return denied(request, why)
         except asyncio.CancelledError:
@@ -175,7 +180,7 @@ class Webhook:
         if not (unknown.is_awaited and request.object["metadata"].get("ownerReferences")):
             return False
         key = f"{request.namespace}/{hot_upgrade} {hash(unknown.record.image)}"
-        since, now = self._waiting_since.get(key), time.monotonic()
+        since, now = self._waiting_since.get(key), clock.monotonic()
         if since is None and self._waiting_since.count() < MOST_WAITING:
             self._waiting_since.put(key, since := now)
         return since is not None and now - since < COMMAND_SECONDS

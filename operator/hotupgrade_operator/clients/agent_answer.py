@@ -1,12 +1,12 @@
 """Reads the status that an agent sends, and checks its sender. The agent may be hostile."""
 
-import time
 from collections.abc import Awaitable
 from dataclasses import dataclass
 from typing import Protocol
 
 import msgspec
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
@@ -47,7 +47,7 @@ class AgentIdentity:
     async def error(self, answer: AgentStatus, certificate: bytes) -> str:
         """Why the answer is not of the pod that it names; empty if it is. certificate: the
         digest of the one that the agent has shown."""
-        now = time.monotonic()
+        now = clock.monotonic()
         known = self._known.get(answer.pod_uid)
         if known is not None and known.certificate == certificate and now < known.until:
             return ""

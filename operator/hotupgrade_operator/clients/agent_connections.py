@@ -6,11 +6,11 @@ only the connections that an upgrade uses stay open.
 """
 
 import ssl
-import time
 from collections import OrderedDict
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from hotupgrade_api import clock
 from hotupgrade_operator.clients.agent_connection import (
     WATCH_BODY,
     AgentConnection,
@@ -90,14 +90,14 @@ class AgentConnections:
         self, method: str, address: str, path: str, body: bytes | None
     ) -> tuple[Answer, bytes]:
         """Returns also the digest of the agent's certificate. Raises OSError and TimeoutError."""
-        context, now = self._context, time.monotonic()
+        context, now = self._context, clock.monotonic()
         assert context, "set_tls_context comes first"
         self._close_expired(now)
         keep = self._kept.keep(address, now, command=method != "GET")
         request = _head(method, address, path, body, keep) + (body or b"")
         connection, answer = await self._exchange(address, request, context)
         if keep and answer.reusable and context is self._context and address not in self._idle:
-            self._idle[address] = _Idle(connection, time.monotonic())
+            self._idle[address] = _Idle(connection, clock.monotonic())
         else:
             connection.close()
         return answer, connection.certificate
@@ -109,7 +109,7 @@ class AgentConnections:
     async def watch(self, address: str, path: str) -> tuple[Answer, bytes] | None:
         """Like `request`, on a kept connection, which other requests may use meanwhile. None if one
         did, or if there is no such connection."""
-        now = time.monotonic()
+        now = clock.monotonic()
         if not (self.is_kept(address) and self._kept.keep(address, now, command=True)):
             return None
         connection = self._idle.pop(address).connection

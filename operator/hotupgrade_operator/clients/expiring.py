@@ -1,7 +1,8 @@
 """What the operator remembers for a while only, and may lose when it restarts."""
 
-import time
 from typing import Generic, TypeVar
+
+from hotupgrade_api import clock
 
 T = TypeVar("T")
 
@@ -15,16 +16,16 @@ class Expiring(Generic[T]):
 
     def put(self, key: str, value: T, seconds: float = 0.0) -> None:
         """seconds: 0 for the usual time."""
-        now = time.monotonic()
+        now = clock.monotonic()
         self._values = {name: each for name, each in self._values.items() if now < each[1]}
         self._values[key] = (value, now + (seconds or self._seconds))
 
     def get(self, key: str) -> T | None:
         value, until = self._values.get(key, (None, 0.0))
-        return value if time.monotonic() < until else None
+        return value if clock.monotonic() < until else None
 
     def count(self) -> int:
-        now = time.monotonic()
+        now = clock.monotonic()
         return sum(now < until for _, until in self._values.values())
 
     def forget(self, key: str) -> None:

@@ -1,10 +1,9 @@
 """Resizes containers of running pods (KEP-1287). Remembers for a while where that was refused."""
 
-from datetime import UTC, datetime
-
 import msgspec
 from kubernetes.aio import client
 
+from hotupgrade_api import clock
 from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.api_error import REFUSED_SECONDS, ApiError
 from hotupgrade_operator.clients.expiring import Expiring
@@ -76,7 +75,7 @@ class Resizes:
         record, version = found.enlargement, found.metadata.resource_version
         try:
             if record is None:
-                record = enlarge(found.container(container), limit_bytes, datetime.now(UTC))
+                record = enlarge(found.container(container), limit_bytes, clock.now())
                 pod = await self._annotate(pod, record)
                 version = pod.metadata.resource_version
             memory = found.container(record.container).memory

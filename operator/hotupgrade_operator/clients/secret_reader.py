@@ -5,13 +5,13 @@ that one with a Role, and so consents to its use. No message contains a value of
 """
 
 import re
-import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 import msgspec
 from kubernetes.aio import client
 
+from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
@@ -50,7 +50,7 @@ class _Object(msgspec.Struct):
 
 class SecretReader:
     def __init__(
-        self, api: client.ApiClient, own: ObjectKey, clock: Callable[[], float] = time.monotonic
+        self, api: client.ApiClient, own: ObjectKey, clock: Callable[[], float] = clock.monotonic
     ) -> None:
         """own: the Secret with the operator's CA. The operator may read it, but not for a user."""
         self._secrets = ObjectClient(api, SECRETS)

@@ -2,9 +2,9 @@
 
 import asyncio
 import math
-import time
 from dataclasses import dataclass, replace
 
+from hotupgrade_api import clock
 from hotupgrade_operator.admission.inject import without_injection
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
@@ -45,7 +45,7 @@ class AdmissionObserver:
         of_workload = (workload.spec.template, workload.hold.record, workload.rolling)
         occasion = (seen.uid, seen.generation, status.restart.number, bool(seen.pods), *of_workload)
         is_under_way = workload.held or status.update_revision != status.stable_revision
-        known, now = self._known.get(seen.key), time.monotonic()
+        known, now = self._known.get(seen.key), clock.monotonic()
         seconds = math.inf if is_under_way else KEPT_SECONDS
         if known and known.admission.may_change and not status.in_flight:
             seconds = AGAIN_SECONDS if is_under_way else KEPT_SECONDS

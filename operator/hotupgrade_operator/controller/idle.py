@@ -7,8 +7,8 @@ read again every few minutes.
 import asyncio
 import random
 from dataclasses import dataclass, replace
-from datetime import UTC, datetime
 
+from hotupgrade_api import clock
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.controller.observer import Observer
 from hotupgrade_operator.kube.resource import ObjectKey
@@ -79,7 +79,7 @@ class IdleTracker:
             return False
         if asyncio.get_running_loop().time() >= idle.until:
             return False
-        observed, now = await self._observer.observe_agents(idle.seen), datetime.now(UTC)
+        observed, now = await self._observer.observe_agents(idle.seen), clock.now()
         wanted = find_wanted(observed, now)
         plan = replace(planner.make(wanted, now), network=idle.network)
         return nothing_to_do(wanted.seen, plan, render(wanted, plan, now))

@@ -1,12 +1,11 @@
 """Learns the commands and stop signals of images from the nodes, once for each namespace."""
 
 import logging
-import time
 from collections.abc import Iterable
-from datetime import UTC, datetime
 
 import msgspec
 
+from hotupgrade_api import clock
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
 from hotupgrade_operator.clients.api_error import ApiError
@@ -44,7 +43,7 @@ class ImageInspector:
         if not seen.status.inspecting:  # the status says so before the first pod is created
             return ()
         pods = await self._client.list(seen.namespace, seen.uid)
-        for each in inspections.results_of(pods, datetime.now(UTC)):
+        for each in inspections.results_of(pods, clock.now()):
             self._share(seen, each)
         return pods
 
@@ -79,7 +78,7 @@ class ImageInspector:
                     *wanted.seen.key,
                     error,
                 )
-                _, since = self._errors.get(key) or ("", time.monotonic())
+                _, since = self._errors.get(key) or ("", clock.monotonic())
                 self._errors.put(key, (f"cannot create a pod that inspects it: {error}", since))
 
     def known(self, seen: Observation, asked: Question) -> ImageConfig | None:
@@ -88,7 +87,7 @@ class ImageInspector:
             alias = found.alias if found.ref == asked.ref else ""
             return msgspec.structs.replace(found, ref=asked.ref, alias=alias)
         error = self._errors.get(key := f"{seen.uid} {asked.ref}")
-        if error is None or time.monotonic() - error[1] < REFUSED_SECONDS:
+        if error is None or clock.monotonic() - error[1] < REFUSED_SECONDS:
             return None
         self._errors.forget(key)
         return failure(asked, error[0])
@@ -102,7 +101,7 @@ class ImageInspector:
         self._shared.put(f"{seen.namespace} {config.ref}", config, TAG_SECONDS)
 
     def _has_turn(self, seen: Observation, asked: Question) -> bool:
-        key, now = f"{seen.namespace} {asked.ref}", time.monotonic()
+        key, now = f"{seen.namespace} {asked.ref}", clock.monotonic()
         if (turn := self._turns.get(key)) is None:
             self._turns.put(key, turn := (seen.uid, now))
         return turn[0] == seen.uid or now - turn[1] > TURN_SECONDS

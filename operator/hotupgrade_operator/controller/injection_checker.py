@@ -3,9 +3,9 @@ cannot start because of the injection."""
 
 import hashlib
 import logging
-import time
 from dataclasses import dataclass, field, replace
 
+from hotupgrade_api import clock
 from hotupgrade_api.injection_status import InjectionCheck
 from hotupgrade_operator.admission.inject import is_injected
 from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
@@ -60,7 +60,7 @@ class InjectionChecker:
             self.forget(seen.key)
             return None
         view = await self._after_dry_runs(seen)
-        view = replace(view, stuck=_stuck(seen, self._memories[seen.key], time.monotonic()))
+        view = replace(view, stuck=_stuck(seen, self._memories[seen.key], clock.monotonic()))
         if stuck := stuck_pods(seen.pods, view):
             pod = self._pods.find(seen.namespace, stuck[0].name)
             whole = await self._cluster.read_whole_pod(pod) if pod else None
@@ -105,7 +105,7 @@ class InjectionChecker:
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
         """They are repeated while pods are missing or refused, and ever less often."""
         image = (self._settings.agent_image, *self._settings.agent_pull_secrets)
-        occasion, now = _digest(seen.uid, seen.generation, *image), time.monotonic()
+        occasion, now = _digest(seen.uid, seen.generation, *image), clock.monotonic()
         memory = self._memories.get(seen.key)
         if memory is None or memory.view.occasion != occasion:
             memory = _Memory(InjectionView(occasion, seen.status.injection.refused))
@@ -117,7 +117,7 @@ class InjectionChecker:
                 memory.view = await self._dry_runs(seen, memory)
             except ApiError as error:
                 memory.view = replace(memory.view, unknown=str(error))
-            memory.checked_at = now = time.monotonic()
+            memory.checked_at = now = clock.monotonic()
         left = _seconds_left(seen, memory, now)
         memory.pause = max(left, TRIAL_POLL_SECONDS) if memory.suspect_since else None
         return memory.view

@@ -2,10 +2,11 @@
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
-from datetime import UTC, datetime
+from datetime import datetime
 
 import msgspec
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import trust_digest
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.admission.inject import without_injection
@@ -110,7 +111,7 @@ class Observer:
         seen = replace(seen, pods=await pods.with_agents())
         autoscalers = replace(await self._autoscalers.observe(seen), misread=misread)
         seen = replace(seen, traffic=traffic, autoscalers=autoscalers)
-        return with_pods(seen, inspections, datetime.now(UTC)), pods.addresses()
+        return with_pods(seen, inspections, clock.now()), pods.addresses()
 
     def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
         """The same observation with the answers that the operator has in memory."""
@@ -130,7 +131,7 @@ class Observer:
         self._observe_pods(key, seen.spec.workload_ref, seen.workload)
         pods = await self._pod_observers[key].with_agents()
         seen = replace(seen, pods=pods, trust=self._trust_digest())
-        return with_pods(seen, (*seen.inspection_pods, *seen.check_pods), datetime.now(UTC))
+        return with_pods(seen, (*seen.inspection_pods, *seen.check_pods), clock.now())
 
     def forget(self, key: ObjectKey) -> None:
         """Call it when the HotUpgrade is deleted."""

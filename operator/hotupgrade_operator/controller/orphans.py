@@ -10,9 +10,9 @@ the twin gets what it needs to return.
 import asyncio
 import logging
 from collections.abc import Awaitable
-from datetime import UTC, datetime
 from typing import Protocol
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.stop_first import Permit
@@ -110,11 +110,11 @@ class OrphanCleanup:
         if twin is None:
             return False
         if status.recovery is not None or (progress is not None and progress.stop_first):
-            if change := way_back(twin, status.recovery, datetime.now(UTC)):
+            if change := way_back(twin, status.recovery, clock.now()):
                 self._pods.update(await self._cluster.twins.change_image(pod, change))
             return status.recovery is not None
         if progress is not None and progress.awaits is Role.APP:
-            if change := return_change(twin, progress, datetime.now(UTC)):
+            if change := return_change(twin, progress, clock.now()):
                 self._pods.update(await self._cluster.twins.change_image(pod, change))
         elif cpu := cpu_to_give_back(twin, status):
             self._pods.update(await self._cluster.twins.request_cpu(pod, cpu))

@@ -1,8 +1,8 @@
 """Carries out the actions of a plan on one pod: commands to its agent, and changes of the pod."""
 
 import logging
-import time
 
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import AgentStatus, PermitRequest
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.admission.image_container import (
@@ -76,18 +76,18 @@ class PodActions:
         answer, result, why = None, "ok", ""
         text = agent_commands.audit_text(action, wanted.seen)
         request = f"{action.pod.uid} {text}"
-        if self._refusals.is_refused(request, time.monotonic()):
+        if self._refusals.is_refused(request, clock.monotonic()):
             return None
         log.info("audit: %s/%s: %s", wanted.seen.namespace, action.pod.name, text)
         try:
             answer = await self._send(action, wanted, address)
-            self._refusals.note(request, None, time.monotonic())
+            self._refusals.note(request, None, clock.monotonic())
         except AgentRefused as error:
             result, why = "refused", str(error)
         except AgentUnreachable as error:
             result, why = "unreachable", str(error)
         except ApiError as error:
-            self._refusals.note(request, error, time.monotonic())
+            self._refusals.note(request, error, clock.monotonic())
             if not error.not_found:  # else the pod was deleted: nothing is left to do
                 result, why = "error", str(error)
         if why:

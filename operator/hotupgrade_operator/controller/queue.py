@@ -3,12 +3,12 @@
 import asyncio
 import logging
 import random
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Protocol
 
+from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.pod_cache import PodCache
@@ -174,11 +174,11 @@ class ReconcileQueue:
                 if entry.soon:  # this reconcile sees those changes
                     entry.soon.cancel()
                     entry.soon = None
-                began = time.monotonic()
+                began = clock.monotonic()
                 delay = await self._reconciler.reconcile(*key, changed=changed)
         finally:
             self._busy.remove(key)
-        entry.took_seconds = time.monotonic() - began
+        entry.took_seconds = clock.monotonic() - began
         rest = self._rest_after(entry.took_seconds)  # the others need CPU time, too
         await _wait(entry.urgent, rest)
         return None if delay is None else delay - rest

@@ -1,7 +1,8 @@
 """One reconcile of one HotUpgrade: observe, find what is wanted, plan, write the status, act."""
 
-from datetime import UTC, datetime
+from datetime import datetime
 
+from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.cluster import Cluster
@@ -124,7 +125,7 @@ class Reconciler:
     async def _reconcile(self, resource: HotUpgradeObject) -> float:
         """Returns the seconds until the next reconcile."""
         observed, addresses = await self._observer.observe(resource)
-        now = datetime.now(UTC)
+        now = clock.now()
         if is_second(observed):
             return await self._report_second(observed, resource.metadata.resource_version, now)
         wanted = await self._find_wanted(observed, now)
@@ -202,7 +203,7 @@ class Reconciler:
 
 def _changing_seconds(wanted: Wanted, status: HotUpgradeStatus) -> float:
     """The first wave may be as short as this pause, so the next one does not wait for both."""
-    wave = first_wave_left(wanted, status, datetime.now(UTC))
+    wave = first_wave_left(wanted, status, clock.now())
     return min(CHANGING_SECONDS, wave or CHANGING_SECONDS)
 
 

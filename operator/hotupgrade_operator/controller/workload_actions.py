@@ -2,9 +2,9 @@
 
 import asyncio
 import logging
-import time
 from collections.abc import Mapping
 
+from hotupgrade_api import clock
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
@@ -68,13 +68,13 @@ class WorkloadActions:
         if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
             what = type(action), [pod.uid for pod in action.pods]
         request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
-        if self._refusals.is_refused(request, time.monotonic()):
+        if self._refusals.is_refused(request, clock.monotonic()):
             return False
         try:
             await self._execute(action, wanted)
-            self._refusals.note(request, None, time.monotonic())
+            self._refusals.note(request, None, clock.monotonic())
         except ApiError as error:
-            self._refusals.note(request, error, time.monotonic())
+            self._refusals.note(request, error, clock.monotonic())
             log.warning("%s/%s: cannot %s: %s", *seen.key, _described(action), error)
             result = "error"
         metrics.COMMANDS.labels(action.command, result).inc()

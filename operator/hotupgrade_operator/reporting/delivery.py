@@ -4,10 +4,10 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
-from datetime import UTC, datetime
 from http import HTTPStatus
 from itertools import count
 
+from hotupgrade_api import clock
 from hotupgrade_api.notifications import UnsentMessage
 from hotupgrade_operator.clients.event_recorder import EventRecorder
 from hotupgrade_operator.kube.hot_upgrade import Event
@@ -69,7 +69,7 @@ class Delivery:
             try:
                 await send()
             except NotSent as error:
-                age = seconds_since(self.message.time, datetime.now(UTC))
+                age = seconds_since(self.message.time, clock.now())
                 if (pause := pause_seconds(error, tries, age)) is None:
                     await self._warn(f"given up: {error}")
                     return self._count("failed")
@@ -95,7 +95,7 @@ class Delivery:
         text = f"cannot send {self._what}, {why}"
         log.warning("%s/%s: %s", self.namespace, self.name, text)
         event = Event(EventReason.NOT_SENT, text, warning=True, key=self.message.id)
-        await self.events.record(self.namespace, self.name, self.uid, event, datetime.now(UTC))
+        await self.events.record(self.namespace, self.name, self.uid, event, clock.now())
 
     def _count(self, result: str) -> None:
         kind = "trace" if self.message.event == TRACE else "notification"

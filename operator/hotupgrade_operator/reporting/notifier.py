@@ -1,7 +1,6 @@
 """Sends one notification to its receiver."""
 
-import time
-
+from hotupgrade_api import clock
 from hotupgrade_api.notifications import Receiver, ReceiverType
 from hotupgrade_operator.clients.secret_reader import Secret, SecretError, SecretReader
 from hotupgrade_operator.concurrency.tasks import NamespaceLimit
@@ -27,7 +26,9 @@ class Notifier:
                 secret = await self._secrets.read(notice.namespace, receiver.secret_ref.name)
                 access = await access_of(secret)
                 if receiver.type is ReceiverType.WEBHOOK:
-                    signed = signature_headers(_keys(secret), message_id, int(time.time()), raw)
+                    signed = signature_headers(
+                        _keys(secret), message_id, int(clock.unix_seconds()), raw
+                    )
                     access = Access({**access.headers, **signed}, access.tls)
                 reply = await self._sender.post(_url(secret), raw, "application/json", access)
         except SecretError as error:

@@ -2,7 +2,6 @@
 container that starts again. See hotupgrade_api/restart.py."""
 
 import asyncio
-import time
 from collections.abc import Sequence
 from dataclasses import dataclass
 
@@ -14,6 +13,7 @@ from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import NOT_STORED, OF_OTHERS, is_lost
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.launcher_commands import Program, StartConfiguration
@@ -71,7 +71,7 @@ class ConfigurationStep:
         if given.values is Values.READ:
             read = self._read(given)
             if given.settings:
-                age = time.time() - stored.read_at(given.settings)
+                age = clock.unix_seconds() - stored.read_at(given.settings)
                 await asyncio.sleep(min(VOLUME_SECONDS, VOLUME_SECONDS - age))
             self._check_others(given)
             stored.write_values(record.revision, read.settings.values)

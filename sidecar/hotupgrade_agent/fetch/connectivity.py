@@ -7,7 +7,6 @@ silent, ends it, or answers as a gateway that has no server.
 import asyncio
 import platform
 import ssl
-import time
 
 from hotupgrade_agent.fetch.location import Location, locate
 from hotupgrade_agent.fetch.outbound import Outbound, ProxyRefused
@@ -15,6 +14,7 @@ from hotupgrade_agent.fetch.platform_file import file_for
 from hotupgrade_agent.http.head import BadResponse
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
+from hotupgrade_api import clock
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.artifact_host import reached_first
 from hotupgrade_api.http_url import HttpUrl
@@ -54,11 +54,11 @@ class HostCheck:
     def _wait_longer(self, request: asyncio.Task[str], url: str) -> str:
         def note(_: object) -> None:
             if not (request.cancelled() or request.result()):
-                self._answered_late = (url, time.monotonic())
+                self._answered_late = (url, clock.monotonic())
 
         request.add_done_callback(note)
         last, at = self._answered_late
-        is_only_slow = last == url and time.monotonic() - at < LATE_SECONDS
+        is_only_slow = last == url and clock.monotonic() - at < LATE_SECONDS
         return "" if is_only_slow else f"no answer within {TIMEOUT_SECONDS:g} s"
 
     def _is_staged(self, artifact: Artifact) -> bool:

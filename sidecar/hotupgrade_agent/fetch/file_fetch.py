@@ -3,12 +3,12 @@
 import asyncio
 import logging
 import random
-import time
 
 from hotupgrade_agent.fetch.download import Download, DownloadError
 from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.unpack import decompress
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.http_url import without_secrets
 
@@ -17,11 +17,11 @@ log = logging.getLogger("hotupgrade.agent")
 
 async def fetch(download: Download, sha256: str | None, retries: RetryPolicy) -> None:
     """Retries until the file has this digest; None: any. Raises Failed with the last error."""
-    began, tries, wrong_digests = time.monotonic(), 0, set[str]()
+    began, tries, wrong_digests = clock.monotonic(), 0, set[str]()
     while True:
         tries += 1
         try:
-            got = await download.resume(retries.total_seconds - (time.monotonic() - began))
+            got = await download.resume(retries.total_seconds - (clock.monotonic() - began))
             if sha256 in (None, got) or await asyncio.to_thread(decompress, download, sha256):
                 return
             if download.file.has_end or got in wrong_digests:
@@ -32,7 +32,7 @@ async def fetch(download: Download, sha256: str | None, retries: RetryPolicy) ->
             raise DownloadError("its sha256 is wrong after a transfer in parts", True)
         except DownloadError as error:
             why = without_secrets(str(error))
-            elapsed, jitter = time.monotonic() - began, random.random()  # noqa: S311  (no secret)
+            elapsed, jitter = clock.monotonic() - began, random.random()  # noqa: S311  (no secret)
             pause = retries.pause(tries, elapsed, error.retry_after, jitter)
             if not error.is_temporary or pause is None:
                 often = f", tried {tries} times" if tries > 1 else ""

@@ -7,7 +7,6 @@ ends: an agent that is killed before the revision is recorded finds it again.
 import asyncio
 import os
 import shutil
-import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -19,6 +18,7 @@ from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import NOT_STORED, is_lost
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.image_copy import ImageCopy, copy_name
 from hotupgrade_api.launcher_messages import Program
@@ -123,14 +123,14 @@ def _add(
 
 
 async def _finished(source: OciSource, store: Store, wait_seconds: float) -> ImageCopy:
-    name, began = copy_name(source), time.monotonic()
+    name, began = copy_name(source), clock.monotonic()
     while True:
         copy = store.image_copy(name)
         if copy is not None and (copy.error or store.copied(name).exists()):
             return copy
-        if time.monotonic() - began >= wait_seconds:
+        if clock.monotonic() - began >= wait_seconds:
             waited = f" within {wait_seconds / 60:.0f} minutes" if wait_seconds else ""
             why = f"no container copied it to the pod's store{waited}"
             raise Failed(FailureReason.FETCH_FAILED, f"cannot fetch {_shown(source)}: {why}")
-        pause = (time.monotonic() - began) / 100
+        pause = (clock.monotonic() - began) / 100
         await asyncio.sleep(min(max(MIN_POLL_SECONDS, pause), MAX_POLL_SECONDS))

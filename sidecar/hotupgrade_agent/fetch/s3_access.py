@@ -3,13 +3,13 @@
 import os
 import re
 from dataclasses import replace
-from datetime import UTC, datetime
 from pathlib import Path
 
 from hotupgrade_agent.fetch.aws_identity import pod_credentials
 from hotupgrade_agent.fetch.aws_signature import AwsCredentials, signed_headers
 from hotupgrade_agent.fetch.outbound import Access, AccessTo, Outbound
 from hotupgrade_agent.fetch.source_secret import http_access, read_secret
+from hotupgrade_api import clock
 from hotupgrade_api.http_secret import Values, text_of
 from hotupgrade_api.http_url import HttpUrl
 
@@ -37,7 +37,7 @@ def s3_access(folder: Path | None, source: HttpUrl, outbound: Outbound) -> Acces
                 f"there are no credentials: set {ACCESS_KEY} and {SECRET_KEY} in the Secret of "
                 "spec.artifact.secretRef, or give the pod's ServiceAccount an IAM role"
             )
-        return replace(access, headers=signed_headers(url, region, found, datetime.now(UTC)))
+        return replace(access, headers=signed_headers(url, region, found, clock.now()))
 
     return access_to
 

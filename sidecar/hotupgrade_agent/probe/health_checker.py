@@ -7,7 +7,7 @@ from functools import partial
 
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused
 from hotupgrade_agent.probe.checks import Check, checks, startup_check, without_repeated_commands
-from hotupgrade_agent.probe.probe import ProbeResult, generation_of, probe
+from hotupgrade_agent.probe.probe import NetworkProbe, ProbeResult, generation_of, probe
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.next_action import next_action, with_adopted
@@ -21,11 +21,18 @@ NOT_REACHED = "its command made no connection that only the new process could an
 class HealthChecker:
     """Each method raises Failed if the launcher has rolled the upgrade back."""
 
-    def __init__(self, launcher: Launcher, default: HealthDefault, pod_ip: str = "") -> None:
+    def __init__(
+        self,
+        launcher: Launcher,
+        default: HealthDefault,
+        pod_ip: str = "",
+        network_probe: NetworkProbe = probe,
+    ) -> None:
         """pod_ip: empty if unknown."""
         self._launcher = launcher
         self._default = default
         self._pod_ip = pod_ip
+        self._network_probe = network_probe
         self.startup = default.startup
         self.command_seconds = 0.0  # for how long commands have run, in all probes
 
@@ -104,7 +111,9 @@ class HealthChecker:
             return ProbeResult("has exited")
         if check.health.exec is not None:
             return await self._run(journal, check, check.health.exec.command)
-        return await probe(check.health, generation, self._pod_ip, as_kubelet=bool(check.probe))
+        return await self._network_probe(
+            check.health, generation, self._pod_ip, as_kubelet=bool(check.probe)
+        )
 
     async def _run(self, journal: Journal, check: Check, words: list[str]) -> ProbeResult:
         """Only the launcher can run a command in the app's container."""

@@ -2,6 +2,7 @@
 
 import asyncio
 from dataclasses import dataclass
+from typing import Protocol
 
 import msgspec
 
@@ -27,6 +28,14 @@ class ProbeResult:
     @property
     def healthy(self) -> bool:
         return not self.problem
+
+
+class NetworkProbe(Protocol):
+    """See `probe`."""
+
+    async def __call__(
+        self, health: Health, generation: ProcessGeneration, pod_ip: str, *, as_kubelet: bool
+    ) -> ProbeResult: ...
 
 
 def generation_of(status: LauncherStatus, number: int) -> ProcessGeneration | None:

@@ -37,6 +37,27 @@ IDLE_SECONDS = 75.0  # without a request; Prometheus usually sends one every min
 OPTIONS = server_options(*INVALID_HTTP)
 
 
+def operator_routes(
+    settings: Settings, store: Store, launcher: Launcher, upgrade: PodUpgrade, listener: Listener
+) -> list[web.RouteDef]:
+    target = Target(settings, store)
+    status = StatusApi(settings, store, launcher, upgrade, target, listener)
+    commands = UpgradeApi(target, store, launcher, upgrade, status)
+    pod = PodApi(settings, store, target, listener, status, HostCheck(store, Outbound.of(settings)))
+    return [
+        web.get("/v1/status", status.get),
+        web.post("/v1/watch", status.watch),
+        web.put("/v1/upgrade", commands.begin),
+        web.put("/v1/weight", commands.set_weight),
+        web.put("/v1/permit", commands.permit),
+        web.post("/v1/promote", commands.promote),
+        web.post("/v1/rollback", commands.roll_back),
+        web.post("/v1/reach", pod.reach),
+        web.put("/v1/trust", pod.trust),
+        web.put("/v1/owner", pod.own),
+    ]
+
+
 class Server:
     def __init__(
         self,
@@ -57,30 +78,7 @@ class Server:
         )
         self._api = web.AppRunner(app, **OPTIONS)
         self._listener = Listener(self._api, settings.bind_address, settings.agent_port, pem)
-        self._add_routes(app)
-
-    def _add_routes(self, app: web.Application) -> None:
-        target, listener = Target(self._settings, self._store), self._listener
-        status = StatusApi(
-            self._settings, self._store, self._launcher, self._upgrade, target, listener
-        )
-        upgrade = UpgradeApi(target, self._store, self._launcher, self._upgrade, status)
-        hosts = HostCheck(self._store, Outbound.of(self._settings))
-        pod = PodApi(self._settings, self._store, target, listener, status, hosts)
-        app.add_routes(
-            [
-                web.get("/v1/status", status.get),
-                web.post("/v1/watch", status.watch),
-                web.put("/v1/upgrade", upgrade.begin),
-                web.put("/v1/weight", upgrade.set_weight),
-                web.put("/v1/permit", upgrade.permit),
-                web.post("/v1/promote", upgrade.promote),
-                web.post("/v1/rollback", upgrade.roll_back),
-                web.post("/v1/reach", pod.reach),
-                web.put("/v1/trust", pod.trust),
-                web.put("/v1/owner", pod.own),
-            ]
-        )
+        app.add_routes(operator_routes(settings, store, launcher, upgrade, self._listener))
 
     async def start(self, listener: socket.socket | None) -> None:
         """listener: the plain port, if it is open already."""

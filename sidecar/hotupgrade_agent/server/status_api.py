@@ -1,7 +1,6 @@
 """What the agent reports to the operator."""
 
 import asyncio
-import time
 from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass
@@ -18,7 +17,7 @@ from hotupgrade_agent.server.messages import Refused
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
-from hotupgrade_api import later_reasons
+from hotupgrade_api import clock, later_reasons
 from hotupgrade_api.agent_messages import FINAL, AgentErrorCode, AgentStatus, trust_digest
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState
 from hotupgrade_api.program_version import VERSION
@@ -118,7 +117,7 @@ class StatusApi:
             progress=journal.reported if journal else None,
             recovery=journal.progress if journal and recovers else None,
             waits_for=self.upgrade.waits_for,
-            clock=time.time(),
+            clock=clock.unix_seconds(),
             launcher=launcher,
             token=token,
             hot_upgrade_uid=self.target.hot_upgrade_uid,

@@ -9,7 +9,7 @@ from hotupgrade_agent.server.aiohttp_import import import_aiohttp
 before = dict(os.environ)
 import_aiohttp()
 assert os.environ == before, "downloads would not find the system's CAs"
-import hotupgrade_agent.driver.driver, hotupgrade_agent.verbs, hotupgrade_agent.server.server
+import hotupgrade_agent.parts, hotupgrade_agent.verbs, hotupgrade_agent.server.server
 print(*sys.modules)
 """
 NEEDLESS = {

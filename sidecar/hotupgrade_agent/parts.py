@@ -1,0 +1,48 @@
+"""Connects the journal, the driver and the launchers of a running agent."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from hotupgrade_agent.driver.driver import Driver
+from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
+from hotupgrade_agent.fetch.outbound import Outbound
+from hotupgrade_agent.launcher.client import Launcher, LauncherClient
+from hotupgrade_agent.probe.health_checker import HealthChecker
+from hotupgrade_agent.probe.probe import NetworkProbe, probe
+from hotupgrade_agent.settings import Settings
+from hotupgrade_agent.store import Store
+from hotupgrade_api import clock
+
+
+@dataclass(frozen=True)
+class Parts:
+    """reported: the launcher whose status the operator gets."""
+
+    upgrade: PodUpgrade
+    driver: Driver
+    reported: Launcher
+
+
+def connect(
+    settings: Settings,
+    store: Store,
+    clients: Sequence[LauncherClient],
+    network_probe: NetworkProbe = probe,
+) -> Parts:
+    """clients: of the app's launcher, and of the twin's if the pod has one."""
+    upgrade = PodUpgrade(store, clock.unix_seconds, settings.default_health.startup)
+    launcher: Launcher = clients[0]
+    reported, both = launcher, None
+    if settings.twin_socket:
+        # Imported here: other pods need no memory for it.
+        from hotupgrade_agent.launcher import pair_client  # noqa: PLC0415
+
+        both = pair_client.BothLaunchers(*clients)
+        launcher = pair_client.UpgradeLauncher(both, lambda: upgrade.journal)
+        reported = pair_client.PodLauncher(both, lambda: upgrade.journal, store.current)
+    health = HealthChecker(launcher, settings.default_health, settings.pod_ip, network_probe)
+    watched = [*settings.watched, *settings.watched_of_others]
+    driver = Driver(upgrade, launcher, store, health, Outbound.of(settings), watched)
+    if both:
+        driver.use_twin(both)
+    return Parts(upgrade, driver, reported)
