@@ -125,7 +125,7 @@ def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
 
 def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
     is_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
-    is_new = is_own and pod.first_image == attempt.image and not attempt.is_stable
+    is_new = is_own and pod.origin == attempt.image and not attempt.is_stable
     if is_new and pod.stops_first and not pod.node_is_lost:
         return Standing.BOOTED  # another new pod would do no better
     has_it = pod.committed_revision == attempt.revision and pod.uid not in attempt.in_flight
@@ -137,7 +137,7 @@ def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
     """A followed image has arrived in a pod that was created with it. Such a pod is no canary,
     because neither routes nor an analysis find it. Otherwise a pod may lack the launcher only if
     the image's command was not known, if injection was suspended, or if it stays without one."""
-    has_image = bool(attempt.image) and pod.first_image == attempt.image
+    has_image = bool(attempt.image) and pod.origin == attempt.image
     is_own = has_image or program_of(attempt.revision) == IMAGE_REVISION
     is_expected = pod.command_of_image or pod.record.suspended or pod.needs_no_launcher
     has_arrived = (has_image and not attempt.has_steps_left) or (is_own and is_expected)

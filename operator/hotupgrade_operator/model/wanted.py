@@ -22,6 +22,7 @@ from hotupgrade_operator.model.revisions import Target, entry, is_rejected
 class AssessedPod(PodObservation, frozen=True, dict=True):
     """A pod, with what the spec, the status and the time say about it."""
 
+    origin: str = ""  # its first image, as the pod template named it: model/origin.py
     outdated: str = ""  # why it has no launcher, though a new pod gets one
     outdated_settings: str = ""  # settings that only the launcher of a new pod has
     incapable: str = ""  # why it cannot go hot, although its agent says that it can

@@ -166,7 +166,7 @@ def _old_pod_starts(wanted: Wanted, now: datetime) -> bool:
     restart = wanted.status.restart.number if wanted.seen.workload.hold.new_settings else 0
     return any(
         not (pod.started or pod.terminating)
-        and (pod.first_image != wanted.held_image or pod.restart < restart)
+        and (pod.origin != wanted.held_image or pod.restart < restart)
         and seconds_since(pod.created, now) < START_SECONDS
         for pod in wanted.pods
     )

@@ -51,7 +51,7 @@ def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
     """To the image from before the hold. It is not recorded if one of its pods was never ready."""
     if not wanted.seen.workload.hold.has_good_image or restart_of(target.revision):
         return False
-    return any((p.first_image, p.image_digest) == (target.image, digest) for p in wanted.pods)
+    return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
 
 
 def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) -> HotUpgradeStatus:

@@ -164,9 +164,7 @@ def _waits_for_workload(
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
     """Not Stalled if a pull fails: the node tries again, as it does without hotupgrade."""
     image = wanted.app.image
-    failing = (
-        p for p in wanted.pods if p.lacks_image and p.first_image == image and not p.is_ending
-    )
+    failing = (p for p in wanted.pods if p.lacks_image and p.origin == image and not p.is_ending)
     if pod := next(failing, None):
         text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
         return false(

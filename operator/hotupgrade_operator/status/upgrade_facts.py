@@ -159,7 +159,7 @@ def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     present = [pod for pod in wanted.pods if not pod.is_ending]
     new = [pod for pod in present if record.image and pod.created > record.started_at != ""]
     if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
-        new = [p for p in new if p.first_image == record.image and not restart_of(record.revision)]
+        new = [p for p in new if p.origin == record.image and not restart_of(record.revision)]
     return f"the pod {new[0].name} was created during the upgrade" if new else ""
 
 

@@ -16,6 +16,7 @@ from hotupgrade_operator.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.delivery import Delivery
 from hotupgrade_operator.model.observation import UNREAD, Observation, PodObservation
+from hotupgrade_operator.model.origin import origin
 from hotupgrade_operator.model.standing import Standing, has_restart
 from hotupgrade_operator.model.wanted import AssessedPod
 from hotupgrade_operator.wanted.drift import Drift, find_drift, other_mode
@@ -39,10 +40,12 @@ def assess(
         is_elsewhere = drift.missing and spec.container not in ("", record.container)
         for pod in map(_without_launcher, group) if is_elsewhere else group:
             fields: tuple[Any, ...] = astuple(pod)
+            first_image = pod.first_image if pod.injected else _first_image(pod, app)
             assessed = replace(
                 AssessedPod(*fields),
                 ready=pod.ready and not (stops_first and pod.is_down),
-                first_image=pod.first_image if pod.injected else _first_image(pod, app),
+                first_image=first_image,
+                origin=origin(seen, pod, first_image),
                 stops_first=stops_first,
                 outdated=drift.missing,
                 outdated_settings=drift.settings,

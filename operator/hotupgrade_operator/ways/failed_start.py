@@ -18,7 +18,6 @@ from hotupgrade_operator.delivery.table import is_gated, may_roll
 from hotupgrade_operator.kube.timestamps import seconds_since
 from hotupgrade_operator.model.actions import ReplacePods
 from hotupgrade_operator.model.condition import DECIDED
-from hotupgrade_operator.model.image_source import tag_of
 from hotupgrade_operator.model.revisions import STABLE, entry
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
@@ -124,18 +123,13 @@ def _has_started(status: HotUpgradeStatus, pod: AssessedPod) -> bool:
     if started.pods or not started.revision:
         return pod.name in started.pods
     tried = {each.image for each in status.upgrades if each.result != STABLE} - {started.replaces}
-    return pod.is_down or pod.committed_revision == started.revision or pod.first_image in tried
+    return pod.is_down or pod.committed_revision == started.revision or pod.origin in tried
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Whether it was created with the template. Other webhooks change an image's registry, or add
-    its digest."""
+    """Whether it was created with the template."""
     hold = wanted.seen.workload.hold
-    own, held = (each.rpartition("/")[2] for each in (pod.first_image, wanted.held_image))
-    is_same, records = held in (own, own.partition("@")[0]), wanted.status.upgrades
-    if not tag_of(own):  # they may also have removed the tag, or the pod has no record
-        is_same = is_same or (bool(records) and pod.created >= records[-1].started_at != "")
-    if hold.is_edited or not (held and is_same):
+    if hold.is_edited or not wanted.held_image or pod.origin != wanted.held_image:
         return False
     has_settings = not hold.new_settings or pod.restart >= wanted.status.restart.number
     return has_settings and program_of(pod.committed_revision) in ("", IMAGE_REVISION)

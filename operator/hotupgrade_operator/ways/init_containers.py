@@ -155,7 +155,7 @@ def _is_same(one: str, other: str) -> bool:
 
 def _has_program(pod: AssessedPod, target: Target) -> bool:
     running = program_of(pod.committed_revision)
-    is_first = running == IMAGE_REVISION and pod.first_image == target.image
+    is_first = running == IMAGE_REVISION and pod.origin == target.image
     return is_first or running == program_of(target.revision)
 
 

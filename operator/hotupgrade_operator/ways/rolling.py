@@ -137,7 +137,7 @@ def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
     """Whether its container cannot restart, and a new pod would have another image."""
     if not pod.lacks_image or not wanted.followed_image or wanted.seen.workload.held:
         return False
-    return pod.first_image != wanted.followed_image
+    return pod.origin != wanted.followed_image
 
 
 def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:

@@ -102,7 +102,7 @@ def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
     return [
         pod
         for pod in wanted.pods
-        if pod.first_image == image and not pod.is_ending
+        if pod.origin == image and not pod.is_ending
         if program_of(pod.committed_revision) == IMAGE_REVISION
     ]
 

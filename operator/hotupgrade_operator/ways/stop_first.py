@@ -93,9 +93,7 @@ def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
     rolling update takes over from a hot upgrade."""
     is_left = wanted.follows_workload and not (wanted.followed_image or wanted.seen.workload.held)
     is_other = program_of(pod.committed_revision) != program_of(target.revision)
-    return (
-        is_left and is_other and wanted.delivery.keeps_data and pod.first_image != wanted.app.image
-    )
+    return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
 
 
 def misses_pods(wanted: Wanted, status: HotUpgradeStatus) -> bool:
@@ -123,7 +121,7 @@ def keeps_failed_version(wanted: Wanted, status: HotUpgradeStatus) -> bool:
 def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
     """The names of the pods whose first image is that version."""
     is_new = version.image not in ("", version.replaces)
-    return {pod.name for pod in wanted.pods if is_new and pod.first_image == version.image}
+    return {pod.name for pod in wanted.pods if is_new and pod.origin == version.image}
 
 
 def allow_going_back(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
@@ -148,7 +146,7 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     )
     if hold.record and target.image == hold.record.image and not hold.has_good_image:
         names |= {pod.name for pod in wanted.pods if runs_its_image(pod, target.image)}
-        names |= {p.name for p in wanted.pods if not p.injected and p.first_image == target.image}
+        names |= {p.name for p in wanted.pods if not p.injected and p.origin == target.image}
     if not names or not wanted.delivery.keeps_data:
         return before
     return StartedVersion(

@@ -17,12 +17,13 @@ from tests.worlds.world import GOOD, world
 CRASHES = {"ready": False, "restarts": 3, "start_problem": "container web does not run: Error"}
 
 
-def failing(failures, pods=2, top=CLAIMS, back=False, **more):
-    """Its last pod has started app:2, which has exited."""
+def failing(failures, pods=2, top=CLAIMS, back=False, image="app:2", **more):
+    """Its last pod has started the image, which has exited."""
     w = stopping(FOLLOWS, pods, top=top, **more)
     w.registry["app:3"] = digest(5)
+    w.registry[image] = w.registry["app:2"]
     run(w, 2)
-    w.set_image("app:2")
+    w.set_image(image)
     for _ in range(20):
         run(w, 1)
         if (pod := w.seen.pods[-1]).stop and pod.stop.started:
@@ -35,9 +36,9 @@ def failing(failures, pods=2, top=CLAIMS, back=False, **more):
     return w
 
 
-def halted(pods=2):
+def halted(pods=2, image="app:2"):
     """The fresh pod crashes too. Also returns it as it is when it serves."""
-    w = failing(2, pods)
+    w = failing(2, pods, image=image)
     fresh = w.seen.pods[-1]
     w.put(replace(fresh, agent=replace(fresh.agent, launcher=None), **CRASHES))
     run(w, 5)
@@ -197,6 +198,17 @@ def test_halt_outlasts_a_scale_down():
     assert w.seen.status.started.includes("web-1")
 
 
+@pytest.mark.parametrize("image", ["app:2", "other/app:1", f"app:1@{digest(2)}"])
+@pytest.mark.parametrize("own", ["app:1", "mirror/app:1", f"mirror/app@{digest(1)}"])
+def test_untouched_pod_that_becomes_ready_again_does_not_end_a_halt(image, own):
+    w, _ = halted(image=image)
+    w.seen = dataclasses.replace(w.seen, pods=w.seen.pods[:1])
+    w.change_workload(replicas=1)
+    w.put(replace(w.find("web-0"), first_image=own, ready_since=format_time(w.now)))
+    run(w, 30)
+    assert (w.condition("Halted")[0], w.stopped) == ("True", ["web-1"])
+
+
 @pytest.mark.parametrize("image", ["mirror/app:2@sha256:1", "app@sha256:1", ""])
 def test_fresh_pod_whose_image_has_another_name_is_not_replaced_again(image):
     w = failing(2)
@@ -207,6 +219,7 @@ def test_fresh_pod_whose_image_has_another_name_is_not_replaced_again(image):
             started=False,
             agent=None,
             revision_label="",
+            running_image="",
             **CRASHES,
         )
     )
