@@ -4,7 +4,9 @@ import os
 import select
 import socket
 import stat
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
@@ -12,6 +14,7 @@ import pytest
 
 from hotupgrade_api import pod_layout as layout
 from tests.functional.kept_pod import CLIENT, USER, Pod, started
+from tests.functional.launcher_pair import children
 from tests.functional.launcher_process import DEADLINE_SECONDS, until
 from tests.functional.pod_network import POD_IP, pod_network
 from tests.functional.stop_first import answer
@@ -55,6 +58,12 @@ def call(p: Pod, source: str, destination: str = OWN) -> socket.socket:
     return connection
 
 
+def call_path(p: Pod) -> socket.socket:
+    """As `kubectl exec` would. A launcher that is not root can forward only its own user."""
+    with as_user(USER):
+        return p.db.ask_path()
+
+
 def has_answer(connection: socket.socket) -> bool:
     return bool(select.select([connection], [], [], 0)[0])
 
@@ -91,7 +100,7 @@ def test_own_callers_reach_the_new_process_also_if_they_came_early(p: Pod, keeps
     assert [answer(each) for each in early] == [f"LOADING {OWN}", f"LOADING {POD_IP}"]
     clients.append(p.db.ask())
     assert answer(call(p, OWN)) == f"LOADING {OWN}"
-    assert answer(p.db.ask_path()) == "LOADING unix"
+    assert answer(call_path(p)) == "LOADING unix"
     assert finish(p) == len(clients)
     assert {answer(each) for each in clients} == {f"v2 {CLIENT}"}
     assert (answer(call(p, OWN)), answer(p.db.ask_path())) == (f"v2 {OWN}", "v2 unix")
@@ -123,16 +132,104 @@ def test_everybody_waits_beside_a_sidecar_that_may_relay(p: Pod, keeps: bool) ->
     assert f"another program listens on 0.0.0.0:{PGBOUNCER}" in p.app.log.read_text()
 
 
-def test_sidecar_that_begins_to_listen_in_the_gap_ends_the_admission(p: Pod) -> None:
-    stop(p, keeps=False)
-    start(p, keeps=False)
+@pytest.mark.parametrize("by", ["port", "path", "added port"])
+def test_first_client_of_a_sidecar_that_begins_to_listen_in_the_gap_waits(p: Pod, by: str) -> None:
+    def connect() -> socket.socket:
+        if by == "path":
+            return call_path(p)
+        return p.db.ask(OWN, p.db.port + (by == "added port"))
+
+    Path(f"{p.db.file}.v2.second").touch()
+    p.agent.start("v2", "second")
+    p.agent.reaches("listening")
+    p.agent.listens_on(3)
     with sidecar(PGBOUNCER, OWN):  # no client reaches this one
-        assert answer(call(p, OWN)) == f"LOADING {OWN}"
+        assert answer(connect()).startswith("LOADING")
     with sidecar(PGBOUNCER):
+        relayed = connect()
         until("the launcher sees it", lambda: "may relay clients" in p.app.log.read_text())
-        relayed = call(p, OWN)
-        assert finish(p) == 1
-    assert answer(relayed) == f"v2 {OWN}"
+        assert not has_answer(relayed)
+        finish(p)
+    assert answer(relayed).startswith("v2")
+
+
+def launchers_sockets(p: Pod) -> set[str]:
+    assert p.app.process
+    (launcher,) = children(p.app.process.pid)
+    found = set()
+    for descriptor in Path(f"/proc/{launcher}/fd").iterdir():
+        with suppress(FileNotFoundError):
+            found.add(str(descriptor.readlink()))
+    return found
+
+
+def forwarded(p: Pod) -> int:
+    """Counts the connections that the launcher has accepted on the app's port and path."""
+    net = Path("/proc/thread-self/net")
+    tcp, unix = (
+        [line.split() for line in (net / name).read_text().splitlines()] for name in ("tcp", "unix")
+    )
+    inodes = [row[9] for row in tcp if row[1].endswith(f":{p.db.port:04X}") and row[3] == "01"]
+    inodes += [row[6] for row in unix if row[5] == "03" and p.db.path.name in row[-1]]
+    return len({f"socket:[{inode}]" for inode in inodes} & launchers_sockets(p))
+
+
+def exchange(session: socket.socket, size: int = 1) -> None:
+    sent, got = os.urandom(size), b""
+    session.sendall(sent)
+    while len(got) < size and (more := session.recv(size)):
+        got += more
+    assert got == sent
+
+
+@BOTH_SCOPES
+def test_sessions_of_own_callers_go_on_without_the_launcher(p: Pod, keeps: bool) -> None:
+    """One of them is in use all the time, and loses no byte."""
+    stop(p, keeps, "echoes")
+    start(p, keeps, "echoes")
+    with call(p, OWN) as busy, call(p, POD_IP, POD_IP) as silent, call_path(p) as by_path:
+        sessions, handed_over = (busy, silent, by_path), threading.Event()
+        assert [each.recv(1) for each in sessions] == [b"?"] * 3
+        assert forwarded(p) == 3
+
+        def talk() -> None:
+            for _ in range(100_000):
+                exchange(busy, 20_000)
+                if handed_over.wait(0.001):
+                    return
+
+        with ThreadPoolExecutor(1) as pool:
+            talking = pool.submit(talk)
+            try:
+                finish(p)
+                until("nothing is forwarded", lambda: forwarded(p) == 0)
+            finally:
+                handed_over.set()
+            talking.result()
+        for each in sessions:
+            exchange(each)
+
+
+def test_session_that_cannot_be_handed_over_ends_after_the_drain_time(p: Pod) -> None:
+    p.agent.start("v2", "echoes shared", handoff={"drainSeconds": 3})
+    p.agent.reaches("listening")
+    with call(p, OWN) as session:
+        assert session.recv(1) == b"?"
+        finish(p)
+        assert session.recv(1) == b""
+    assert "closes forwarded connections" in p.app.log.read_text()
+    assert forwarded(p) == 0
+
+
+def test_session_that_cannot_be_handed_over_has_the_drain_time(p: Pod) -> None:
+    p.agent.start("v2", "echoes shared", handoff={"drainSeconds": 600})
+    p.agent.reaches("listening")
+    with call(p, OWN) as session:
+        assert session.recv(1) == b"?"
+        finish(p)
+        assert not select.select([session], [], [], PAST_THE_GRACE)[0]
+        exchange(session)
+        assert forwarded(p) == 1
 
 
 @BOTH_SCOPES
@@ -194,7 +291,7 @@ def test_failed_process_is_killed_only_if_nobody_has_called_it(p: Pod, caller: s
         status = p.agent.listens_on(2 if caller == "path" else 1)
         assert p.db.probe(status) == "LOADING"
         if caller != "nobody":
-            own = p.db.ask_path() if caller == "path" else call(p, OWN)
+            own = call_path(p) if caller == "path" else call(p, OWN)
             assert answer(own).startswith("LOADING")
         p.agent.say("rollback", upgrade="v2", reason="ProbeFailed")
         p.agent.runs_nothing()
@@ -236,15 +333,14 @@ def test_path_has_the_permissions_of_the_new_version(p: Pod, way: str) -> None:
 
 def answers_at_path(p: Pod) -> str:
     """Empty if the call has met a temporary server that has closed its listener."""
-    with suppress(ConnectionError), as_user(USER):
-        return answer(p.db.ask_path())
+    with suppress(ConnectionError):
+        return answer(call_path(p))
     return ""
 
 
 def test_early_caller_of_a_unix_socket_is_forwarded(p: Pod) -> None:
     stop(p, keeps=False)
-    with as_user(USER):
-        early = p.db.ask_path()
+    early = call_path(p)
     start(p, keeps=False)
     assert answer(early) == "LOADING unix"
 

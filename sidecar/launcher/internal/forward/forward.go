@@ -43,11 +43,14 @@ var poller struct {
 
 // A Pair is an accepted client, and the socket that connects to the server on its behalf.
 type Pair struct {
-	client, server     int
-	to                 sockaddr.Address
-	connected          bool
-	unmark             func() // nil without a mark
-	toServer, toClient stream
+	client, server int
+	to             sockaddr.Address
+	preferred      string // a Unix path to try before that
+	unmark         func() // nil without a mark
+
+	mu                        sync.Mutex // guards the rest, and the use of the descriptors after Start
+	connected, paused, closed bool
+	toServer, toClient        stream
 }
 
 // A stream is one direction of a Pair.
@@ -70,11 +73,14 @@ func HasRoom() bool {
 }
 
 // Accept takes queued connections from a listener, as far as there is room. It does not block. Pass the result to Start.
-func Accept(listener int, to sockaddr.Address) (pairs []*Pair) {
+func Accept(listener int, to sockaddr.Address) []*Pair { return AcceptFirst(listener, to, MaxBatch) }
+
+// AcceptFirst is like Accept, and takes at most so many.
+func AcceptFirst(listener int, to sockaddr.Address, most int) (pairs []*Pair) {
 	if unix.SetNonblock(listener, true) != nil { // its last process may have made it blocking
 		return nil
 	}
-	for len(pairs) < MaxBatch && HasRoom() {
+	for len(pairs) < min(most, MaxBatch) && HasRoom() {
 		server, err := unix.Socket(to.Family(), unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 		if err != nil {
 			break
@@ -99,12 +105,15 @@ func (p *Pair) Ends() (source, destination netip.AddrPort) { return netfd.Ends(p
 // Mark makes Start reach the process generation of the mark, whatever its weight.
 func (p *Pair) Mark(m netfd.Mark) { p.unmark = m.SetTemporarily(p.server, p.to.Family()) }
 
+// Prefer makes Start connect to another Unix socket than that at the address, if it still listens.
+func (p *Pair) Prefer(path string) { p.preferred = path }
+
 // Start connects each pair to its server, and begins to copy. It may block while the queue of a Unix listener is full.
 func Start(pairs []*Pair) {
 	for _, p := range pairs {
 		var err error
 		if p.to.IsUnix() {
-			p.toServer.credentials, err = netfd.ConnectUnixOnBehalf(p.client, p.server, p.to.Path, connectTimeout)
+			err = p.connectUnix()
 		} else {
 			err = netfd.ConnectOnBehalf(p.client, p.server)
 		}
@@ -115,9 +124,21 @@ func Start(pairs []*Pair) {
 			err = p.register()
 		}
 		if err != nil {
+			p.mu.Lock()
 			p.fail(err)
+			p.mu.Unlock()
 		}
 	}
+}
+
+func (p *Pair) connectUnix() (err error) {
+	if p.preferred != "" {
+		if p.toServer.credentials, err = netfd.ConnectUnixOnBehalf(p.client, p.server, p.preferred, connectTimeout); err == nil {
+			return nil
+		}
+	}
+	p.toServer.credentials, err = netfd.ConnectUnixOnBehalf(p.client, p.server, p.to.Path, connectTimeout)
+	return err
 }
 
 // register watches only the server at first. The client may have sent its last byte already, and a socket that is shut down
@@ -157,6 +178,11 @@ func handleEvents(fds []int) {
 }
 
 func (p *Pair) advance() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return
+	}
 	if !p.connected {
 		err := netfd.ConnectError(p.server)
 		if err == nil {
@@ -169,7 +195,11 @@ func (p *Pair) advance() {
 		}
 		return
 	}
-	moreToServer, serverErr := p.toServer.copy(poller.buffer)
+	var moreToServer bool
+	var serverErr error
+	if !p.paused {
+		moreToServer, serverErr = p.toServer.copy(poller.buffer)
+	}
 	moreToClient, clientErr := p.toClient.copy(poller.buffer)
 	switch {
 	case serverErr != nil, clientErr != nil, p.toServer.ended && p.toClient.ended:
@@ -185,6 +215,12 @@ func (p *Pair) fail(err error) {
 }
 
 func (p *Pair) close() {
+	if p.closed {
+		return
+	}
+	if p.closed = true; p.connected { // epoll would go on to report a socket that the server has got
+		_ = unix.EpollCtl(poller.epoll, unix.EPOLL_CTL_DEL, p.client, nil)
+	}
 	poller.Lock()
 	delete(poller.pairs, p.client)
 	delete(poller.pairs, p.server)

@@ -59,6 +59,7 @@
 //     on only after the previous container's launcher has ended. Nothing is restarted in a gap.
 //  15. In a gap, new clients wait on a parking slot, and are never forwarded. They leave it at the release, or are reset past
 //     the wait limit. Only the pod's own callers reach the new process before that, and only if no relay can be among them.
+//     After the release they are handed over to the process, or closed at the end of the drain time.
 //  16. A process generation that serves alone is not traced, except briefly at a bind or listen. Its connect and unlink do not
 //     reach the launcher, unless the launcher cannot trace at all.
 //

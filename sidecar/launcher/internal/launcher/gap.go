@@ -263,6 +263,7 @@ func (l *Launcher) releaseLocked(g *process.Generation, last bool) error {
 	g.Mover.Cancel()
 	l.sockets.UnparkLocked(&g.Owner, replaced)
 	l.pair.ReleasedLocked()
+	l.endForwardingLocked(p, g)
 	logging.Event("released", "generation", g.Number, "clients", waiting, "gapMs", logging.Milliseconds(p.length()))
 	return nil
 }

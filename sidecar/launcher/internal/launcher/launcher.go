@@ -97,8 +97,9 @@ func (l *Launcher) socketEvents() listeners.Events {
 		}
 	}
 	return listeners.Events{
-		Changed: l.ChangedLocked,
-		Listens: func(owner *listeners.Owner) { with(owner, l.handleListenLocked) },
+		Changed:     l.ChangedLocked,
+		CallerWaits: l.admitOwnCallersLocked,
+		Listens:     func(owner *listeners.Owner) { with(owner, l.handleListenLocked) },
 		CannotHandOver: func(owner *listeners.Owner, why string) {
 			with(owner, func(g *process.Generation) { l.CannotHandOverLocked(g, why) })
 		},

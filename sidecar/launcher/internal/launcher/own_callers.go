@@ -1,13 +1,16 @@
 package launcher
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"hotupgrade.io/launcher/internal/forward"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/moving"
 	"hotupgrade.io/launcher/internal/process"
@@ -19,20 +22,25 @@ const (
 	// agentPortsName is a file beside the command socket; AGENT_PORTS_FILE in api/hotupgrade_api/pod_layout.py. Without it,
 	// nobody is admitted: on a host, users come from loopback, too.
 	agentPortsName = "agent-ports"
-	// relayInterval is the time between two searches for a sidecar that has begun to listen.
-	relayInterval = time.Second
+	// lateForwardTime is how long after a release the launcher may still begin to forward callers that the release has left.
+	lateForwardTime  = 2 * time.Second
+	handOverInterval = 100 * time.Millisecond
 )
 
 // ownCallers is what a gap knows about the pod's own callers; see package listeners.
 type ownCallers struct {
-	watched bool
-	relayed bool // they may include clients; that lasts, because a relay that restarts has no listener for a moment
+	admitted bool // at some time
+	relayed  bool // they may include clients; that lasts, because a relay that restarts has no listener for a moment
 }
 
 // admitOwnCallersLocked lets the pod's own callers reach the new process of the gap, if they can be told from clients.
 // It also opens the ports whose Services publish unready pods.
 func (l *Launcher) admitOwnCallersLocked() {
 	p, open := l.gap, []uint16(nil)
+	if p == nil {
+		l.sockets.AdmitLocked(steer.Nobody)
+		return
+	}
 	if u := l.upgrades.afterStop(); u != nil {
 		open = u.first.portsOpenNow()
 	}
@@ -45,13 +53,8 @@ func (l *Launcher) admitOwnCallersLocked() {
 	l.sockets.AdmitLocked(callers, open...)
 	if p.own.relayed = callers == steer.Nobody; p.own.relayed {
 		logging.Event("the pod's own callers wait with the clients", "why", why)
-	} else if !p.own.watched {
-		p.own.watched = true
-		l.clock.After(relayInterval, l.locked(func() {
-			if p.own.watched = false; l.gap == p && !l.generations.Stopping {
-				l.admitOwnCallersLocked()
-			}
-		}))
+	} else {
+		p.own.admitted = true
 	}
 }
 
@@ -67,6 +70,41 @@ func (l *Launcher) handOverCallersLocked(g *process.Generation) (tryLater bool) 
 		l.sockets.CallersReplacedLocked(&g.Owner, sockets)
 	}
 	return errors.Is(err, moving.ErrNotNow)
+}
+
+// endForwardingLocked follows the release of a gap: no proxy may stay in the data path. g gets the sockets of the callers that were
+// forwarded to it. A connection for which that never succeeds has the drain time, like one of an old process, and is then closed.
+func (l *Launcher) endForwardingLocked(p *gap, g *process.Generation) {
+	if p.own == (ownCallers{}) {
+		return
+	}
+	drain := l.config.Handoff.Drain
+	if u := l.upgrades.to(g); u != nil {
+		drain = u.spec.Handoff.Drain
+	}
+	var pairs []*forward.Pair
+	var why error
+	handOver := func() (done bool) {
+		isEarly := time.Since(p.endedAt) < lateForwardTime
+		if isEarly { // later ones belong to another upgrade
+			pairs = forward.Pairs()
+		}
+		if len(pairs) > 0 {
+			why = moving.HandOverForwarded(pairs, l.sockets.Borrower(&g.Owner).PossibleHolders())
+		}
+		pairs = slices.DeleteFunc(pairs, func(pair *forward.Pair) bool { return !pair.IsOpen() })
+		return len(pairs) == 0 && !isEarly
+	}
+	l.clock.After(handOverInterval, func() { // the clients that have waited go first
+		if l.clock.Poll(g.Gone, handOverInterval, max(drain, lateForwardTime), handOver) || len(pairs) == 0 {
+			return
+		}
+		why = cmp.Or(why, errors.New("data was on its way at each try, or the app's socket cannot be replaced"))
+		logging.Event("closes forwarded connections", "connections", len(pairs), "error", why.Error())
+		for _, pair := range pairs {
+			pair.Close()
+		}
+	})
 }
 
 func (l *Launcher) agentPorts() (ports []uint16, found bool) {

@@ -8,6 +8,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/sockopt"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -16,15 +17,14 @@ import (
 // the pod's own callers do not wait with the clients. They go to the new process as soon as it listens. relays.go finds out who
 // they are.
 //
-// A connection cannot be taken out of the middle of a queue. So they arrive on a second parking slot. The first one there opens
-// the direct way for the later ones: the launcher must know whether a process that fails has had a caller. Beside a mesh the direct
-// way stays closed, because a steering program cannot see the user of a connection. Those who wait on the slot are handed over at
-// the release, or forwarded if that takes longer than callerGrace.
+// A steering program cannot tell them from the clients of a relay that has just begun to listen. So they have no direct way to the
+// process. They arrive on a second parking slot, because a connection cannot be taken out of the middle of a queue. They are handed
+// over at the release, or forwarded if that takes longer than callerGrace. The search for relays follows the arrival of each.
 //
-// A Unix socket has no such slot: its callers are either all admitted, or not at all.
+// A Unix socket needs no second slot: all of its callers are in the pod.
 
-// callerGrace lets most programs pass their probe before waiting callers are forwarded. A forwarded connection passes through the
-// launcher until it is closed. The release also keeps the process IDs of callers of a Unix socket, and works for every user.
+// callerGrace lets most programs pass their probe before waiting callers are forwarded. The release keeps the process IDs of callers
+// of a Unix socket, and works for every user.
 const callerGrace = time.Second
 
 // AdmitLocked says which of the pod's own callers reach a new process during the wait. On the open TCP ports, new connections
@@ -37,9 +37,9 @@ func (set *Set) AdmitLocked(own steer.Callers, open ...uint16) {
 			continue
 		}
 		// An image with another user needs the remaining spares for its listeners.
-		if own != steer.Nobody && !g.address.IsUnix() && !p.isAdded() && g.callersSlot() == nil && g.hasSpares(minSpares/2) {
+		if own != steer.Nobody && !g.address.IsUnix() && g.callersSlot() == nil && g.hasSpares(minSpares/2) {
 			if err := g.addParking(p, parkingCallers); err != nil {
-				logging.Event("the pod's own callers wait with the clients until the new process listens", "error", err.Error())
+				logging.Event("the pod's own callers wait with the clients", "error", err.Error())
 			}
 		}
 		callers := own
@@ -51,6 +51,7 @@ func (set *Set) AdmitLocked(own steer.Callers, open ...uint16) {
 		}
 		if p.admits != callers {
 			p.admits = callers
+			set.queues.checkNow()
 			logSteeringError(g.steer())
 		}
 	}
@@ -90,64 +91,70 @@ func admit(order []*slot) (routes []steer.Route) {
 	if admits == steer.Nobody {
 		return nil
 	}
-	own, direct, waiting := admits&steer.Local, steer.Nobody, slices.IndexFunc(order, (*slot).isForCallers)
-	if to := newListener(order); to >= 0 {
-		if direct = admits & steer.Remote; own == steer.Local && (waiting < 0 || direct != steer.Nobody || order[to].owner.called) {
-			direct = admits
-		}
-		if direct != steer.Nobody {
-			routes, order[to].owner.called = append(routes, steer.Route{Callers: direct, Index: to}), true
-		}
+	if to := newListener(order); to >= 0 && admits&steer.Remote != 0 {
+		routes, order[to].owner.called = append(routes, steer.Route{Callers: steer.Remote, Index: to}), true
 	}
-	if rest := own &^ direct; rest != steer.Nobody && waiting >= 0 {
-		routes = append(routes, steer.Route{Callers: rest, Index: waiting})
+	if own, waiting := admits&steer.Local, slices.IndexFunc(order, (*slot).isForCallers); own != steer.Nobody && waiting >= 0 {
+		routes = append(routes, steer.Route{Callers: own, Index: waiting})
 	}
 	return routes
 }
 
-// passCallersLocked lets the own callers that wait on a parking slot reach the new process, if that listens.
-func (w *queueWatcher) passCallersLocked(g *group, s *slot, now time.Time) {
-	if !s.isForCallers() && !g.address.IsUnix() {
-		return
+// passCallersLocked lets the own callers that wait on a parking slot reach the new process, if that listens. It reports whether
+// they do so now or in a moment.
+func (w *queueWatcher) passCallersLocked(g *group, s *slot, now time.Time) (passes bool) {
+	admitted := func() steer.Callers { return g.order[waitingIndex(g.order)].admits & steer.Local }
+	if !s.isForCallers() && !g.address.IsUnix() || len(g.order) == 0 || admitted() == steer.Nobody {
+		return false
 	}
-	if !g.hasQueued(s) {
-		if s.isForCallers() {
-			w.arrivals.AwaitReadable(s.fd)
-		}
-		return
+	// A relay listens before it connects. So the search finds the relay of each connection that was counted before it.
+	queued := g.queueLength(s)
+	if queued > 0 {
+		w.set.Events.CallerWaits()
 	}
-	own, at := g.order[waitingIndex(g.order)].admits&steer.Local, newListener(g.order)
-	if own == steer.Nobody || at < 0 || g.order[at].isClosing() {
-		return
+	own, at := admitted(), newListener(g.order)
+	if own == steer.Nobody {
+		return false
 	}
-	to := g.order[at]
-	if own == steer.Local && !to.owner.called {
-		to.owner.called = true
-		w.set.SteerOrLogLocked()
-	}
-	switch {
-	case now.Sub(to.listenedAt) < callerGrace:
-	case g.address.IsUnix():
-		g.transport.forward(s)
-	case own == steer.Local || !w.set.proxyCallsLocked(g.address.Port): // otherwise the release hands its connections over
-		w.set.forwardCallersLocked(g, s, own, to.owner)
+	if queued == 0 && !g.hasQueued(s) {
 		w.arrivals.AwaitReadable(s.fd)
 	}
+	if at < 0 || g.order[at].isClosing() || queued > 0 && own != steer.Local && w.set.proxyCallsLocked(g.address.Port) {
+		return false // the release hands the connections of a proxy over
+	}
+	if to := g.order[at]; queued > 0 && now.Sub(to.listenedAt) >= callerGrace {
+		if accepted := forward.AcceptFirst(s.fd, g.address, queued); len(accepted) > 0 {
+			w.set.forwardCallersLocked(g, accepted, own, to)
+			w.arrivals.AwaitReadable(s.fd)
+		}
+	}
+	return true
 }
 
-// forwardCallersLocked checks each connection. While the kernel reorders a group, it may put a client on the slot, and the proxy
+// queueLength returns 0 if the kernel does not tell.
+func (g *group) queueLength(s *slot) int {
+	if g.address.IsUnix() {
+		return sockdiag.UnixQueueLength(s.inode)
+	}
+	return QueueLength(s.fd)
+}
+
+// forwardCallersLocked checks each TCP connection. While the kernel reorders a group, it may put a client on the slot, and the proxy
 // of a mesh may connect at any time.
-func (set *Set) forwardCallersLocked(g *group, s *slot, own steer.Callers, to *Owner) {
-	accepted := forward.Accept(s.fd, g.address)
+func (set *Set) forwardCallersLocked(g *group, accepted []*forward.Pair, own steer.Callers, to *slot) {
 	isOwn := set.callerTestLocked(own)
 	var callers []*forward.Pair
 	for _, p := range accepted {
-		if isOwn(p.Ends()) {
-			p.Mark(netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(to.Number)})
-			callers, to.called = append(callers, p), true
-		} else {
+		switch {
+		case g.address.IsUnix():
+			p.Prefer(netfd.BoundName(to.fd))
+		case isOwn(p.Ends()):
+			p.Mark(netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(to.owner.Number)})
+		default:
 			set.heldBack = append(set.heldBack, p)
+			continue
 		}
+		callers, to.owner.called = append(callers, p), true
 	}
 	go forward.Start(callers)
 }

@@ -48,19 +48,18 @@ func TestProgramAndForwardingAgreeOnWhoIsAnOwnCaller(t *testing.T) {
 	}
 }
 
-func TestOwnCallersReachOnlyAProcessThatIsNew(t *testing.T) {
-	const waits, reaches = 1, 2
-	for state, want := range map[protocol.ProcessState]int{
-		protocol.ProcessStarting: reaches, protocol.ProcessListening: reaches, protocol.ProcessWarm: waits, protocol.ProcessDraining: waits,
+func TestCallersFromOutsideReachOnlyAProcessThatIsNew(t *testing.T) {
+	for state, want := range map[protocol.ProcessState]bool{
+		protocol.ProcessStarting: true, protocol.ProcessListening: true, protocol.ProcessWarm: false, protocol.ProcessDraining: false,
 	} {
-		order := []*slot{{parking: parkingRequired, admits: steer.Local}, {parking: parkingCallers}, {owner: &Owner{State: state, called: true}, listening: true}}
-		if routes := admit(order); !slices.Equal(routes, []steer.Route{{Callers: steer.Local, Index: want}}) {
-			t.Errorf("beside a process that is %s, the routes are %v, want member %d", state, routes, want)
+		order := []*slot{{parking: parkingRequired, admits: steer.Remote}, {owner: &Owner{State: state}, listening: true}}
+		if routes := admit(order); slices.Contains(routes, steer.Route{Callers: steer.Remote, Index: 1}) != want {
+			t.Errorf("beside a process that is %s, the routes are %v; want one to it: %v", state, routes, want)
 		}
 	}
 }
 
-func TestEachDirectRouteIsRecordedAndNoneIsForLoopbackBesideAMesh(t *testing.T) {
+func TestEachDirectRouteIsRecordedAndNoneIsForOwnCallers(t *testing.T) {
 	const waits, reaches = 1, 2
 	route := func(callers steer.Callers, index int) steer.Route { return steer.Route{Callers: callers, Index: index} }
 	for name, c := range map[string]struct {
@@ -70,10 +69,10 @@ func TestEachDirectRouteIsRecordedAndNoneIsForLoopbackBesideAMesh(t *testing.T) 
 		want          []steer.Route
 	}{
 		"before the first caller": {steer.Local, parkingCallers, false, false, []steer.Route{route(steer.Local, waits)}},
-		"no slot for callers":     {steer.Local, notParking, false, true, []steer.Route{route(steer.Local, reaches)}},
-		"an open port":            {steer.Local | steer.Remote, parkingCallers, false, true, []steer.Route{route(steer.Local|steer.Remote, reaches)}},
+		"after the first caller":  {steer.Local, parkingCallers, true, true, []steer.Route{route(steer.Local, waits)}},
+		"no slot for callers":     {steer.Local, notParking, false, false, nil},
+		"an open port":            {steer.Local | steer.Remote, parkingCallers, false, true, []steer.Route{route(steer.Remote, reaches), route(steer.Local, waits)}},
 		"a mesh":                  {steer.Loopback, parkingCallers, true, true, []steer.Route{route(steer.Loopback, waits)}},
-		"a mesh, and no slot":     {steer.Loopback, notParking, false, false, nil},
 		"a mesh and an open port": {steer.Loopback | steer.Remote, parkingCallers, false, true, []steer.Route{route(steer.Remote, reaches), route(steer.Loopback, waits)}},
 	} {
 		owner := &Owner{State: protocol.ProcessListening, called: c.before}

@@ -11,7 +11,6 @@ import (
 
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockaddr"
-	"hotupgrade.io/launcher/internal/sockdiag"
 	"hotupgrade.io/launcher/internal/sockopt"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -179,7 +178,9 @@ func (g *group) dropUnusedParking() {
 
 // checkParkingSlotLocked forwards the pod's own callers, and resets the clients once they have waited for too long.
 func (w *queueWatcher) checkParkingSlotLocked(g *group, s *slot, now time.Time) {
-	w.passCallersLocked(g, s, now)
+	if w.passCallersLocked(g, s, now) {
+		return
+	}
 	if limit := w.set.waitLimit; !limit.IsZero() && !now.Before(limit) && s.parking != parkingSink {
 		resetQueued(s.fd)
 		w.arrivals.AwaitReadable(s.fd)
@@ -251,10 +252,8 @@ func (set *Set) ReplacementsLocked(owner *Owner) (sockets map[uint64]int, waitin
 		sockets[s.inode], busy = p.fd, busy || g.hasQueued(s)
 		if path, isPath := g.transport.(*unixPath); isPath {
 			path.inheritPermissions(p.number, s.number)
-			waiting += sockdiag.UnixQueueLength(p.inode)
-		} else {
-			waiting += QueueLength(p.fd)
 		}
+		waiting += g.queueLength(p)
 	}
 	return sockets, waiting, busy
 }

@@ -31,7 +31,6 @@ type unixPath struct {
 
 	peerUser   *int        // who created the last socket that came from the other container; nil if none did
 	parked     bool        // the path leads to a parking slot
-	admits     bool        // it leads to a new process before the release
 	unlinked   bool        // the only owner called unlink, and the launcher kept the path
 	atRisk     bool        // a process that cannot be inspected called unlink while the path existed
 	guarded    bool        // an unlink that the launcher does not see is undone; see GuardPathsLocked
@@ -238,18 +237,10 @@ func (p *unixPath) steer(order []*slot) error {
 	if waiting := order[waitingIndex(order)]; best.owner == nil && waiting.isParking() || isLeftParked(order) {
 		best = waiting
 	}
-	if routes := admit(order); len(routes) > 0 {
-		best = order[routes[0].Index]
-	}
 	if best.owner == nil && !best.isParking() || p.wasRenamed() {
 		return nil
 	}
-	if p.admits && best.isParking() { // the new process has set the permissions of its own file
-		if stat, missing, err := p.stat(p.base); err == nil && !missing && stat.Ino == p.current {
-			p.copyPermissions(p.files[best.number].name, stat)
-		}
-	}
-	p.parked, p.admits = best.isParking(), best.owner != nil && best.owner.isNew()
+	p.parked = best.isParking()
 	// Only its owner may link to a socket; see protected_hardlinks in proc_sys_fs(5). The peer tries it, too.
 	if err := p.user.WithFileUser(func() error { return p.linkTo(best.number) }); err != nil && (best.owner == nil || !best.owner.Remote) {
 		return fmt.Errorf("cannot lead %v to slot %d: %w", p.address, best.number, err)

@@ -23,8 +23,8 @@ func replaceable(socket int) bool {
 	}
 	layer, _ := unix.GetsockoptString(socket, unix.IPPROTO_TCP, unix.TCP_ULP)
 	flags, err := unix.FcntlInt(uintptr(socket), unix.F_GETFL, 0)
-	return err == nil && flags&unix.O_ASYNC == 0 && layer == "" &&
-		is(unix.SO_PROTOCOL, unix.IPPROTO_TCP) && is(unix.SO_ZEROCOPY, 0) && is(unix.SO_RCVLOWAT, 1)
+	isPlain := is(unix.SO_PROTOCOL, unix.IPPROTO_TCP) && is(unix.SO_ZEROCOPY, 0) || is(unix.SO_DOMAIN, unix.AF_UNIX)
+	return err == nil && flags&unix.O_ASYNC == 0 && layer == "" && isPlain && is(unix.SO_RCVLOWAT, 1)
 }
 
 // A standIn is a local TCP connection. The app's end has the local address and port of the client's socket, so the app and the
@@ -165,7 +165,7 @@ func copySettings(to, from int) {
 	if flags, err := unix.FcntlInt(uintptr(from), unix.F_GETFL, 0); err == nil {
 		_ = unix.SetNonblock(to, flags&unix.O_NONBLOCK != 0)
 	}
-	for _, o := range [][2]int{{unix.IPPROTO_TCP, unix.TCP_NODELAY}, {unix.IPPROTO_TCP, unix.TCP_CORK}, {unix.SOL_SOCKET, unix.SO_KEEPALIVE}} {
+	for _, o := range [][2]int{{unix.IPPROTO_TCP, unix.TCP_NODELAY}, {unix.IPPROTO_TCP, unix.TCP_CORK}, {unix.SOL_SOCKET, unix.SO_KEEPALIVE}, {unix.SOL_SOCKET, unix.SO_PASSCRED}} {
 		if value, err := unix.GetsockoptInt(from, o[0], o[1]); err == nil {
 			_ = unix.SetsockoptInt(to, o[0], o[1], value)
 		}

@@ -257,18 +257,23 @@ func (r *round) stop(pid int, swaps []swap) error {
 		r.err = cmp.Or(r.err, errOwnFilter)
 		return nil
 	}
-	endHurry := kernelfile.Hurry()
-	before := procfs.ReadFirst(pid)
-	defer before.Close()
-	endHurry()
-	began := time.Now()
-	endOf := func(first time.Time) time.Time { return began.Add(stopLength(first.Sub(began))) }
-	err := whileStopped(pid, func(process ptrace.Caller) error { return exchange(process, pid, before, swaps, endOf) })
+	began, err := stopForSwaps(pid, swaps)
 	r.stops.record(began, time.Since(began))
 	if procfs.Alive(pid) {
 		r.err = cmp.Or(r.err, err)
 	}
 	return err
+}
+
+// stopForSwaps returns when the stop began.
+func stopForSwaps(pid int, swaps []swap) (began time.Time, err error) {
+	endHurry := kernelfile.Hurry()
+	before := procfs.ReadFirst(pid)
+	defer before.Close()
+	endHurry()
+	began = time.Now()
+	endOf := func(first time.Time) time.Time { return began.Add(stopLength(first.Sub(began))) }
+	return began, whileStopped(pid, func(process ptrace.Caller) error { return exchange(process, pid, before, swaps, endOf) })
 }
 
 // stopLength returns how long a stop may last, given the time before its first swap. That time grows with the descriptors of the

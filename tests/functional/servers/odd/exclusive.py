@@ -38,9 +38,19 @@ def lock(file: Path) -> int:
     return held
 
 
+def echo(connection: socket.socket) -> None:
+    """A session. With the way "shared", it has two descriptors."""
+    with connection, connection.dup() if "shared" in WAY else connection:
+        while data := connection.recv(1 << 16):
+            connection.sendall(data)
+
+
 def reply(listener: socket.socket, file: Path) -> None:
     with suppress(BlockingIOError, ConnectionError):
         connection, peer = listener.accept()
+        if "echoes" in WAY:
+            threading.Thread(target=echo, args=(connection,), daemon=True).start()
+            return
         with connection:
             connection.setblocking(True)
             connection.recv(999)
