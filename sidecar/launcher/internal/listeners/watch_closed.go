@@ -164,11 +164,15 @@ func (w *closedWatcher) update(slots []heldSlot, holders map[uint64]procfs.Descr
 // closeLocked frees a slot for good. The app's epoll set may still report the socket, under a descriptor that was reused.
 func (w *closedWatcher) closeLocked(g *group, s *slot) {
 	logging.Event("closed", "address", g.address.String(), "generation", s.owner.Number)
+	// An old process may close its listener while the one that serves starts again after a crash. Clients wait for that start.
+	serving := w.set.Owners.ServingLocked()
+	restarts := serving != nil && serving != s.owner && !serving.isUp() && !w.set.Owners.AwaitsRestartLocked()
 	s.free()
 	s.closedAt = time.Now()
 	if !g.isServed() {
-		g.drop(s)
-		g.refuse()
+		if g.drop(s); !restarts {
+			g.refuse()
+		}
 	}
 	w.set.queues.checkOftenLocked()
 	for _, other := range w.set.groups { // a starting owner may have lacked only this address

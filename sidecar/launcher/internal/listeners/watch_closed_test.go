@@ -48,6 +48,24 @@ func TestClosedAddressRefusesAndCanBeReopened(t *testing.T) {
 	connectFrom(t, ":0", g.address.String())
 }
 
+func TestClientsWaitForARestartAlsoIfTheOldProcessClosesItsListener(t *testing.T) {
+	for _, state := range []protocol.ProcessState{protocol.ProcessExited, protocol.ProcessStarting} {
+		g := tcpGroup(t, "127.0.0.1", 0, 100)
+		set, crashed := newTestSet(t, g), g.slots[1]
+		g.slots[0].owner.State, set.serving = protocol.ProcessDraining, crashed.owner
+		set.serving.State = state
+		crashed.free()
+		set.SteerOrLogLocked()
+		connectFrom(t, ":0", g.address.String())
+		runClosedChecks(set)
+		connectFrom(t, ":0", g.address.String())
+		if len(g.slots) != 1 {
+			t.Fatalf("got %d slots, want only that of the crashed process", len(g.slots))
+		}
+		waitFor(t, "both clients to wait", func() bool { return QueueLength(crashed.fd) == 2 })
+	}
+}
+
 // Each worker has its own listener, and one of them closes it.
 func TestClientsOfClosedListenerAreForwarded(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1", 50, 50)
