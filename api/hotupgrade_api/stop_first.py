@@ -68,10 +68,13 @@ class StopProgress(Wire, frozen=True, kw_only=True):
 
 class Gap(Wire, frozen=True, kw_only=True):
     """While this file exists, the kubelet's readiness probe passes before ready_until. Its liveness
-    probe passes until the new process has run for start_seconds, and then goes to that process."""
+    probe passes until the new process has run for start_seconds, and then goes to that process.
+    If the process listens, those seconds begin no sooner than at closed_until, because it may need
+    a caller who has to wait until then."""
 
     ready_until: UnixSeconds = 0.0
     start_seconds: int | None = None  # None: no limit
+    closed_until: UnixSeconds = 0.0
 
 
 class Start(Wire, frozen=True, kw_only=True):

@@ -126,7 +126,7 @@ func (g gate) inGap() (code int, decided bool) {
 		case p.State == protocol.ProcessExited || p.State == protocol.ProcessDraining:
 		case u != nil && !u.State.Final() && u.Generation == p.Number:
 			// The kubelet sends no probe while a postStart hook runs.
-			if g.kind != liveness || u.HookRuns || g.request == "" && len(g.words) == 0 || float64(time.Now().UnixMilli())/1000 < p.StartedAt+*found.StartSeconds {
+			if g.kind != liveness || u.HookRuns || g.request == "" && len(g.words) == 0 || !found.IsLivenessDue(p.StartedAt, len(p.Sockets) > 0, time.Now()) {
 				return 0, true
 			}
 			return g.probeNew(u.ID), true

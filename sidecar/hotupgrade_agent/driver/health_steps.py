@@ -10,6 +10,7 @@ from hotupgrade_agent.launcher.client import Launcher
 from hotupgrade_agent.probe.checks import MOST_REST_SECONDS
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade import events, old_process, probation
+from hotupgrade_agent.upgrade.early_release import seconds_locked_out
 from hotupgrade_agent.upgrade.events import Event
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, rollback_window_left
@@ -81,7 +82,8 @@ class HealthSteps:
         it would end a process that may be migrating data."""
         age, startup = self._age(journal, status) or 0.0, self._health.startup
         timeout = listen_timeout(journal.command.handoff, startup)
-        is_late = age > max(timeout, startup.limit_seconds) and not hook_runs(status)
+        limit = max(timeout, startup.limit_seconds) + seconds_locked_out(journal, status, startup)
+        is_late = age > limit and not hook_runs(status)
         if is_late and (failure := await self._health.probe_startup(journal, status)):
             raise _not_started(journal, failure)
         if age > timeout and has_timeout(journal):
@@ -119,7 +121,7 @@ class HealthSteps:
                 spent = self._health.command_seconds
                 if not (failure := await self._health.probe_startup(journal, status)):
                     return status, max(0.0, first - monotonic())
-                if monotonic() >= deadline:
+                if monotonic() >= deadline + seconds_locked_out(journal, status, startup):
                     raise _not_started(journal, failure)
                 what, pause = f"a probe: {failure}", self._pause(journal, status, spent)
             await self._upgrade.report_wait(what)

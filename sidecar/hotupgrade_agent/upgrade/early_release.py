@@ -9,26 +9,31 @@ of an ordinary Service can arrive, or such a program would stay down.
 import math
 
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_agent.upgrade.start_times import hook_runs
-from hotupgrade_agent.upgrade.stop_first import progress_of
+from hotupgrade_agent.upgrade.start_times import has_timeout, hook_runs, new_process
+from hotupgrade_agent.upgrade.stop_first import is_guarded, out_of_services_at, progress_of
 from hotupgrade_api.health import Startup
 from hotupgrade_api.launcher_messages import LauncherStatus
 
 PEER_SECONDS = 5.0  # most programs pass their probe sooner, and then nobody gets an error
-# From the kubelet's verdict until every node's proxy knows it. No client waits during that time.
-UNREADY_SECONDS = 5.0
 
 
 def seconds_until_release(
     journal: Journal, status: LauncherStatus, startup: Startup, probed: float, now: float
 ) -> float:
     """probed: for how long the new process has been probed. now: in Unix seconds."""
-    stop, ports = progress_of(journal), journal.service_ports
-    if ports is not None and not ports.guarded and not hook_runs(status):
+    if not is_guarded(journal) and not hook_runs(status):
         return 0.0
-    if stop.withdrawn:
+    if progress_of(journal).withdrawn:
         return max(0.0, PEER_SECONDS - probed)
-    if journal.command.stop_first and journal.command.stop_first.stays_ready:
-        return math.inf
-    wait_ends = stop.gap_since + journal.command.handoff.max_wait_seconds
-    return max(0.0, wait_ends + startup.unready_seconds + UNREADY_SECONDS - now)
+    return max(0.0, out_of_services_at(journal, startup) - now)
+
+
+def seconds_locked_out(journal: Journal, status: LauncherStatus, startup: Startup) -> float:
+    """For how long after its start the new process gets no caller from outside. That time does not
+    count against its startup probe, which may need such a caller. It does if the process does not
+    listen, if no release will come, or if the user has limited the start."""
+    new = new_process(status)
+    if new is None or not new.sockets or has_timeout(journal):
+        return 0.0
+    seconds = seconds_until_release(journal, status, startup, 0.0, new.started_at)
+    return seconds if seconds < math.inf else 0.0

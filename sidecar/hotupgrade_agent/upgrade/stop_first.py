@@ -5,12 +5,15 @@ own to the committed revision, with the same states. The operator sees the failu
 has proven the version.
 """
 
+import math
+
 from msgspec import Struct
 from msgspec.structs import replace
 
 from hotupgrade_agent.upgrade.events import Adopted, Fact, Recover, RolledBack
 from hotupgrade_agent.upgrade.journal import MOST_ID_CHARACTERS, Journal, with_progress
 from hotupgrade_agent.upgrade.next_action import serving_process, unfinished_upgrade
+from hotupgrade_agent.upgrade.start_times import has_timeout
 from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.health import Startup
@@ -22,6 +25,8 @@ from hotupgrade_api.store_records import RevisionRecord
 FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0  # the kubelet's back-off
 MOST_INIT_PAUSE_SECONDS = 86400.0  # each try adds ephemeral containers, which cannot be removed
 ENDPOINT_SECONDS = 2.0  # until kube-proxy and others know that a pod is not ready
+# From the kubelet's verdict until every node's proxy knows it. No client waits during that time.
+UNREADY_SECONDS = 5.0
 NONE = StopProgress()
 
 
@@ -52,7 +57,24 @@ def gap_file(startup: Startup, journal: Journal | None) -> Gap | None:
         return Gap() if stop.withdrawn and journal.progress.state is PodState.STAGED else None
     until = 0.0 if stop.withdrawn else stop.gap_since + journal.command.handoff.max_wait_seconds
     seconds = max(startup.limit_seconds, startup.liveness_delay_seconds)
-    return Gap(ready_until=until, start_seconds=seconds)
+    is_closed = is_guarded(journal) and not (stop.withdrawn or has_timeout(journal))
+    closed = out_of_services_at(journal, startup) if is_closed else math.inf
+    return Gap(
+        ready_until=until, start_seconds=seconds, closed_until=closed if closed < math.inf else 0.0
+    )
+
+
+def is_guarded(journal: Journal) -> bool:
+    """Whether a Service may lead to the pod that does not publish unready pods."""
+    return journal.service_ports is None or bool(journal.service_ports.guarded)
+
+
+def out_of_services_at(journal: Journal, startup: Startup) -> float:
+    """When no client of such a Service can arrive any more if the gap lasts, in Unix seconds."""
+    if journal.command.stop_first and journal.command.stop_first.stays_ready:
+        return math.inf
+    wait_ends = progress_of(journal).gap_since + journal.command.handoff.max_wait_seconds
+    return wait_ends + startup.unready_seconds + UNREADY_SECONDS
 
 
 def permitted(journal: Journal, permit: Permit) -> Journal:

@@ -137,3 +137,18 @@ def test_everybody_comes_in_after_the_pod_has_left_its_services(tmp_path, artifa
         assert gap(pod)["readyUntil"] < pod.status()["clock"]
         ready.touch()
         assert (pod.finished("u-v2")["state"], gap(pod)) == ("committed", None)
+
+
+def test_startup_probe_outlasts_the_wait_of_a_caller_from_outside(tmp_path, artifacts):
+    """The first start fails by readyTimeoutSeconds. The second one is there for the caller."""
+    unlocked = tmp_path / "unlocked"
+    startup = {"probe": passes_if(unlocked), "limitSeconds": 4, "unreadySeconds": 0}
+    with pod_with(tmp_path, startup=startup) as pod:
+        stage(pod, artifacts, "v2", health=OWN, maxWaitSeconds=10, readyTimeoutSeconds=1)
+        start(pod)
+        assert "startup probe" in pod.finished("u-v2")["message"]
+        assert until("more time", lambda: gap(pod).get("closedUntil")) > gap(pod)["readyUntil"]
+        until("the release", lambda: has_clients(pod))
+        unlocked.touch()
+        assert pod.launcher.status()["upgrade"]["generation"] <= 3
+        reaches(pod, "committed")

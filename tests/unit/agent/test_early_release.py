@@ -5,11 +5,14 @@ import math
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_agent.upgrade.early_release import seconds_until_release
+from hotupgrade_agent.upgrade.early_release import seconds_locked_out, seconds_until_release
 from hotupgrade_agent.upgrade.events import ServicesRead
 from hotupgrade_agent.upgrade.start_times import successes_needed
+from hotupgrade_agent.upgrade.stop_first import gap_file
+from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Health, Startup
-from hotupgrade_api.launcher_messages import UpgradeState
+from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, UpgradeState
+from hotupgrade_api.launcher_status import SocketStatus
 from hotupgrade_api.stop_first import Permit, ServicePorts, StopFirst
 from tests.unit.agent.stop_journals import AGAIN, EXITED, STARTED, after, in_gap
 
@@ -50,3 +53,39 @@ def test_wait_never_ends_in_a_pod_that_cannot_leave_its_services():
     command = replace(journal.command, stop_first=StopFirst(stays_ready=True))
     found = seconds_until_release(replace(journal, command=command), LISTENING, Startup(), 1, 9999)
     assert found == math.inf
+
+
+def with_process(started_at, listens=True):
+    sockets = [SocketStatus(address="0.0.0.0:80")] * listens
+    process = ProcessGeneration(
+        number=2, state=ProcessState.LISTENING, started_at=started_at, sockets=sockets
+    )
+    return replace(LISTENING, generations=[process])
+
+
+@pytest.mark.parametrize(
+    ("events", "status", "seconds", "closed_until"),
+    [
+        (STARTED, with_process(110), 95, 205),
+        (STARTED, with_process(110, listens=False), 0, 205),
+        ((*STARTED, EXITED, AGAIN, *STARTED), with_process(200), 5, 205),
+        ((*STARTED, EXITED, AGAIN, *STARTED), with_process(300), 0, 205),
+        ((PUBLISHED, *STARTED), with_process(110), 0, 0),
+        ((Permit.WITHDRAW, Permit.START, *STARTED), with_process(110), 5, 0),
+    ],
+)
+def test_probes_get_the_time_back_in_which_callers_wait(events, status, seconds, closed_until):
+    journal = after(*events)
+    assert seconds_locked_out(journal, status, Startup()) == seconds
+    assert gap_file(Startup(), journal).closed_until == closed_until
+
+
+@pytest.mark.parametrize(
+    "change",
+    [{"stop_first": StopFirst(stays_ready=True)}, {"handoff": Handoff(ready_timeout_seconds=9)}],
+)
+def test_probes_get_no_more_time_without_a_release_or_with_a_ready_timeout(change):
+    journal = after(*STARTED)
+    journal = replace(journal, command=replace(journal.command, **change))
+    assert seconds_locked_out(journal, with_process(110), Startup()) == 0
+    assert gap_file(Startup(), journal).closed_until == 0

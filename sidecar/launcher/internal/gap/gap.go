@@ -19,6 +19,7 @@ const (
 type Gap struct {
 	ReadyUntil   float64  `json:"readyUntil"`   // in Unix seconds
 	StartSeconds *float64 `json:"startSeconds"` // the age from which a new process must pass the liveness probe; nil: never
+	ClosedUntil  float64  `json:"closedUntil"`  // until when callers from outside cannot reach it, in Unix seconds
 }
 
 // Read returns nil outside of a gap. A damaged file counts as none, so that the pod's own probes decide.
@@ -33,6 +34,15 @@ func Read(store string) *Gap {
 
 // IsReady reports whether the pod stays in its Services.
 func (g Gap) IsReady(now time.Time) bool { return float64(now.UnixMilli())/1000 < g.ReadyUntil }
+
+// IsLivenessDue reports whether a new process must pass the liveness probe. One that listens may need a caller from outside for that,
+// so its time begins only when such a caller can reach it. startedAt is in Unix seconds.
+func (g Gap) IsLivenessDue(startedAt float64, listens bool, now time.Time) bool {
+	if listens {
+		startedAt = max(startedAt, g.ClosedUntil)
+	}
+	return g.StartSeconds != nil && float64(now.UnixMilli())/1000 >= startedAt+*g.StartSeconds
+}
 
 // IsWithdrawn reports whether the pod has left its Services before the stop, because other pods serve.
 func (g Gap) IsWithdrawn() bool { return g.ReadyUntil == 0 }
