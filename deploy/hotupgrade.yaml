@@ -3959,7 +3959,7 @@ spec:
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
-        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced'] ||
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         !key.startsWith('hotupgrade.io/') && key in object.metadata.?annotations.orValue({}) &&
@@ -3967,7 +3967,7 @@ spec:
         !dyn(object.metadata).managedFields.exists(entry, entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + key)].hasValue()) &&
         (variables.enabled || dyn(object.metadata).managedFields != dyn(oldObject.metadata).?managedFields.orValue([]))) &&
       oldObject.metadata.?annotations.orValue({}).all(key,
-        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced'] ||
+        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
         key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers

@@ -40,9 +40,8 @@ class SimulatedWorkload(SimulatedPods):
     def set_image(self, image: str) -> None:
         """As `kubectl set image`: the webhook holds the rollout."""
         self.change_app(image=image)
-        self.change_workload(
-            hold=Hold(HoldState.NEW, HoldRecord("web", image, self.image, rest=""))
-        )
+        record, before = HoldRecord("web", image, self.image, rest=""), self.seen.workload.hold
+        self.change_workload(hold=Hold(HoldState.NEW, record, started=before.started))
 
     def change_app(self, **fields) -> None:
         app, *others = self.seen.workload.containers or (Container("web"),)

@@ -96,6 +96,7 @@ class World(SimulatedAgents, SimulatedWorkload):
                 )
             case StoreVersion():
                 self.stored_for |= {*action.pods}
+                self.change_hold(started=action.started)
             case ReplacePods() if not self.seen.workload.held:
                 pass  # the same plan has ended the hold
             case ReplacePods() if (

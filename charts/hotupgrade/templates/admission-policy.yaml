@@ -200,12 +200,12 @@ spec:
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
-        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced'] ||
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         {{- include "hotupgrade.ofAWebhook" "variables.enabled" | nindent 8 }}) &&
       oldObject.metadata.?annotations.orValue({}).all(key,
-        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced'] ||
+        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
         key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers

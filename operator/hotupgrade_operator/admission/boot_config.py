@@ -9,6 +9,7 @@ from hotupgrade_api.resource import Artifact, HotUpgradeSpec, NewPodsRevision, O
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.kube.hold import NOT_STARTED
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import (
     follows_workload,
@@ -17,8 +18,6 @@ from hotupgrade_operator.model.image_source import (
     with_digest,
 )
 from hotupgrade_operator.model.revisions import entry, is_rejected, wanted_revision
-
-NOT_STARTED = StartedVersion()
 
 
 def started_in(pod: Object, status: HotUpgradeStatus) -> StartedVersion:

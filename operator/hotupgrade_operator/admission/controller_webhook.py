@@ -19,7 +19,7 @@ from hotupgrade_operator.admission.held_controllers import held_status
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.kube.hold import HOLD_FIELDS, hold_record
+from hotupgrade_operator.kube.hold import HOLD_FIELDS, hold_record, read_hold
 from hotupgrade_operator.kube.labels import node_name
 from hotupgrade_operator.kube.resource import Object
 
@@ -104,7 +104,10 @@ class ControllerWebhook:
         return held_controllers.new_pod(made, workload, hold)
 
     async def _has_started(self, workload: Object, pod: str) -> bool:
-        """Whether a later version than the good one may have changed the new pod's data."""
+        """Whether a later version than the good one may have changed the new pod's data. A hold
+        of release 0.3.0 or earlier has that only in the status."""
+        if read_hold(workload).started.includes(pod):
+            return True
         meta = workload["metadata"]
         found = await self._hot_upgrades.read((meta["namespace"], meta["labels"][LABEL_HELD]))
         return found is not None and found.read_status().started.includes(pod)

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED
+from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.clients.api_call import api_call, decode_answer
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.object_client import ObjectClient
@@ -19,6 +20,7 @@ from hotupgrade_operator.kube.hold import (
     is_held_by_field,
     metadata_patch,
     read_hold,
+    started_annotation,
     state_annotation,
 )
 from hotupgrade_operator.kube.resource import PODS, Object, workloads
@@ -86,10 +88,17 @@ class HeldRollout:
 
     @api_call()
     async def store(
-        self, namespace: str, name: str, seen: Hold, pods: Collection[str], *, goes_back: bool
+        self,
+        namespace: str,
+        name: str,
+        seen: Hold,
+        pods: Collection[str],
+        started: StartedVersion,
+        *,
+        goes_back: bool,
     ) -> None:
         """Afterwards the controller gives the successors of these pods the held template, or the
-        good one, also without the webhook."""
+        good one, also without the webhook, and after a restore."""
         workload = await self.read(namespace, name)
         hold = read_hold(workload) if workload else FREE
         if not (workload and hold.record) or (hold.record, hold.is_edited) != (
@@ -97,6 +106,8 @@ class HeldRollout:
             seen.is_edited,
         ):
             raise ApiError("its hold has changed")
+        if hold.started != started:
+            await self._patch(workload, {"annotations": started_annotation(started)}, {})
         template = workload["spec"]["template"]
         if not isinstance(self._writer, ReplicaSetWriter):
             await self._writer.store(workload, hold.record.container, pods)

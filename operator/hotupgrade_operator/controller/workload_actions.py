@@ -140,7 +140,12 @@ class WorkloadActions:
         held, hold = self._cluster.held_rollouts[ref.kind], seen.workload.hold
         try:
             await held.store(
-                seen.namespace, ref.name, hold, action.pods, goes_back=action.goes_back
+                seen.namespace,
+                ref.name,
+                hold,
+                action.pods,
+                action.started,
+                goes_back=action.goes_back,
             )
         except ApiError as error:
             if error.refused and action.goes_back:

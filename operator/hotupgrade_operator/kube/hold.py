@@ -29,6 +29,7 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.kube.init_containers import with_image, with_init_image
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.template_image import (
@@ -44,6 +45,8 @@ from hotupgrade_operator.kube.template_settings import TemplateSettings, with_se
 ANNOTATION_HOLD = "hotupgrade.io/hold"
 ANNOTATION_STATE = "hotupgrade.io/hold-state"
 ANNOTATION_REPLACED = "hotupgrade.io/hold-replaced"
+ANNOTATION_STARTED = "hotupgrade.io/hold-started"
+NOT_STARTED = StartedVersion()
 
 
 class HoldState(StrEnum):
@@ -151,6 +154,9 @@ class Hold:
     is_edited: bool = False  # the template has changed in more than a hot upgrade brings
     new_settings: TemplateSettings | None = None  # what a restart has to bring
     replaced: int = 0  # so many pods are created with the held image: ways/rolling_in_steps.py
+    # A copy of status.started. A restore drops the status, and the hold would then give the good
+    # image to a pod whose data a later version has changed.
+    started: StartedVersion = NOT_STARTED
 
     @property
     def has_good_image(self) -> bool:
@@ -176,9 +182,15 @@ def read_hold(workload: Object) -> Hold:
     template = workload["spec"]["template"]
     count = _annotations(workload).get(ANNOTATION_REPLACED, "")
     replaced = int(count[:9]) if count.isdecimal() else 0
-    return Hold(
-        state, record, failure, record.is_edited(template), record.new_settings(template), replaced
-    )
+    is_edited, new_settings = record.is_edited(template), record.new_settings(template)
+    return Hold(state, record, failure, is_edited, new_settings, replaced, _started(workload))
+
+
+def _started(workload: Object) -> StartedVersion:
+    try:
+        return decode(_annotations(workload).get(ANNOTATION_STARTED, "{}"), StartedVersion)
+    except msgspec.DecodeError:
+        return NOT_STARTED
 
 
 def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
@@ -186,8 +198,16 @@ def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
     record = msgspec.json.encode(hold.record).decode() if hold.record else None
     return {
         "labels": {LABEL_HELD: hot_upgrade if hold.state.is_held else None},
-        "annotations": {ANNOTATION_HOLD: record, **state_annotation(hold)},
+        "annotations": {
+            ANNOTATION_HOLD: record,
+            **state_annotation(hold),
+            **started_annotation(hold.started),
+        },
     }
+
+
+def started_annotation(started: StartedVersion) -> dict[str, str | None]:
+    return {ANNOTATION_STARTED: msgspec.json.encode(started).decode() if started.revision else None}
 
 
 def state_annotation(hold: Hold) -> dict[str, str | None]:

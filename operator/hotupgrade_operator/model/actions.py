@@ -11,9 +11,9 @@ from typing import ClassVar
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
-from hotupgrade_api.stop_first import Permit, StopFirst
+from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
 from hotupgrade_operator.kube.autoscaler import Autoscaler
-from hotupgrade_operator.kube.hold import Hold
+from hotupgrade_operator.kube.hold import NOT_STARTED, Hold
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.twin_pod import ImageChange
@@ -252,11 +252,12 @@ class AttachPods:
 @dataclass(frozen=True)
 class StoreVersion:
     """Makes the objects from which a held workload would create these pods again lead to the held
-    version, or to the good one."""
+    version, or to the good one. started: for the hold, as the same plan writes it to the status."""
 
     command: ClassVar[str] = "StoreVersion"
     pods: tuple[str, ...]
     goes_back: bool
+    started: StartedVersion = NOT_STARTED
 
 
 @dataclass(frozen=True)

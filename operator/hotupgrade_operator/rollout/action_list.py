@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Set
 from datetime import datetime
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.model.actions import (
     Action,
     Adopt,
@@ -86,13 +86,23 @@ def list_actions(
     labels = tracks.labels(wanted, status, traffic, waiting)
     keep = weights.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)
-    return tuple(_for_stop_first(wanted, goal, status, actions) if wanted.stops_first else actions)
+    if wanted.stops_first or wanted.seen.workload.hold.started.revision:
+        actions = _for_stop_first(
+            wanted, goal, PlanSoFar(status, target, state.standings, (*actions,))
+        )
+    return tuple(actions)
 
 
-def _for_stop_first(
-    wanted: Wanted, goal: Goal, status: HotUpgradeStatus, actions: list[Action]
-) -> list[Action]:
+def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
+    """For the status, and for the hold."""
+    if goal in (Goal.HALT, Goal.REFUSE):
+        return so_far.status.started
+    return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
+
+
+def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
     """Failed pods are deleted before the hold ends, and after the version is stored."""
+    status, actions = so_far.status, [*so_far.actions]
     rolls = any(
         isinstance(a, StartRollingUpdate) or a == ReleaseWorkload(upgraded=False) for a in actions
     )
@@ -101,7 +111,12 @@ def _for_stop_first(
     # No pod stops for a hot upgrade if the workload replaces it anyway.
     kept = (each for each in actions if not (rolls and isinstance(each, SetPermit)))
     actions = [*failed, *(init_containers.with_app_image(wanted, each) for each in kept)]
-    return actions if rolls else stop_first.stored_first(wanted, actions, goes_back=goes_back)
+    if rolls:
+        return actions
+    started = started_version(
+        wanted, goal, PlanSoFar(status, so_far.target, so_far.standings, (*actions,))
+    )
+    return stop_first.stored_first(wanted, actions, started, goes_back=goes_back)
 
 
 def _upgrade(

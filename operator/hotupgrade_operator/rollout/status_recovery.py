@@ -59,7 +59,8 @@ def _recover_stable_revision(
         return status
     committed = Counter(pod.committed_revision for pod, _ in agents)
     revision, count = committed.most_common(1)[0]
-    known = {IMAGE_REVISION, target.revision, *(entry.revision for entry in status.history)}
+    known = {IMAGE_REVISION, target.revision, status.started.revision}
+    known |= {entry.revision for entry in status.history}
     if revision in known or 2 * count <= len(agents):
         return status
     version = next((agent.version for pod, agent in agents if pod.revision == revision), "")

@@ -32,6 +32,7 @@ from hotupgrade_operator.model.stability import is_stable
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.upgrade_records import running
 from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.rollout.action_list import started_version
 from hotupgrade_operator.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.rollout.pod_counts import flipped, pods_in_flight
@@ -173,12 +174,8 @@ def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) ->
 
 
 def _started(wanted: Wanted, plan: Plan) -> StartedVersion:
-    if plan.goal in (Goal.HALT, Goal.REFUSE):
-        return plan.status.started
-    if plan.goal is Goal.ROLL_BACK:
-        return StartedVersion()
     so_far = PlanSoFar(plan.status, plan.target, plan.standings, plan.actions)
-    return stop_first.started(wanted, so_far)
+    return started_version(wanted, plan.goal, so_far)
 
 
 def _in_flight(plan: Plan) -> list[str]:

@@ -25,7 +25,7 @@ from hotupgrade_operator.model.revisions import (
     target_of,
 )
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.wanted import image, pods, restart
+from hotupgrade_operator.wanted import image, lost_status, pods, restart
 from hotupgrade_operator.wanted.injection import next_injection
 from hotupgrade_operator.wanted.inspections import inspected
 from hotupgrade_operator.wanted.spec import accepted_spec, checked_spec
@@ -36,6 +36,7 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 
 
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
+    seen = replace(seen, status=lost_status.with_started(seen))
     # 1. The spec, and the image that it names or follows.
     checked, refusal = checked_spec(seen)
     scope = None if refusal else followed_scope(checked.artifact)

@@ -74,18 +74,23 @@ def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list
     ]
 
 
-def stored_first(wanted: Wanted, actions: list[Action], *, goes_back: bool) -> list[Action]:
-    """Before a version can touch the data, Kubernetes must create no pod with the one before."""
-    if not (wanted.delivery.keeps_data and wanted.seen.workload.hold.record):
+def stored_first(
+    wanted: Wanted, actions: list[Action], after: StartedVersion, *, goes_back: bool
+) -> list[Action]:
+    """Before a version can touch the data, Kubernetes must create no pod with the one before.
+    after: status.started, as this plan writes it."""
+    hold = wanted.seen.workload.hold
+    is_changed = after != hold.started
+    if not (hold.record and (wanted.delivery.keeps_data or is_changed)):
         return actions
     names = _leaving(actions)
     before, is_news = wanted.seen.status, any(isinstance(each, ReportHold) for each in actions)
     # Operators up to 0.2.0 stored nothing, and wrote no delivery.
     is_late = before.started.revision and (is_news or not before.delivery.way)
     names |= {*before.started.pods} if is_late else set()
-    if not (names or is_late or (goes_back and is_news)):
+    if not (names or is_late or is_changed or (goes_back and is_news)):
         return actions
-    return [StoreVersion(tuple(sorted(names)), goes_back), *actions]
+    return [StoreVersion(tuple(sorted(names)), goes_back, after), *actions]
 
 
 def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:

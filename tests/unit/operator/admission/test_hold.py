@@ -6,7 +6,12 @@ import pytest
 
 from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
 from hotupgrade_operator.admission.hold import AlsoHeld, hold
-from hotupgrade_operator.kube.hold import ANNOTATION_STATE, hold_record, read_hold
+from hotupgrade_operator.kube.hold import (
+    ANNOTATION_STARTED,
+    ANNOTATION_STATE,
+    hold_record,
+    read_hold,
+)
 from hotupgrade_operator.kube.replica_set_templates import (
     can_keep_pods,
     changed_replica_sets,
@@ -106,6 +111,15 @@ def test_the_state_is_kept_for_the_same_image_only():
     assert stored(failed, changed(failed, "spec", template=template("web:3"))) == deployment(
         "web:3", held=True
     )
+
+
+def test_the_started_version_outlasts_any_edit_until_the_hold_ends():
+    notes = {**HELD["metadata"]["annotations"], ANNOTATION_STARTED: '{"revision":"r2"}'}
+    started = changed(HELD, annotations=notes)
+    for image in ("web:1", "web:2", "web:3"):
+        assert read_hold(stored(started, deployment(image))).started.revision == "r2"
+    stale = changed(deployment("web:2"), annotations={ANNOTATION_STARTED: '{"revision":"r2"}'})
+    assert read_hold(stored(deployment("web:1"), stale)).started.revision == ""
 
 
 def test_an_image_that_was_set_without_the_webhook_is_not_held():

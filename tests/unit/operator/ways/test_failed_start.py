@@ -198,6 +198,15 @@ def test_halt_outlasts_a_scale_down():
     assert w.seen.status.started.includes("web-1")
 
 
+def test_restore_during_a_halt_remembers_the_pod_that_is_scaled_away():
+    w, _ = halted()
+    w.lose_status(uid="restored", pods=w.seen.pods[:1])
+    w.change_workload(replicas=1)
+    run(w, 4)
+    assert w.seen.status.started.includes("web-1")
+    assert w.seen.workload.hold.started.includes("web-1")
+
+
 @pytest.mark.parametrize("image", ["app:2", "other/app:1", f"app:1@{digest(2)}"])
 @pytest.mark.parametrize("own", ["app:1", "mirror/app:1", f"mirror/app@{digest(1)}"])
 def test_untouched_pod_that_becomes_ready_again_does_not_end_a_halt(image, own):

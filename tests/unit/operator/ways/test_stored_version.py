@@ -1,0 +1,62 @@
+"""The hold says which version may have changed a pod's data, because a restore drops the status."""
+
+import pytest
+
+from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.model.actions import SetPermit
+from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.stopping_world import CLAIMS, RECREATE, run, stopping
+
+CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
+APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
+POD = {"containers": [APP | {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}]}
+SHARED = RECREATE | {"template": {"spec": POD | {"volumes": [CLAIM]}}}
+
+
+def releasing(pods, kind="StatefulSet", **more):
+    w = stopping(FOLLOWS, pods, kind, CLAIMS if kind == "StatefulSet" else SHARED, **more)
+    run(w, 2)
+    w.set_image("app:2")
+    return w
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "Deployment"])
+@pytest.mark.parametrize("pods", [1, 3])
+def test_hold_names_a_pod_before_it_may_stop(kind, pods):
+    w, permitted = releasing(pods, kind), set()
+    for _ in range(60):
+        for action in w.decide().actions:
+            if isinstance(action, SetPermit) and action.permit.includes(Permit.STOP):
+                permitted.add(action.pod.name)
+            w.carry_out(action)
+            hold = w.seen.workload.hold
+            assert all(map(hold.started.includes, permitted)) or not hold.state.is_held
+        w.run_pods()
+    assert (len(permitted), w.releases) == (pods, [True])
+
+
+def first_has_started(**more):
+    w = releasing(3, **more)
+    for _ in range(20):
+        run(w, 1)
+        if w.stopped:
+            return w
+    raise AssertionError(w.message("Ready"))
+
+
+def test_restored_status_learns_the_version_before_any_pod_exists():
+    w = first_has_started()
+    before = w.seen.status.started
+    w.lose_status(uid="restored", pods=())
+    run(w, 3)
+    assert w.seen.status.started == w.seen.workload.hold.started == before
+    assert (before.pods, w.releases) == (["web-2"], [])
+
+
+def test_permission_to_go_back_reaches_the_hold_also_if_the_operator_is_killed():
+    w = first_has_started()
+    w.request("abort/1")
+    w.decide()
+    assert w.seen.workload.hold.started.revision
+    w.reconcile()
+    assert w.seen.status.started.revision == w.seen.workload.hold.started.revision == ""
