@@ -1,21 +1,18 @@
-"""Phase 1 of a plan: brings the status up to date with the spec, and with what only the pods know.
+"""Phase 1 of a plan: brings the status up to date with the spec, and with what has happened since.
 
-The status may be lost, or the HotUpgrade may have been deleted and created again while its pods run
-a revision that the old one brought.
+wanted/lost_status.py has already added the versions that a lost status knew.
 """
 
-from collections import Counter
 from datetime import datetime
 
 import msgspec
 
 from hotupgrade_api.command_order import attempt_of
-from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, Rollout
+from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model import history
 from hotupgrade_operator.model.agent_activity import is_failed
-from hotupgrade_operator.model.revisions import STABLE, Target, entry, last_accepted
+from hotupgrade_operator.model.revisions import Target, entry, last_accepted
 from hotupgrade_operator.model.stability import is_stable
 from hotupgrade_operator.model.standing import Standing, lacked_resources
 from hotupgrade_operator.model.standings import find_standings
@@ -32,7 +29,6 @@ def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     status = _forget_other_image(wanted, status, wanted.target)
     status = resumed(wanted, status, now)
     status = _recover_attempt(wanted, status)
-    status = _recover_stable_revision(wanted, status, wanted.target, now)
     status = _complete_previous_upgrade(wanted, status, wanted.target, now)
     if wanted.seen.generation != status.accepted_generation:
         status = _retry_after_edit(wanted, status, wanted.target)
@@ -44,36 +40,6 @@ def _recover_attempt(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStat
     commands = {pod.agent.progress.id for pod in wanted.pods if pod.agent and pod.agent.progress}
     attempt = max((attempt_of(command, wanted.seen.uid) or 0 for command in commands), default=0)
     return status if attempt <= status.attempt else msgspec.structs.replace(status, attempt=attempt)
-
-
-def _recover_stable_revision(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
-) -> HotUpgradeStatus:
-    """What more than half of the pods run is stable, where the status has no stable revision.
-
-    Only its ID is known. Each pod can roll back to it from its own store, but no other pod starts
-    with a revision only because an agent reports it.
-    """
-    agents = [(pod, pod.agent) for pod in wanted.pods if pod.agent and not pod.terminating]
-    if status.stable_revision != IMAGE_REVISION or not agents:
-        return status
-    committed = Counter(pod.committed_revision for pod, _ in agents)
-    revision, count = committed.most_common(1)[0]
-    known = {IMAGE_REVISION, target.revision, status.started.revision}
-    known |= {entry.revision for entry in status.history}
-    if revision in known or 2 * count <= len(agents):
-        return status
-    version = next((agent.version for pod, agent in agents if pod.revision == revision), "")
-    image = next(pod.running_image for pod, _ in agents if pod.committed_revision == revision)
-    found = HistoryEntry(
-        revision=revision, version=version, image=image, result=STABLE, time=format_time(now)
-    )
-    return msgspec.structs.replace(
-        status,
-        stable_revision=revision,
-        stable_version=version,
-        history=[found, *status.history],
-    )
 
 
 def _complete_previous_upgrade(

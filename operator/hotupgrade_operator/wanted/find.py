@@ -36,7 +36,13 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 
 
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
-    seen = replace(seen, status=lost_status.with_started(seen))
+    wanted = _find(replace(seen, status=lost_status.with_started(seen)), now)
+    if recovered := lost_status.with_stable_revision(wanted, now):
+        return _find(replace(seen, status=recovered), now)
+    return wanted
+
+
+def _find(seen: Observation, now: datetime) -> Wanted:
     # 1. The spec, and the image that it names or follows.
     checked, refusal = checked_spec(seen)
     scope = None if refusal else followed_scope(checked.artifact)
@@ -122,8 +128,8 @@ def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     old = [agent for agent in agents if agent.base.image not in images]
     # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
     # the program of their own image is an older version.
-    came_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
-    return bool(images and old) and (seen.workload.rolling or came_hot)
+    stays_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
+    return bool(images and old) and (seen.workload.rolling or stays_hot)
 
 
 def _for_new_image(

@@ -63,18 +63,8 @@ def followed_image(seen: Observation) -> str:
     """The template's image, if it is held or has come hot. Else pods run their own image."""
     image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
-    came_hot = stable(seen.status).image == image or _pods_got_hot(seen, image)
+    came_hot = stable(seen.status).image == image
     return image if came_hot or (seen.workload.held and not only_restarts) else ""
-
-
-def _pods_got_hot(seen: Observation, image: str) -> bool:
-    """Whether all pods run the image, and some got it hot. A HotUpgrade that was restored or
-    created again does not know that, and would give them their first image."""
-    if seen.workload.held or seen.workload.rolling:
-        return False
-    pods = [pod for pod in seen.pods if not pod.terminating]
-    older = [pod for pod in pods if pod.first_image not in ("", image)]
-    return bool(older) and all(pod.running_image == image for pod in older)
 
 
 def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:

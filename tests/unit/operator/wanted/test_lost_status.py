@@ -5,9 +5,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from tests.worlds.followed_image import upgraded
+from tests.worlds.followed_image import until_started, upgraded
 from tests.worlds.image_world import digest
 from tests.worlds.twin_world import twin_world
+from tests.worlds.world import pod
 
 
 def upgraded_with_twins():
@@ -65,3 +66,35 @@ def test_all_pods_get_the_present_image_of_a_moved_tag(released):
     restore(w, starting)
     assert w.condition("Ready") == ("True", "Upgraded")
     assert w.revisions() == {w.seen.status.stable_revision} - former - {"image"}
+
+
+@pytest.mark.parametrize("at_first", [tuple, starting], ids=["run", "start"])
+def test_mixed_pods_all_end_with_the_image_of_the_workload(at_first):
+    """web-0 got app:2 hot, web-1 was created with it, and web-2 has missed it."""
+    w = upgraded()
+    stable, started = w.seen.status.stable_revision, len(w.started)
+    for name, image in (("web-1", "app:2"), ("web-2", "app:1")):
+        w.put(pod(name, image))
+    restore(w, at_first)
+    assert [each.agent.revision for each in w.seen.pods] == [stable, "image", stable]
+    assert (len(w.started), w.rolls) == (started + 1, [])
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
+def test_release_that_most_pods_have_goes_back_to_the_last_good_image_not_to_the_first():
+    w = upgraded()
+    stable, untouched = w.seen.status.stable_revision, w.find("web-0")
+    w.registry["app:3"] = digest(5)
+    w.set_image("app:3")
+    hold = w.seen.workload.hold
+    w.settle()
+    for each in w.seen.pods:
+        w.progress(each, previous_revision=stable)
+    w.put(untouched)
+    w.change_workload(hold=hold)
+    w.lose_status(uid="another-uid")
+    until_started(w)
+    assert w.seen.status.stable_revision == stable
+    w.request("abort/1")
+    w.settle()
+    assert w.revisions() == {stable}
