@@ -190,7 +190,8 @@ CURES: dict[Find, Cures] = {
         "Scope Image: the node reports no digest of the old image.": "Pull it from a registry.",
     },
     pods.abandoned_container: {
-        "The kubelet restarted while it started an ephemeral container.": ONCE
+        "The kubelet restarted while it started an ephemeral container: "
+        "one for a comparison or an init container, or any other three times.": ONCE
     },
     pods.no_init_container: {
         "The copy of an init container cannot start.": "Correct what the message names."

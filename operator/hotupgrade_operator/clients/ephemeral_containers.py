@@ -9,6 +9,7 @@ from hotupgrade_operator.clients.api_call import decode_answer
 from hotupgrade_operator.clients.api_error import REFUSED_SECONDS, ApiError
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.clients.object_client import MERGE_BY_NAME, ObjectClient, read_pod
+from hotupgrade_operator.kube.image_container import name_of_try
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import PODS
 
@@ -33,8 +34,9 @@ class EphemeralContainers:
 
     async def add(self, pod: Pod, *containers: dict[str, Any]) -> Pod:
         """Returns the pod after that. Raises ApiError."""
+        tries = [{**each, "name": name_of_try(each["name"], pod.all_tries)} for each in containers]
         try:
-            return await self._patch(pod, list(containers))
+            return await self._patch(pod, tries)
         except ApiError as error:
             self.note(pod.metadata.uid, error)
             raise

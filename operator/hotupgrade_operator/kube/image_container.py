@@ -1,17 +1,23 @@
 """The containers that the operator adds to a running pod, to read a file from their image.
 
-They are ephemeral containers, which Kubernetes never removes from the pod.
+They are ephemeral containers, which Kubernetes never removes from the pod, and never starts twice.
+So one whose start was interrupted is added again, with another name. The plan sees only the last
+try, by the name of the first.
 """
 
 import re
 from collections.abc import Collection, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 import msgspec
 
 from hotupgrade_api.revision import restart_of
 
 PREFIX = "hotupgrade-image-"  # of their names
+# Only the operator knows the names of these, and each works by itself. The agent waits for the
+# copy of an init container by its name, and a comparison is a pair.
+REPEATABLE = re.compile(rf"{PREFIX}(check|fits|settings|[0-9a-f]{{16}})-")
+TRIES = ("", "-b", "-c")  # end their names, which may have 63 characters
 WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
 SEARCHED = frozenset({"PATH", "LD_LIBRARY_PATH"})
 # While it waits for one of these reasons, nothing is wrong.
@@ -96,6 +102,29 @@ def image_containers(
     known = {status.name: status for status in statuses}
     ours = (name for name in names if name.startswith(PREFIX))
     return tuple(_read(known.get(name) or EphemeralStatus(name)) for name in ours)
+
+
+def last_tries(containers: Iterable[ImageContainer]) -> tuple[ImageContainer, ...]:
+    """Leaves out those that are to be added again. An interruption says nothing about the image."""
+    found = dict[str, ImageContainer]()
+    for each in containers:
+        if not REPEATABLE.match(each.name):
+            found[each.name] = each
+            continue
+        suffix = next(filter(each.name.endswith, reversed(TRIES)))
+        name = each.name.removesuffix(suffix)
+        if not each.abandoned:
+            found[name] = replace(each, name=name)
+        elif suffix == TRIES[-1]:
+            why = f"the kubelet has failed {len(TRIES)} times to start container {name}"
+            found[name] = replace(each, name=name, problem=each.problem or why)
+    return tuple(found.values())
+
+
+def name_of_try(name: str, containers: Iterable[ImageContainer]) -> str:
+    """For a container that the plan adds. containers: all that the pod has."""
+    used = {each.name for each in containers if each.abandoned and REPEATABLE.match(each.name)}
+    return name + next((suffix for suffix in TRIES if name + suffix not in used), TRIES[-1])
 
 
 def _read(status: EphemeralStatus) -> ImageContainer:

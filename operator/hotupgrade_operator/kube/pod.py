@@ -32,6 +32,7 @@ from hotupgrade_operator.kube.image_container import (
     EphemeralStatus,
     ImageContainer,
     image_containers,
+    last_tries,
 )
 from hotupgrade_operator.kube.ownership import (
     TEMPLATE_HASH,
@@ -231,6 +232,11 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def image_containers(self) -> tuple[ImageContainer, ...]:
+        return last_tries(self.all_tries)
+
+    @property
+    def all_tries(self) -> tuple[ImageContainer, ...]:
+        """The operator's ephemeral containers, with the names that they have in the spec."""
         names = (container.name for container in self.spec.ephemeral_containers)
         return image_containers(names, self.status.ephemeral_container_statuses)
 
