@@ -102,7 +102,7 @@ func (l *Launcher) run() (exitCode int, err error) {
 					l.sockets.RemovePathsLocked()
 				}
 			})()
-			moving.AwaitIdle(relayTimeout)
+			moving.Finish(relayTimeout)
 			return code, nil
 		case <-children:
 			l.reap()

@@ -49,15 +49,21 @@ type order struct {
 // settleTime lets the process accept the connections that were made before the weights changed.
 const settleTime = 50 * time.Millisecond
 
-var active atomic.Int32
+var (
+	active atomic.Int32
+	ending atomic.Bool // see Finish
+)
 
 // Active reports whether any Mover holds connections, or is about to. They would be cut if the launcher ended.
 func Active() bool { return active.Load() > 0 }
 
-// AwaitIdle waits until no Mover is active, or the timeout expires.
-func AwaitIdle(timeout time.Duration) {
+// Finish waits until the clients have all that the app has sent before its exit, or the timeout expires. It does not wait for them
+// to close their connections: an idle one would not, while others wait for the next container.
+func Finish(timeout time.Duration) {
+	ending.Store(true)
+	defer ending.Store(false)
 	for until := time.Now().Add(timeout); Active() && time.Now().Before(until); {
-		time.Sleep(tick)
+		time.Sleep(shortTick)
 	}
 }
 

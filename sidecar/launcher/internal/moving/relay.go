@@ -101,6 +101,12 @@ func (r *relay) finished() bool {
 	return r.toClient.closed && (r.toServer.closed || r.reset) || r.reset && r.clientGone()
 }
 
+// delivered reports whether the client has acknowledged all that the server has sent, and its end.
+func (r *relay) delivered() bool {
+	unsent, err := unix.IoctlGetUint32(r.client, unix.SIOCOUTQ)
+	return r.toClient.closed && err == nil && unsent == 0
+}
+
 func (r *relay) clientGone() bool {
 	_, err := unix.Getpeername(r.client)
 	return err != nil

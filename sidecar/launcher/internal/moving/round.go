@@ -151,7 +151,7 @@ func (r *round) step() {
 	r.await()
 	now := time.Now()
 	for c, ready := range r.relays {
-		if ready || c.timed() {
+		if ready || c.timed() || ending.Load() {
 			r.relays[c] = c.pump(r.buffer, now)
 			r.review(c, now)
 		}
@@ -192,7 +192,7 @@ func (r *round) review(c *relay, now time.Time) {
 	r.seenMovable = r.seenMovable || c.outcome == asked || c.awaitsResponse(now)
 	r.seenOther = r.seenOther || c.otherProtocol
 	r.harmed = r.harmed || c.toServer.ended && c.losesRequestsAtClose()
-	if c.finished() {
+	if c.finished() || ending.Load() && c.delivered() {
 		c.prepareClose()
 		r.remove(c)
 	}

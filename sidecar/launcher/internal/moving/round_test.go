@@ -117,3 +117,28 @@ func TestNoRoundIsRepeatedAfterAClientGaveUpRequests(t *testing.T) {
 		t.Error("a round is repeated")
 	}
 }
+
+func TestExitOfTheLauncherWaitsForTheResponseButNotForItsClientToClose(t *testing.T) {
+	r := must(newRound(new(atomic.Int64)))
+	defer r.close(1)
+	client := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
+	server := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0))
+	defer unix.Close(client[1])
+	c, now := &relay{client: client[0], ours: server[0]}, time.Now()
+	must(0, r.add(c))
+	isOver := func() bool {
+		c.pump(r.buffer, now)
+		r.review(c, now)
+		return r.idle()
+	}
+	ending.Store(true)
+	defer ending.Store(false)
+	must(unix.Write(server[1], []byte("bye")))
+	must(0, unix.Close(server[1]))
+	if isOver() {
+		t.Fatal("it ends before the client has the response")
+	}
+	if n := must(unix.Read(client[1], r.buffer)); string(r.buffer[:n]) != "bye" || !isOver() {
+		t.Error("it waits for an idle client, or that lacks the response")
+	}
+}
