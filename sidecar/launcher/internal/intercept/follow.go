@@ -32,7 +32,14 @@ func (p *Process) LetGo() {
 }
 
 func (p *Process) newParty() *ptrace.Party {
-	return &ptrace.Party{Marks: ptrace.Marks{Calls: p.Marked, Value: seccomp.Mark}}
+	marks := ptrace.Marks{Calls: p.Marked, Value: seccomp.Mark}
+	if p.MarksConnect() {
+		marks.Functions = []string{"connect"}
+	}
+	if slices.Contains(p.Marked, unix.SYS_UNLINKAT) {
+		marks.Functions = append(marks.Functions, "unlink", "unlinkat", "remove") // musl's remove calls neither of the others
+	}
+	return &ptrace.Party{Marks: marks}
 }
 
 // received reports a connect to the follower. It matters if it goes to a server of the app.

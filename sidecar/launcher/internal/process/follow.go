@@ -139,11 +139,11 @@ func (t *Table) effortLocked(g *Generation) ptrace.Effort {
 	case isAlone && t.Sockets.IsEmptyLocked():
 		return 0
 	case t.Sockets.IsParkedLocked(): // a call to its own server would wait until the gap ends
-		return ptrace.UnlessBulk
+		return ptrace.Sparing
 	case g.Weight == 0 && (g.State == protocol.ProcessStarting || g.State == protocol.ProcessListening): // no user waits for it
 		return ptrace.Always
 	case g.isRestarting() && len(t.All) > 1 && t.Sockets.MayMissOwnLocked(&g.Owner): // it must not find itself running
-		return ptrace.UnlessBulk
+		return ptrace.Sparing
 	case g.Stopped || !g.Drain.SignalledAt.IsZero():
 		return ptrace.WhileCheap
 	case !g.Calls.MarksConnect():

@@ -18,10 +18,11 @@ import (
 // unlink only if they have a mark in an unused argument. To set that mark, the launcher follows the app for a while: each
 // thread then stops at the start and at the end of each of its system calls. That takes about 15 µs for a call.
 //
-//	follow.go         who is followed, and the launcher's thread that does it
-//	follow_stop.go    what happens at a stop
-//	follow_signal.go  which thread gets a signal
-//	follow_lend.go    how the rest of this package gets a thread that is followed
+//	follow.go              who is followed, and the launcher's thread that does it
+//	follow_stop.go         what happens at a stop
+//	follow_breakpoints.go  how a thread stops only at the marked calls
+//	follow_signal.go       which thread gets a signal
+//	follow_lend.go         how the rest of this package gets a thread that is followed
 
 // An Effort says which calls of a Party may stay unmarked, so that it runs faster.
 type Effort int
@@ -29,8 +30,9 @@ type Effort int
 const (
 	// Always marks every call.
 	Always Effort = iota + 1
-	// UnlessBulk lets a thread run free for a few milliseconds at a time while it only reads, writes and computes.
-	UnlessBulk
+	// Sparing marks only the calls that a program makes through its C library. A thread of a program without one runs free for a
+	// few milliseconds at a time while it only reads, writes and computes.
+	Sparing
 	// WhileCheap lets a process go once the Party makes many calls, unless Received says that its marked calls matter.
 	WhileCheap
 	// NextCall lets a thread go after its next marked call, or when it is unlikely to make one.
@@ -41,20 +43,26 @@ const (
 type Marks struct {
 	Calls []uint32
 	Value uint64
+	// Functions are those of the C library that make the calls.
+	Functions []string
 }
 
 // A Party is some processes that are followed together, with the threads and processes that they start.
 type Party struct {
 	Marks Marks // must not change
 	// Only the follower's thread uses these.
-	effort Effort
-	budget budget
+	effort    Effort
+	budget    budget
+	functions functionFinder
 }
 
 type followedProcess struct {
 	pid   int
 	party *Party
 	calls int // since the last one that mattered
+
+	examined    bool         // its program has been searched for places for breakpoints
+	breakpoints *breakpoints // nil: its threads stop at each call
 }
 
 type followedThread struct {
@@ -71,6 +79,10 @@ type followedThread struct {
 	cutShort  bool // the follower has interrupted the call before it could wait
 	restUntil time.Time
 	bulk      int // see restsAfter
+
+	breakpoints *breakpoints // that are in its registers
+	awaits      awaited
+	beforeTrap  bool // see mayHaveTrapPending
 }
 
 // A follower is the launcher's thread that traces all followed threads. It exists only while there are any.
@@ -350,7 +362,7 @@ func (f *follower) attach(tid int, process *followedProcess) (isNew bool, err er
 			return false, err
 		}
 	}
-	f.threads[tid] = &followedThread{tid: tid, process: process, isNew: true}
+	f.threads[tid] = &followedThread{tid: tid, process: process, isNew: true, awaits: anyCall}
 	return true, nil
 }
 
@@ -369,7 +381,7 @@ func (f *follower) adopt(tid int, creator *followedProcess) *followedThread {
 	case creator.pid == pid:
 		t.process = creator
 	default:
-		t.process = &followedProcess{pid: pid, party: creator.party}
+		t.process = &followedProcess{pid: pid, party: creator.party, examined: creator.examined, breakpoints: creator.breakpoints}
 	}
 	f.threads[tid] = t
 	return t

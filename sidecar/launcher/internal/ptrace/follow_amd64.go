@@ -2,7 +2,11 @@ package ptrace
 
 import "golang.org/x/sys/unix"
 
-const nativeArch = unix.AUDIT_ARCH_X86_64
+const (
+	nativeArch     = unix.AUDIT_ARCH_X86_64
+	nativeCode     = 0x33 // the code segment of a 64-bit program
+	maxBreakpoints = 4
+)
 
 var epollWaits = []uint64{unix.SYS_EPOLL_WAIT, unix.SYS_EPOLL_PWAIT}
 
@@ -12,11 +16,31 @@ func setResult(r *unix.PtraceRegs, result int64) { r.Rax = uint64(result) }
 
 // repeatInterrupted has the kernel repeat a call whose start was not seen, if the stop has made it fail; see mayRepeat.
 func (t *followedThread) repeatInterrupted() {
-	const nativeCode = 0x33 // the code segment of a 64-bit program
 	var r unix.PtraceRegs
 	if unix.PtraceGetRegs(t.tid, &r) == nil && r.Cs == nativeCode && int64(r.Rax) == -int64(unix.EINTR) &&
 		mayRepeat(r.Orig_rax, [6]uint64{r.Rdi, r.Rsi, r.Rdx, r.R10, r.R8, r.R9}) {
 		setResult(&r, restartWithoutHandler)
 		_ = unix.PtraceSetRegs(t.tid, &r)
 	}
+}
+
+func runsNativeCode(tid int) bool {
+	var r unix.PtraceRegs
+	return unix.PtraceGetRegs(tid, &r) == nil && r.Cs == nativeCode
+}
+
+// setDebugRegisters makes a stopped thread get SIGTRAP before it executes an instruction at one of the addresses.
+func setDebugRegisters(tid int, addresses []uint64) bool {
+	const firstRegister, control = 848, 7 // the offset of u_debugreg in struct user, and the register that enables the others
+	set := func(register int, value uint64) bool {
+		_, _, errno := unix.RawSyscall6(unix.SYS_PTRACE, unix.PTRACE_POKEUSR, uintptr(tid), uintptr(firstRegister+8*register), uintptr(value), 0, 0)
+		return errno == 0
+	}
+	var enabled uint64
+	for i, address := range addresses {
+		if enabled |= 1 << (2 * i); !set(i, address) {
+			return false
+		}
+	}
+	return set(control, enabled)
 }

@@ -81,6 +81,11 @@ func (f *follower) absorbs(tid int, status unix.WaitStatus) bool {
 	if t == nil || t.lending != stopping {
 		return false
 	}
+	if t.hasHitBreakpoint(status) || t.mayHaveTrapPending(status) { // it stops again at its next call
+		f.observe(t, status)
+		_ = unix.PtraceSyscall(tid, 0)
+		return true
+	}
 	if isEvent(status) || status>>16 == 0 && status.StopSignal() != callStop {
 		t.lending = lent
 		_ = unix.PtraceSetOptions(tid, unix.PTRACE_O_TRACESYSGOOD)

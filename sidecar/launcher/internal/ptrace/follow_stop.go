@@ -34,15 +34,17 @@ func (f *follower) handleStop(tid int, status unix.WaitStatus) {
 
 // observe handles a stop. It returns the signal that the thread is about to receive, and the request that lets it go on.
 func (f *follower) observe(t *followedThread, status unix.WaitStatus) (signal unix.Signal, request int) {
-	t.isNew = false
+	t.isNew, t.beforeTrap = false, t.mayHaveTrapPending(status)
 	switch event := int(status >> 16); {
 	case status.StopSignal() == callStop:
 		if f.observeCall(t) {
 			return 0, unix.PTRACE_CONT
 		}
+	case t.hasHitBreakpoint(status):
+		t.observeBreakpoint()
 	case event == 0:
 		t.repeatInterrupted()
-		return f.route(t, status.StopSignal()), unix.PTRACE_SYSCALL
+		signal = f.route(t, status.StopSignal())
 	case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != unix.SIGTRAP: // until SIGCONT
 		return 0, unix.PTRACE_LISTEN
 	case event == unix.PTRACE_EVENT_STOP:
@@ -50,10 +52,16 @@ func (f *follower) observe(t *followedThread, status unix.WaitStatus) (signal un
 	default:
 		f.observeEvent(t, event)
 	}
-	return 0, unix.PTRACE_SYSCALL
+	if f.runsFree(t) {
+		return signal, unix.PTRACE_CONT
+	}
+	return signal, unix.PTRACE_SYSCALL
 }
 
 func (f *follower) observeEvent(t *followedThread, event int) {
+	if event == unix.PTRACE_EVENT_EXEC {
+		t.observeExec()
+	}
 	message, err := unix.PtraceGetEventMsg(t.tid)
 	switch other := int(message); {
 	case err != nil || other == t.tid:
@@ -67,11 +75,12 @@ func (f *follower) observeEvent(t *followedThread, event int) {
 
 func (f *follower) resume(t *followedThread, request int, signal unix.Signal) {
 	switch {
-	case t.process != nil:
+	case t.process != nil, t.beforeTrap:
 	case t.inCall: // a detach would interrupt the call, too, and nobody could repeat it
 		t.interruptAtStart()
 	default:
 		request = unix.PTRACE_DETACH
+		t.setBreakpoints(nil)
 		delete(f.threads, t.tid)
 	}
 	// This fails only if the thread was killed.
@@ -109,7 +118,7 @@ func (f *follower) observeCall(t *followedThread) (rests bool) {
 	case info.op == unix.PTRACE_SYSCALL_INFO_EXIT && t.inCall:
 		t.inCall = false
 		f.leave(t, int64(info.value))
-		return t.process != nil && t.process.party.effort == UnlessBulk && t.lending == notLent && f.restsAfter(t)
+		return t.process != nil && t.process.party.effort == Sparing && t.lending == notLent && t.breakpoints == nil && f.restsAfter(t)
 	}
 	return false
 }
@@ -130,6 +139,11 @@ func (f *follower) enter(t *followedThread) {
 }
 
 func (f *follower) leave(t *followedThread, result int64) {
+	if t.isMarked && slices.Contains(interruptions, -int(result)) { // the kernel may repeat it, behind the breakpoint
+		t.awaits = markedCall
+	} else if t.isMarked || t.awaits == anyCall {
+		t.awaits = nothingAwaited
+	}
 	if t.isMarked {
 		t.isMarked = false
 		n := f.takeNote(t.tid)
@@ -244,7 +258,7 @@ func (b *budget) take(now time.Time) bool {
 	return true
 }
 
-// The effort UnlessBulk. A database that loads or saves its files makes millions of calls, while its clients wait.
+// The effort Sparing. A database that loads or saves its files makes millions of calls, while its clients wait.
 const (
 	bulkCalls   = 5000 // before the first rest
 	sampleCalls = 16   // between two rests

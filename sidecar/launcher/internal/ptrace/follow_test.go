@@ -60,7 +60,7 @@ func readWithTimeout() string {
 }
 
 func (a *app) follow(effort Effort, calls ...uint32) *Party {
-	p := &Party{Marks: Marks{calls, testMark}}
+	p := &Party{Marks: Marks{Calls: calls, Value: testMark}}
 	must(0, <-p.Follow([]int{a.pid}, effort))
 	a.Cleanup(func() { LetAllGo(time.Minute) })
 	return p
@@ -181,14 +181,14 @@ func TestWaitForALentMainThreadEndsWhenTheAppIsKilled(t *testing.T) {
 
 func TestThreadIsFollowedAgainAfterBulkWork(t *testing.T) {
 	a, isMarked := startMarkedApp(t)
-	a.follow(UnlessBulk, unix.SYS_GETSID)
+	a.follow(Sparing, unix.SYS_GETSID)
 	isMarked("b")
 	a.until("its calls are marked", func() bool { return isMarked(".") })
 }
 
 func TestThreadIsLetGoAfterItsNextCall(t *testing.T) {
 	a, isMarked := startMarkedApp(t)
-	party := &Party{Marks: Marks{[]uint32{unix.SYS_GETSID}, testMark}}
+	party := &Party{Marks: Marks{Calls: []uint32{unix.SYS_GETSID}, Value: testMark}}
 	must(0, <-party.FollowThread(a.tid))
 	if first, second := isMarked("."), isMarked("."); !first || second {
 		t.Errorf("the calls are marked: %v and %v; want only the first", first, second)
