@@ -99,8 +99,8 @@ fmt: $(VENV)/stamp  ## formats Python and Go
 # Without the last option, files with few, long tests would start last.
 PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 HAND_OVER := tests/functional/agent/test_upgrades.py::test_upgrade_is_committed_without_a_failed_request
-test-quick: packages-quick $(VENV)/stamp  ## runs unit and contract tests and one real upgrade; needs no root and no system package
-	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract
+test-quick: packages-quick $(VENV)/stamp  ## runs unit, contract and simulated tests and one real upgrade; needs no root and no system package
+	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract tests/simulated
 
 packages-quick packages-test packages-e2e packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
 	@PYTHON=$(PYTHON) .ci/install-packages $(@:packages-%=%)
@@ -181,6 +181,9 @@ e2e-nodes: cluster-build  ## drains, taints and loses one of two nodes in each p
 
 stories: cluster-build  ## plays 125 random stories of accidents during and between releases, with plain Kubernetes as the oracle; needs root
 	$(IN_OWN_CLUSTER) tests/e2e/stories.py -s
+
+simulate: $(VENV)/stamp  ## plays 1,000 new stories without a cluster, on all cores
+	$(BIN)/python -m tests.simulation
 
 e2e-quickstart: cluster-build  ## runs the steps of `make quickstart` that need neither kind nor Docker; needs root
 	$(BIN)/python -m tests.programs postgresql

@@ -10,9 +10,7 @@ import json
 import re
 from bisect import bisect_right
 from collections.abc import Awaitable, Callable, Iterator
-from dataclasses import replace
 from datetime import UTC, datetime
-from typing import Any
 
 from aiohttp import ClientError, ClientSession, web
 from aiohttp.typedefs import Handler, Middleware
@@ -20,7 +18,7 @@ from aiohttp.typedefs import Handler, Middleware
 from hotupgrade_api.agent_messages import AUDIENCE
 from hotupgrade_demo import discovery, tables
 from hotupgrade_demo.kinds import Kind, requested_kind
-from hotupgrade_demo.object_store import Change, Object, ObjectStore, merge
+from hotupgrade_demo.object_store import Change, Object, ObjectStore, as_watched, is_selected, merge
 
 BOOKMARK_SECONDS = 60.0  # as the real server
 MOST_WATCH_SECONDS = 300.0
@@ -117,7 +115,7 @@ class ApiServer(ObjectStore):
 
     def _list(self, request: web.Request, kind: Kind) -> Object:
         found = self.all(kind.plural, request.match_info.get("namespace"))
-        items = [value for value in found if _is_selected(request, value)]
+        items = [value for value in found if is_selected(request.query, value)]
         metadata_only = "as=PartialObjectMetadataList" in request.headers.get("Accept", "")
         return {
             "kind": f"{kind.kind}List",
@@ -153,10 +151,8 @@ class ApiServer(ObjectStore):
             found = change.object["metadata"].get("namespace")
             if change.plural != kind.plural or namespace not in (None, found):
                 continue
-            if _is_selected(request, change.object):
-                yield change
-            elif change.before is not None and _is_selected(request, change.before):
-                yield replace(change, type="DELETED")
+            if watched := as_watched(request.query, change):
+                yield watched
 
     async def _item(self, request: web.Request) -> web.StreamResponse:
         kind, name = requested_kind(request), request.match_info["name"]
@@ -213,21 +209,3 @@ def _bookmark(kind: Kind, version: int) -> bytes:
     value = {"kind": kind.kind, "apiVersion": kind.group_version}
     line = {"type": "BOOKMARK", "object": {**value, "metadata": {"resourceVersion": str(version)}}}
     return json.dumps(line).encode() + b"\n"
-
-
-def _is_selected(request: web.Request, value: Object) -> bool:
-    """By labelSelector, `name` or `name=value`, and by fieldSelector, `path=value`; both separated
-    by commas."""
-    labels = value["metadata"].get("labels", {})
-    for part in filter(None, request.query.get("labelSelector", "").split(",")):
-        name, equals, wanted = part.partition("=")
-        if name not in labels or (equals and labels[name] != wanted.lstrip("=")):
-            return False
-    for part in filter(None, request.query.get("fieldSelector", "").split(",")):
-        path, _, wanted = part.partition("=")
-        found: Any = value
-        for name in path.split("."):
-            found = found.get(name, "") if isinstance(found, dict) else ""
-        if found != wanted:
-            return False
-    return True

@@ -3,11 +3,11 @@
 import asyncio
 import itertools
 from collections import Counter
-from collections.abc import Iterator
-from dataclasses import dataclass
-from datetime import UTC, datetime
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, replace
 from typing import Any
 
+from hotupgrade_api import clock
 from hotupgrade_demo.kinds import Kind
 
 Object = dict[str, Any]
@@ -62,11 +62,11 @@ class ObjectStore:
         kept = before["metadata"] if before else {}
         new_uid = f"00000000-0000-4000-8000-{self.version:012x}"
         meta["uid"] = kept.get("uid") or meta.get("uid") or new_uid
-        now = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+        now = clock.now().strftime("%Y-%m-%dT%H:%M:%SZ")
         meta["creationTimestamp"] = kept.get("creationTimestamp") or now
         meta["generation"] = 1
         if before is not None:
-            is_same = before.get("spec") == body.get("spec")
+            is_same = self._is_same_generation(kind, before, body)
             meta["generation"] = before["metadata"]["generation"] + (0 if is_same else 1)
         body |= {"apiVersion": kind.group_version, "kind": kind.kind}
         self._objects[key] = body
@@ -87,6 +87,9 @@ class ObjectStore:
             return False
         return True
 
+    def _is_same_generation(self, kind: Kind, before: Object, after: Object) -> bool:
+        return before.get("spec") == after.get("spec")
+
     def _count(self, kind: Kind) -> None:
         self.version = next(self._versions)
         self.writes[kind.plural] += 1
@@ -96,6 +99,33 @@ class ObjectStore:
         del self.changes[:-MOST_CHANGES]
         async with self._changed:
             self._changed.notify_all()
+
+
+def is_selected(query: Mapping[str, str], value: Object) -> bool:
+    """By labelSelector, `name` or `name=value`, and by fieldSelector, `path=value` or
+    `path!=value`; both separated by commas."""
+    labels = value["metadata"].get("labels", {})
+    for part in filter(None, query.get("labelSelector", "").split(",")):
+        name, equals, wanted = part.partition("=")
+        if name not in labels or (equals and labels[name] != wanted.lstrip("=")):
+            return False
+    for part in filter(None, query.get("fieldSelector", "").split(",")):
+        path, _, wanted = part.partition("=")
+        found: Any = value
+        for name in path.removesuffix("!").split("."):
+            found = found.get(name, "") if isinstance(found, dict) else ""
+        if (found == wanted) == path.endswith("!"):
+            return False
+    return True
+
+
+def as_watched(query: Mapping[str, str], change: Change) -> Change | None:
+    """What a watch with this query reports of it. An object that is no longer selected counts as
+    deleted."""
+    if is_selected(query, change.object):
+        return change
+    was_selected = change.before is not None and is_selected(query, change.before)
+    return replace(change, type="DELETED") if was_selected else None
 
 
 def merge(target: Any, patch: Any, by_name: bool = False) -> Any:

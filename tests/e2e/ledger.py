@@ -5,6 +5,7 @@ import os
 import threading
 import urllib.request
 import uuid
+from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -18,7 +19,7 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.functional.launcher_process import go_build
 from tests.stories.judge import Answer, Answers, Data, Entry
-from tests.stories.story import App, Flaw, Kind, Shape
+from tests.stories.story import App, Flaw, Kind, Scope, Shape, Trait
 
 NAME, MIGRATION = "ledger", "migrate"
 SIZE = {"storage": "1G"}
@@ -34,13 +35,13 @@ class LedgerImages:
         self._registry, self._lock, self._names = registry, threading.Lock(), dict[str, str]()
         self._program = go_build("tests/e2e/ledger_server", "ledger").read_bytes()
 
-    def get(self, version: int, flaw: Flaw = Flaw.GOOD) -> str:
-        tag, file = f"ledger-{version}-{flaw}", self._registry.folder / "ledger"
+    def get(self, version: int, flaw: Flaw = Flaw.GOOD, traits: Collection[Trait] = ()) -> str:
+        name, file = f"ledger-{version}-{flaw}", self._registry.folder / "ledger"
         with self._lock:
-            if tag not in self._names:
+            if name not in self._names:
                 file.write_bytes(self._program + f"\n{version} {flaw}".encode())
-                self._names[tag] = self._registry.push_files(tag, [program("app/server", file)])
-            return self._names[tag]
+                self._names[name] = self._registry.push_files(name, [program("app/server", file)])
+            return self._names[name]
 
 
 def workload(shape: Shape, image: str, enabled: bool = True) -> Object:
@@ -71,22 +72,40 @@ def workload(shape: Shape, image: str, enabled: bool = True) -> Object:
     return made
 
 
-def hot_upgrade(shape: Shape) -> Object:
-    """As `enable` writes it, with short waits."""
+def hot_upgrade(shape: Shape, image: str = "") -> Object:
+    """As `enable` writes it, with short waits. image: the version that it names."""
     made = manifests.hot_upgrade(NAME, GO, Options(), None, str(shape.kind))
     handoff = {**MOVE, "rollbackWindowSeconds": 2, "drainSeconds": 5, "stopSignal": GO.stop_signal}
-    if shape.kind is Kind.STATEFUL_SET:
+    if shape.kind is Kind.STATEFUL_SET or Trait.STOP_FIRST in shape.traits:
         handoff["overlap"] = "Never"
+    source: Object = {"scope": str(shape.scope)}
+    if image:
+        source |= {"ref": image} | ({"path": GO.program} if shape.scope is Scope.PATH else {})
+    steps = [{"setPods": 1}, {"pause": {"durationSeconds": 3}}]
+    if not shape.stops_first:
+        steps.insert(1, {"setWeight": 50})
     made["spec"] = {
         "workloadRef": made["spec"]["workloadRef"],
         "container": NAME,
-        "artifact": {"source": {"oci": {"scope": str(shape.scope)}}},
+        "artifact": {"source": {"oci": source}},
         "handoff": handoff,
-        "strategy": {"earlyStart": {}},
-        "restartOn": ["Checksum"],
+        "strategy": {"earlyStart": {}} | ({"steps": steps} if Trait.STEPS in shape.traits else {}),
+        "restartOn": ["PodTemplate" if Trait.RESTARTS in shape.traits else "Checksum"],
         "missedInjection": "Replace",
     }
     return made
+
+
+def container_change(shape: Shape, **fields: object) -> Object:
+    """A patch of the workload, for the app's container and the migration."""
+    pod = {"containers": [{"name": NAME, **fields}]}
+    if shape.app is App.MIGRATION:
+        pod["initContainers"] = [{"name": MIGRATION, **fields}]
+    return {"spec": {"template": {"spec": pod}}}
+
+
+def claim(index: int) -> Object:
+    return _object("PersistentVolumeClaim", _claim(index), CLAIM)
 
 
 class Ledger:
@@ -115,18 +134,14 @@ class Ledger:
             disk = {"capacity": SIZE, "hostPath": {"path": str(folder)}, "claimRef": owner}
             volume = _object("PersistentVolume", name, ACCESS | disk)
             self.namespace.cluster.create("", volume)
-            self.namespace.create(_object("PersistentVolumeClaim", _claim(index), CLAIM))
+            self.namespace.create(claim(index))
 
     def change(self, **spec: object) -> None:
         kind = self.shape.kind.lower()
         self.namespace.cluster.patch(kind, self.namespace.name, NAME, {"spec": spec})
 
     def change_containers(self, **fields: object) -> None:
-        """The app's container and the migration."""
-        pod = {"containers": [{"name": NAME, **fields}]}
-        if self.shape.app is App.MIGRATION:
-            pod["initContainers"] = [{"name": MIGRATION, **fields}]
-        self.change(template={"spec": pod})
+        self.change(**container_change(self.shape, **fields)["spec"])
 
     def answers(self) -> Answers:
         pods = self.namespace.pods(NAME)

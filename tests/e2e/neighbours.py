@@ -7,6 +7,7 @@ from tests.e2e.namespace import Namespace
 from tests.e2e.other_webhook import add_once, webhook
 
 VERIFIED = "example.com/verified-images"
+VERIFIED_KINDS = ("pods", "replicasets", "deployments", "statefulsets")
 RECOMMENDED = {"cpu": "112m", "memory": "30Mi"}
 
 
@@ -19,29 +20,28 @@ def quota(namespace: Namespace, hard: dict[str, str]) -> None:
 
 
 def monitoring(namespace: Namespace) -> None:
-    """Gives each pod a label, and each container a variable and a volume."""
+    webhook(namespace, add_monitoring, again=True)
 
-    def change(pod: Object) -> None:
-        pod["metadata"].setdefault("labels", {})["example.com/monitored"] = "true"
-        add_once(pod["spec"], "volumes", {"name": "traces", "emptyDir": {}})
-        node = {"fieldRef": {"fieldPath": "status.hostIP"}}
-        for each in pod["spec"]["containers"]:
-            add_once(each, "env", {"name": "COLLECTOR", "valueFrom": node})
-            add_once(each, "volumeMounts", {"name": "traces", "mountPath": "/traces"})
 
-    webhook(namespace, change, again=True)
+def add_monitoring(pod: Object) -> None:
+    """Gives the pod a label, and each container a variable and a volume."""
+    pod["metadata"].setdefault("labels", {})["example.com/monitored"] = "true"
+    add_once(pod["spec"], "volumes", {"name": "traces", "emptyDir": {}})
+    node = {"fieldRef": {"fieldPath": "status.hostIP"}}
+    for each in pod["spec"]["containers"]:
+        add_once(each, "env", {"name": "COLLECTOR", "valueFrom": node})
+        add_once(each, "volumeMounts", {"name": "traces", "mountPath": "/traces"})
 
 
 def image_verification(namespace: Namespace) -> None:
-    """Lists the images in an annotation, at each write of a pod or a workload."""
+    webhook(namespace, list_images, VERIFIED_KINDS, ("CREATE", "UPDATE"), again=True)
 
-    def change(whole: Object) -> None:
-        spec = whole["spec"].get("template", whole)["spec"]
-        images = sorted(each["image"] for each in spec["containers"])
-        whole["metadata"].setdefault("annotations", {})[VERIFIED] = json.dumps(images)
 
-    kinds = ("pods", "replicasets", "deployments", "statefulsets")
-    webhook(namespace, change, kinds, ("CREATE", "UPDATE"), again=True)
+def list_images(whole: Object) -> None:
+    """In an annotation, at each write of a pod or a workload."""
+    spec = whole["spec"].get("template", whole)["spec"]
+    images = sorted(each["image"] for each in spec["containers"])
+    whole["metadata"].setdefault("annotations", {})[VERIFIED] = json.dumps(images)
 
 
 def vertical_autoscaler(namespace: Namespace) -> None:

@@ -12,8 +12,8 @@ from tests.e2e.ledger import LedgerImages
 from tests.e2e.resource_metrics import resource_metrics
 from tests.functional.launcher_process import ROOT
 from tests.stories.between import SEED_PREFIX, Between, of_seed, parse
+from tests.stories.cluster_stage import ClusterStage
 from tests.stories.judge import Verdict
-from tests.stories.player import Stage
 from tests.stories.search import AT_ONCE, results
 from tests.stories.story import Story
 
@@ -36,9 +36,11 @@ def chosen() -> dict[str, Story | Between]:
 
 
 @pytest.fixture
-def stage(cluster, images) -> Iterator[Stage]:
+def stage(cluster, images) -> Iterator[ClusterStage]:
     with resource_metrics(cluster) as usage:
-        yield Stage(cluster, LedgerImages(images), number("PATIENCE", WAIT_SECONDS), usage=usage)
+        yield ClusterStage(
+            cluster, LedgerImages(images), number("PATIENCE", WAIT_SECONDS), usage=usage
+        )
 
 
 def test_no_story_ends_worse_than_in_plain_kubernetes(stage, request):

@@ -1,4 +1,4 @@
-"""What happens to pods and namespaces from outside. Only processes of this cluster are visible."""
+"""What happens to pods from outside. Only processes of this cluster are visible."""
 
 import json
 import shutil
@@ -9,22 +9,10 @@ from contextlib import contextmanager, suppress
 from tests.cluster.layout import CONTAINERD_SOCKET
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.leader import PROGRAM
-from tests.e2e.ledger import NAME, Ledger
 from tests.e2e.namespace import OPERATOR_NAMESPACE, OPERATOR_SELECTOR
 from tests.e2e.node import Process, processes_in, processes_of
 
 BUNDLES = CONTAINERD_SOCKET.parent / "containerd/io.containerd.runtime.v2.task/k8s.io"
-# In the order in which Velero restores them.
-BACKED_UP = ("Pod", "ReplicaSet", "ControllerRevision", "Deployment", "HotUpgrade", "StatefulSet")
-RESTORED_METADATA = ("name", "labels", "annotations", "finalizers")
-
-
-def running_containers(pod: Object) -> dict[str, str]:
-    """Their IDs by name, as the kubelet has last reported them."""
-    status = pod["status"]
-    every = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
-    running = [each for each in every if "running" in each["state"]]
-    return {each["name"]: each["containerID"].partition("://")[2] for each in running}
 
 
 def container_ids(pod_uid: str, name: str) -> list[str]:
@@ -75,29 +63,3 @@ def lost_route(address: str) -> Iterator[None]:
         yield
     finally:
         subprocess.run(["ip", "route", "delete", "blackhole", address], check=True)
-
-
-def restore(source: Ledger, target: Ledger) -> None:
-    """Backs a namespace up, and restores it as another. The volumes are copied first, so that no
-    data is newer than the objects. Raises ApiUnreachable if an object is refused."""
-    target.provide_volumes(len(source.volumes))
-    target.acknowledged += source.acknowledged
-    for old, new in zip(source.volumes, target.volumes, strict=True):
-        subprocess.run(["cp", "--archive", f"{old}/.", new], check=True)
-    cluster, name = source.namespace.cluster, source.namespace.name
-    backup = [
-        _as_restored(kind, each)
-        for kind in BACKED_UP
-        for each in cluster.list(kind.lower(), name, f"app={NAME}" if kind == "Pod" else "")
-        if "deletionTimestamp" not in each["metadata"]
-    ]
-    target.namespace.create(*backup)
-
-
-def _as_restored(kind: str, saved: Object) -> Object:
-    metadata = {key: value for key, value in saved["metadata"].items() if key in RESTORED_METADATA}
-    restored = {**saved, "kind": kind, "metadata": metadata}
-    restored.pop("status", None)
-    if kind == "Pod":
-        restored["spec"] = {**saved["spec"], "nodeName": None, "priority": None}
-    return restored

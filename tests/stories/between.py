@@ -84,7 +84,7 @@ class Between:
         """Empty if each incident leads a plain pod to one state, in which it stays."""
         shape, traits, incidents = self.shape, self.traits, self.incidents
         loses_route = Incident.LOSE_ROUTE in incidents
-        if shape.app is App.MIGRATION or shape.neighbours:
+        if shape.app is App.MIGRATION or shape.traits:
             return "it must have neither a migration nor neighbours"
         if shape.has_one_claim and (shape.pods > 1 or Incident.LOAD in incidents):
             return "a Deployment with data must keep one pod"

@@ -13,9 +13,10 @@ from tests.e2e.cluster import WAIT_SECONDS, until
 from tests.stories import accidents
 from tests.stories.between import Between, Incident, Probe
 from tests.stories.between_workload import FAILURES_OF_LIVENESS, PERIOD_SECONDS
+from tests.stories.cluster_stage import ClusterStage
 from tests.stories.comparison import Expected, Failed, View, differences, hidden_during_a_start
 from tests.stories.judge import Entry, Faults, Rule, data_faults
-from tests.stories.player import Played, Stage, timeline
+from tests.stories.player import Played, timeline
 from tests.stories.side import Side
 
 # A state must last so long: a probe that fails wrongly has had its effect by then.
@@ -32,7 +33,7 @@ class Differs(Exception):
 
 
 class BetweenPlayer:
-    def __init__(self, stage: Stage, story: Between, enabled: bool) -> None:
+    def __init__(self, stage: ClusterStage, story: Between, enabled: bool) -> None:
         """enabled: if not, both workloads are plain, which checks the search itself."""
         self._stage, self._story = stage, story
         self._tested, self._plain = Side(stage, story, enabled), Side(stage, story, False)

@@ -5,12 +5,14 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import NamedTuple
 
-from tests.stories.story import Event, Flaw, Kind, Shape, Story
+from tests.stories.story import App, Event, Flaw, Kind, Mishap, Scope, Shape, Story, Trait
 
 # A ReplicaSet does not wait until the pod that these events remove has ended.
 REMOVE_A_POD = frozenset({Event.EVICT, Event.SCALE_TO_ZERO})
 # These change neither the number of pods nor their health.
-HARMLESS = frozenset({Event.EDIT, Event.RELEASE, Event.KILL_OPERATOR})
+HARMLESS = frozenset({Event.EDIT, Event.RELEASE, Event.UNDO, Event.KILL_OPERATOR})
+# With these, a good version needs no new pod.
+KEEP_PODS = frozenset({Event.RELEASE, Event.UNDO, Event.KILL_AGENT, Event.SCALE_UP})
 
 
 class Rule(StrEnum):
@@ -19,6 +21,13 @@ class Rule(StrEnum):
     NO_OLD_VERSION = "an old version opens newer data"
     ENDS_WELL = "it does not end well"
     TRUE_EXIT_STATUS = "the exit status is wrong"
+    KEEPS_PODS = "a pod is replaced without a cause"
+    # Only the simulation sees these: tests/simulation/rules.py.
+    FEW_DOWN = "more pods are down than the workload allows"
+    PROVEN = "users reach an unproven version"
+    TRUE_STATUS = "the status reports a success that is not true"
+    RESTS = "it does not come to rest"
+    NO_BUG = "a program meets an unexpected error"
     PLAYS = "it cannot be played to its end"
     # Between releases: comparison.py.
     SAME_PODS = "a pod is replaced"
@@ -100,17 +109,20 @@ class Check:
 
 @dataclass(frozen=True)
 class Observed:
-    """error: why a step was not possible."""
+    """error: why a step was not possible. replaced: pods that hotupgrade has not kept."""
 
     data: tuple[Data, ...] = ()
     checks: tuple[Check, ...] = ()
     error: str = ""
+    replaced: int = 0
 
 
 def faults(story: Story, observed: Observed) -> Faults:
     pods_may_meet = story.shape.kind is Kind.DEPLOYMENT and bool(story.events & REMOVE_A_POD)
     found = [fault for data in observed.data for fault in data_faults(data, pods_may_meet)]
     found += [fault for check in observed.checks for fault in _check_faults(story.shape, check)]
+    if observed.replaced and not _may_replace_pods(story):
+        found.append((Rule.KEEPS_PODS, f"{observed.replaced} of {story.shape.pods}"))
     if observed.error:
         found.append((Rule.PLAYS, observed.error))
     return dict(reversed(found))
@@ -136,6 +148,17 @@ def data_faults(data: Data, pods_may_meet: bool = False) -> Iterator[tuple[Rule,
                 if version < newest:
                     yield Rule.NO_OLD_VERSION, f"v{version} in {pod} after v{newest}"
                 newest, writer = max(newest, version), pod
+
+
+def _may_replace_pods(story: Story) -> bool:
+    shape = story.shape
+    migrates = shape.app is App.MIGRATION
+    if migrates and shape.scope is Scope.PATH:  # a reboot could leave its data to the old version
+        return True
+    restarts = {Event.EDIT} if Trait.RESTARTS in shape.traits and not migrates else set()
+    has_failure = any(each.flaw.needs_fix or each.flaw.recovers for each in story.releases)
+    is_unheld = any(mishap is Mishap.MISS_WEBHOOK for mishap, _ in story.mishaps)
+    return has_failure or is_unheld or not story.events <= KEEP_PODS | restarts
 
 
 def _check_faults(shape: Shape, check: Check) -> Iterator[tuple[Rule, str]]:

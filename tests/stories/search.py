@@ -7,8 +7,9 @@ from dataclasses import dataclass
 
 from tests.stories.between import Between
 from tests.stories.between_player import BetweenPlayer
+from tests.stories.cluster_stage import ClusterStage
 from tests.stories.judge import Verdict, verdict
-from tests.stories.player import Played, Player, Stage
+from tests.stories.player import Played, Player
 from tests.stories.story import Story
 
 AT_ONCE = 6  # stories mostly wait
@@ -45,7 +46,7 @@ class Result:
 
 
 def results(
-    stage: Stage,
+    stage: ClusterStage,
     stories: Mapping[str, Story | Between],
     enabled: bool = True,
     at_once: int = AT_ONCE,

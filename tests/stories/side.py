@@ -18,9 +18,9 @@ from tests.e2e.resource_metrics import cpu_autoscaler, utilization
 from tests.stories import between_workload
 from tests.stories.between import Between
 from tests.stories.between_workload import SECRET
+from tests.stories.cluster_stage import ClusterStage, new_namespace
 from tests.stories.comparison import Exit, Failed, PodView, Scaling, View
 from tests.stories.judge import Answer
-from tests.stories.player import Stage, new_namespace
 
 AUTOSCALER = "horizontalpodautoscaler"
 ADVICE = re.compile(r"kubectl \w+ hpa .*")
@@ -38,7 +38,7 @@ class Origin:
 
 
 class Side:
-    def __init__(self, stage: Stage, story: Between, enabled: bool) -> None:
+    def __init__(self, stage: ClusterStage, story: Between, enabled: bool) -> None:
         self._stage, self._cluster, self._story = stage, stage.cluster, story
         self._api = Api(stage.cluster.layout.kubeconfig("admin"))
         self.enabled, self.namespace = enabled, new_namespace(stage.cluster)

@@ -9,11 +9,13 @@ from typing import Self, TypeVar
 T = TypeVar("T")
 
 EXAMPLE = "StatefulSet 3 migration Image quota: good; slow starting +0.5 kill-app +0 evict"
+MOST_WRITES = 20  # about as many as the operator needs for one release of one pod
 
 
 class Kind(StrEnum):
     STATEFUL_SET = "StatefulSet"
     DEPLOYMENT = "Deployment"
+    DAEMON_SET = "DaemonSet"
 
 
 class Scope(StrEnum):
@@ -27,9 +29,28 @@ class App(StrEnum):
     STATELESS = "stateless"
 
 
-class Neighbour(StrEnum):
+class Trait(StrEnum):
     QUOTA = "quota"  # with room only for the pods that plain Kubernetes needs
     WEBHOOK = "webhook"  # it changes every pod, and annotates every update
+    STEPS = "steps"
+    RESTARTS = "restarts"  # an edit of a variable goes hot
+    NAMED = "named"  # the HotUpgrade names each version, and the workload keeps its image
+    STOP_FIRST = "stop-first"  # although it has no data
+    DIGESTS = "digests"  # the images differ in their digest
+    REPOSITORIES = "repositories"  # the images differ only in their repository
+
+
+class Mishap(StrEnum):
+    """What only the simulation can cause. Each begins at one of the operator's writes."""
+
+    KILL_BEFORE_WRITE = "kill-before-write"  # of the leader; another replica's webhook goes on
+    KILL_AFTER_WRITE = "kill-after-write"
+    TWO_LEADERS = "two-leaders"
+    STALE_WATCHES = "stale-watches"  # each kind by another time
+    FALSE_ERROR = "false-error"  # the write succeeds
+    MISS_WEBHOOK = "miss-webhook"  # the next call of one
+    SLOW_AGENTS = "slow-agents"
+    LOSE_ANSWER = "lose-answer"  # to the next command for an agent
 
 
 class Flaw(StrEnum):
@@ -75,6 +96,7 @@ class Event(StrEnum):
     SCALE_TO_ZERO = "scale-to-zero"  # and back
     EDIT = "edit"
     RELEASE = "release"
+    UNDO = "undo"  # back to the last image that has arrived
     RESTORE = "restore"
     DELETE_HOTUPGRADE = "delete-hotupgrade"
 
@@ -85,19 +107,23 @@ class Shape:
     pods: int
     app: App
     scope: Scope
-    neighbours: tuple[Neighbour, ...] = ()
+    traits: tuple[Trait, ...] = ()
 
     def __str__(self) -> str:
-        return " ".join((self.kind, str(self.pods), self.app, self.scope, *self.neighbours))
+        return " ".join((self.kind, str(self.pods), self.app, self.scope, *self.traits))
 
     @classmethod
     def parse(cls, text: str) -> Self:
-        kind, pods, app, scope, *neighbours = text.split()
-        return cls(Kind(kind), int(pods), App(app), Scope(scope), tuple(map(Neighbour, neighbours)))
+        kind, pods, app, scope, *traits = text.split()
+        return cls(Kind(kind), int(pods), App(app), Scope(scope), tuple(map(Trait, traits)))
 
     @property
     def has_data(self) -> bool:
         return self.app is not App.STATELESS
+
+    @property
+    def stops_first(self) -> bool:
+        return self.has_data or self.kind is not Kind.DEPLOYMENT or Trait.STOP_FIRST in self.traits
 
     @property
     def has_one_claim(self) -> bool:
@@ -131,18 +157,29 @@ class Release:
 
 @dataclass(frozen=True)
 class Story:
+    """timing: the seed of all delays in the simulation. mishaps: each with the number of the write
+    at which it begins, counted from the first release. A real cluster ignores both."""
+
     shape: Shape
     releases: tuple[Release, ...]
+    timing: int = 0
+    mishaps: tuple[tuple[Mishap, int], ...] = ()
 
     def __str__(self) -> str:
-        return f"{self.shape}: {'; '.join(map(str, self.releases))}"
+        text = f"{self.shape}: {'; '.join(map(str, self.releases))}"
+        mishaps = "".join(f" {mishap} {write}" for mishap, write in self.mishaps)
+        return f"{text} / {self.timing}{mishaps}" if self.timing or mishaps else text
 
     @classmethod
     def parse(cls, text: str) -> Self:
         """Raises ValueError."""
         try:
-            shape, releases = text.split(":")
-            return cls(Shape.parse(shape), tuple(map(Release.parse, releases.split(";"))))
+            played, _, simulated = text.partition("/")
+            shape, releases = played.split(":")
+            timing, *words = simulated.split() or ["0"]
+            mishaps = zip(map(Mishap, words[::2]), map(int, words[1::2]), strict=True)
+            every = tuple(map(Release.parse, releases.split(";")))
+            return cls(Shape.parse(shape), every, int(timing), tuple(mishaps))
         except ValueError as error:
             raise ValueError(f"cannot read {text!r}: {error}; must be like {EXAMPLE!r}") from None
 
@@ -164,16 +201,33 @@ class Story:
 
 def story_of(seed: int) -> Story:
     dice = random.Random(seed)
-    kind = draw(dice, {Kind.STATEFUL_SET: 3, Kind.DEPLOYMENT: 2})
-    stateless = 5 if kind is Kind.DEPLOYMENT else 1
-    app = draw(dice, {App.DATABASE: 4, App.MIGRATION: 4, App.STATELESS: stateless})
-    shape = Shape(kind, 1, app, draw(dice, dict.fromkeys(Scope, 1)))
-    if not shape.has_one_claim:
-        shape = Shape(kind, draw(dice, {1: 2, 3: 1}), app, shape.scope)
+    shape = _shape(dice)
     releases = tuple(_release(dice, shape) for _ in range(draw(dice, {1: 4, 2: 1})))
-    # What is drawn last does not change the rest of a seed's story.
-    neighbours = tuple(each for each in Neighbour if draw(dice, {False: 2, True: 1}))
-    return Story(replace(shape, neighbours=neighbours), releases)
+    writes = MOST_WRITES * len(releases) * (1 + shape.pods) // 2
+    mishaps = tuple(
+        (dice.choice(list(Mishap)), dice.randint(1, writes))
+        for _ in range(draw(dice, {0: 2, 1: 3, 2: 2, 3: 1}))
+    )
+    return Story(shape, releases, dice.randint(1, 9999), mishaps)
+
+
+def _shape(dice: random.Random) -> Shape:
+    kind = draw(dice, {Kind.STATEFUL_SET: 6, Kind.DEPLOYMENT: 4, Kind.DAEMON_SET: 1})
+    stateless, data = 5 if kind is Kind.DEPLOYMENT else 1, 4 * (kind is not Kind.DAEMON_SET)
+    app = draw(dice, {App.DATABASE: data, App.MIGRATION: data, App.STATELESS: stateless})
+    # With scope Path, a migration always rolls.
+    scope = draw(dice, {Scope.PATH: 1, Scope.IMAGE: 3 if app is App.MIGRATION else 1})
+    shape = Shape(kind, 1, app, scope)
+    if not shape.has_one_claim:
+        shape = replace(shape, pods=draw(dice, {1: 8, 2: 5, 3: 5, 4: 1, 5: 1}))
+    odds = {Trait.QUOTA: 1 / 3, Trait.WEBHOOK: 1 / 3, Trait.STEPS: 1 / 6, Trait.RESTARTS: 1 / 5}
+    # A named version is one file, and a migration would keep the workload's image.
+    odds[Trait.NAMED] = 1 / 3 * (shape.scope is Scope.PATH and app is not App.MIGRATION)
+    # A quarter of a Deployment's pods may be down, which is none of three.
+    odds[Trait.STOP_FIRST] = 1 / 2 * (kind is Kind.DEPLOYMENT and shape.pods >= 4)
+    traits = [trait for trait, chance in odds.items() if dice.random() < chance]
+    traits += draw(dice, {(): 4, (Trait.DIGESTS,): 1, (Trait.REPOSITORIES,): 1})
+    return replace(shape, traits=tuple(traits))
 
 
 def _release(dice: random.Random, shape: Shape) -> Release:
@@ -183,9 +237,9 @@ def _release(dice: random.Random, shape: Shape) -> Release:
     moment = draw(dice, _moments(shape, flaw))
     steps = tuple(
         (draw(dice, {0: 4, 0.3: 2, 0.6: 1, 1: 1, 2: 1, 4: 1}), draw(dice, _events(shape, moment)))
-        for _ in range(draw(dice, {1: 2, 2: 1}))
+        for _ in range(draw(dice, {0: 1, 1: 6, 2: 3, 3: 1}))
     )
-    return Release(flaw, moment, steps)
+    return Release(flaw, moment, steps) if steps else Release(flaw)
 
 
 def _moments(shape: Shape, flaw: Flaw) -> dict[Moment, int]:
@@ -204,12 +258,18 @@ def _moments(shape: Shape, flaw: Flaw) -> dict[Moment, int]:
 
 
 def _events(shape: Shape, moment: Moment) -> dict[Event, int]:
+    scales = shape.kind is not Kind.DAEMON_SET
     return dict.fromkeys(Event, 1) | {
         Event.KILL_TWIN: 2 * (shape.scope is Scope.IMAGE),
         Event.KILL_MIGRATION: 4 * (shape.app is App.MIGRATION and moment is Moment.STARTING),
         Event.EVICT: 2,
-        Event.SCALE_UP: not shape.has_one_claim,
-        Event.SCALE_DOWN: 2 * (shape.pods > 1),
+        Event.SCALE_UP: scales and not shape.has_one_claim,
+        Event.SCALE_DOWN: 2 * (scales and shape.pods > 1),
+        Event.SCALE_TO_ZERO: scales,
+        Event.RELEASE: 2,
+        # With both, the user would ask for an old version on newer data.
+        Event.UNDO: 2 * (not shape.has_data),
+        Event.DELETE_HOTUPGRADE: Trait.NAMED not in shape.traits,
     }
 
 

@@ -2,9 +2,21 @@
 
 import pytest
 
-from tests.stories.story import EXAMPLE, App, Event, Flaw, Kind, Moment, Scope, Story, story_of
+from tests.stories.story import (
+    EXAMPLE,
+    App,
+    Event,
+    Flaw,
+    Kind,
+    Mishap,
+    Moment,
+    Scope,
+    Story,
+    Trait,
+    story_of,
+)
 
-STORIES = [story_of(seed) for seed in range(1000)]
+STORIES = [story_of(seed) for seed in range(3000)]
 RELEASES = [(story.shape, release) for story in STORIES for release in story.releases]
 
 
@@ -15,21 +27,23 @@ def test_printed_story_is_read_as_the_same_story():
 
 def test_seed_fixes_the_story_and_seeds_differ():
     assert [story_of(seed) for seed in range(100)] == STORIES[:100]
-    assert len(set(STORIES)) > 900
+    assert len(set(STORIES)) > 2900
 
 
 def test_every_shape_and_flaw_is_drawn():
-    drawn = {(shape.kind, shape.pods, shape.app, shape.scope) for shape, _ in RELEASES}
-    every = {(k, pods, app, s) for k in Kind for pods in (1, 3) for app in App for s in Scope}
-    impossible = {(Kind.DEPLOYMENT, 3, a, s) for a in (App.DATABASE, App.MIGRATION) for s in Scope}
+    drawn = {(shape.kind, shape.app, shape.scope) for shape, _ in RELEASES}
+    every = {(kind, app, scope) for kind in Kind for app in App for scope in Scope}
+    impossible = {(Kind.DAEMON_SET, a, s) for a in (App.DATABASE, App.MIGRATION) for s in Scope}
     assert drawn == every - impossible
+    assert {shape.pods for shape, _ in RELEASES} == {1, 2, 3, 4, 5}
     assert {release.flaw for _, release in RELEASES} == set(Flaw)
 
 
-def test_neighbours_are_drawn_and_may_be_left_out():
-    drawn = {story.shape.neighbours for story in STORIES}
-    assert drawn == {(), ("quota",), ("webhook",), ("quota", "webhook")}
-    assert Story.parse("Deployment 1 database Path: good").shape.neighbours == ()
+def test_traits_and_mishaps_are_drawn_and_may_be_left_out():
+    assert {trait for story in STORIES for trait in story.shape.traits} == set(Trait)
+    assert {mishap for story in STORIES for mishap, _ in story.mishaps} == set(Mishap)
+    plain = Story.parse("Deployment 1 database Path: good")
+    assert (plain.shape.traits, plain.mishaps) == ((), ())
 
 
 def test_quota_has_room_for_a_surge_and_each_scale_up():
@@ -47,6 +61,8 @@ def test_nothing_impossible_is_drawn():
     for shape, release in RELEASES:
         assert not (shape.has_one_claim and Event.SCALE_UP in release.events)
         assert not (shape.scope is Scope.PATH and Event.KILL_TWIN in release.events)
+        assert not (shape.has_one_claim and shape.pods > 1)
+        assert not (shape.has_data and Event.UNDO in release.events)
         assert not (release.flaw.needs_fix and release.moment is Moment.SERVING)
         assert (release.flaw, release.moment) != (Flaw.GOOD, Moment.FAILED)
 

@@ -1,0 +1,1 @@
+"""Tests that play stories in the simulation: tests/simulation/README.md."""

@@ -1,0 +1,67 @@
+"""The simulation itself: it repeats a story exactly, and it causes and notices what it claims."""
+
+import os
+import subprocess
+import sys
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.simulation.play import simulate
+from tests.simulation.search import judged, shrunk
+from tests.stories.judge import Rule, Verdict
+from tests.stories.story import Mishap, Story
+
+ROOT = Path(__file__).parents[2]
+SMALL = Story.parse("Deployment 1 stateless Path: good")
+BUSY = "StatefulSet 2 database Image webhook: good starting +0 evict / 7 two-leaders 4"
+PRINTS_TIMELINE = """
+import sys
+from tests.simulation.play import simulate
+from tests.stories.story import Story
+print(simulate(Story.parse(sys.argv[1])).played.log, end="")
+"""
+
+
+def test_story_has_the_same_timeline_in_another_process_with_other_hashes():
+    command = [sys.executable, "-c", PRINTS_TIMELINE, BUSY]
+    env = {**os.environ, "PYTHONHASHSEED": "1", "TZ": "Asia/Tokyo"}
+    other = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=True)
+    assert "operator 2: " in other.stdout
+    assert simulate(Story.parse(BUSY)).played.log == other.stdout
+
+
+def test_timing_changes_the_timeline():
+    assert simulate(SMALL).played.log != simulate(replace(SMALL, timing=1)).played.log
+
+
+@pytest.mark.parametrize(
+    ("mishap", "trace"),
+    [
+        (Mishap.KILL_BEFORE_WRITE, "operator 2: "),
+        (Mishap.FALSE_ERROR, "etcdserver: request timed out"),
+        (Mishap.MISS_WEBHOOK, "the webhook /controllers is missed"),
+        (Mishap.LOSE_ANSWER, "cannot reach the agent"),
+    ],
+)
+def test_mishap_reaches_the_operator(mishap, trace):
+    assert trace in simulate(replace(SMALL, mishaps=((mishap, 1),))).played.log
+
+
+def test_plain_kubernetes_replaces_every_pod():
+    played = simulate(Story.parse("StatefulSet 2 database Path: good"), enabled=False).played
+    assert (played.faults, played.kept) == ({}, 0)
+
+
+def test_story_that_plain_kubernetes_fails_too_is_not_a_fault():
+    result = judged(Story.parse("Deployment 1 database Path: good done +0 undo"))
+    assert Rule.NO_OLD_VERSION in result.played.faults
+    assert result.verdict is Verdict.AS_KUBERNETES
+
+
+def test_failing_story_is_shrunk_to_its_cause():
+    # A HotUpgrade must not name a version with scope Image, so the release is refused.
+    failed = judged(Story.parse("Deployment 1 stateless Image quota named: good / 1 false-error 1"))
+    assert failed.verdict is Verdict.FAILED
+    assert str(shrunk(failed).story) == "Deployment 1 stateless Image named: good / 1"

@@ -1,0 +1,70 @@
+"""`make simulate`: plays stories on all cores. README.md explains its variables."""
+
+import gc
+import os
+import random
+import sys
+import time
+from collections import Counter
+from multiprocessing import Pool
+from pathlib import Path
+
+from tests.simulation.search import at_each_write, judged, shrunk
+from tests.stories.judge import Verdict
+from tests.stories.story import Story, story_of
+
+LOGS = Path(__file__).parents[2] / "build/simulation"
+
+
+def number(variable, default):
+    return int(os.environ.get(variable) or default)
+
+
+def chosen():
+    if text := os.environ.get("STORY"):
+        stories = [Story.parse(each) for each in text.split("|")]
+        if number("EACH_WRITE", 0):
+            stories = [killed for story in stories for killed in at_each_write(story)]
+        return {f"story-{place}": story for place, story in enumerate(stories, 1)}
+    first = number("FIRST", random.randrange(10**8))
+    seeds = os.environ.get("SEEDS", "").split() or range(first, first + number("COUNT", 1000))
+    return {f"seed-{seed}": story_of(int(seed)) for seed in seeds}
+
+
+def play(named):
+    """Returns the verdict, and what to print."""
+    name, story = named
+    result = judged(story)
+    has_failed, is_given = result.verdict is Verdict.FAILED, name.startswith("story")
+    text = f"{name} {result}" if has_failed else ""
+    if has_failed and number("SHRINK", not is_given):
+        result = shrunk(result)
+        text += f"\n  shrunk to {result}"
+    if has_failed or is_given:
+        (file := LOGS / f"{name}.log").write_text(f"{result}\n\n{result.played.log}\n")
+        text += f"\n  timeline: {file}" * has_failed
+    return result.verdict, text
+
+
+def main():
+    try:
+        stories = chosen()
+    except ValueError as error:
+        sys.exit(str(error))
+    LOGS.mkdir(parents=True, exist_ok=True)
+    verdicts, began, jobs = Counter(), time.monotonic(), number("JOBS", os.cpu_count())
+    print(f"plays {len(stories)} stories, from {next(iter(stories))}", flush=True)
+    gc.freeze()  # otherwise each collection would look at all imported modules
+    gc.set_threshold(20_000)
+    with Pool(jobs) as pool:
+        for verdict, text in pool.imap_unordered(play, stories.items()):
+            verdicts[verdict] += 1
+            if text:
+                print(text, flush=True)
+    rate = f"{len(stories) * 60 / (time.monotonic() - began) / jobs:.0f} a minute on each core"
+    print(*(f"{each}: {verdicts[each]}" for each in Verdict), rate, f"timelines: {LOGS}", sep="; ")
+    sys.exit(bool(verdicts[Verdict.FAILED]))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,1 @@
+"""The model of Kubernetes: API server, admission, controllers of workloads, and kubelet."""

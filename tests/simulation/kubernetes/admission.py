@@ -1,0 +1,144 @@
+"""Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods."""
+
+import asyncio
+import base64
+from dataclasses import dataclass
+
+import jsonpatch
+import msgspec
+
+from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
+from tests.e2e import neighbours
+
+OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
+WORKLOADS = ("deployments", "statefulsets", "daemonsets")
+TIMEOUTS = {"/inject": 5, "/controllers": 10, "/hold": 10, "/recreate": 10}
+REINVOKED = ("/inject", "/hold")
+
+
+class Refusal(Exception):
+    def __init__(self, status, message):
+        super().__init__(message)
+        self.status = status
+
+
+@dataclass(frozen=True)
+class Write:
+    """part: the subresource."""
+
+    user: str
+    operation: str
+    plural: str
+    namespace: str
+    part: str = ""
+    dry_run: bool = False
+
+
+class Admission:
+    """call: takes a path and an AdmissionReview, and returns the answer; None if no webhook
+    answers. monitored: the namespaces that have the webhooks of tests/e2e/neighbours.py."""
+
+    def __init__(self, objects):
+        self._objects = objects
+        self.call = None
+        self.monitored = set()
+
+    async def admit(self, write, before, after):
+        """The object to store. Raises Refusal."""
+        for path in _paths(write, before, after):
+            after = await self._review(path, write, before, after)
+        changed = self._of_neighbours(write, after)
+        if changed == after:
+            return after
+        for path in _paths(write, before, changed):
+            if path in REINVOKED:
+                changed = await self._review(path, write, before, changed)
+        return self._of_neighbours(write, changed)
+
+    def check_quota(self, namespace, name):
+        for quota in self._objects.all("resourcequotas", namespace):
+            most, used = int(quota["spec"]["hard"]["pods"]), self.counted_pods(namespace)
+            if used >= most:
+                figures = f"requested: pods=1, used: pods={used}, limited: pods={most}"
+                why = f"exceeded quota: {quota['metadata']['name']}, {figures}"
+                raise Refusal(403, f'pods "{name}" is forbidden: {why}')
+
+    def counted_pods(self, namespace):
+        phases = (pod["status"]["phase"] for pod in self._objects.all("pods", namespace))
+        return sum(phase not in ("Succeeded", "Failed") for phase in phases)
+
+    async def _review(self, path, write, before, after):
+        if self.call is None:
+            return after
+        request = {
+            "uid": "1",
+            "namespace": write.namespace,
+            "operation": write.operation,
+            "userInfo": {"username": write.user},
+            "dryRun": write.dry_run,
+            "object": after,
+            "oldObject": before,
+        }
+        try:
+            async with asyncio.timeout(TIMEOUTS[path]):
+                raw = await self.call(path, msgspec.json.encode({"request": request}))
+        except TimeoutError:
+            raw = None
+        if raw is None:  # every failurePolicy is Ignore
+            return after
+        answer = msgspec.json.decode(raw)["response"]
+        if not answer["allowed"]:
+            why = answer["status"]["message"]
+            raise Refusal(403, f'admission webhook "{path[1:]}" denied the request: {why}')
+        if "patch" not in answer:
+            return after
+        operations = msgspec.json.decode(base64.b64decode(answer["patch"]))
+        return jsonpatch.apply_patch(_copy(after), operations, in_place=True)
+
+    def _of_neighbours(self, write, after):
+        is_called = write.plural in neighbours.VERIFIED_KINDS and not write.part and after
+        if write.namespace not in self.monitored or not is_called:
+            return after
+        after = _copy(after)
+        if (write.plural, write.operation) == ("pods", "CREATE"):
+            neighbours.add_monitoring(after)
+        neighbours.list_images(after)
+        return after
+
+
+def _paths(write, before, after):
+    """Of the webhooks whose rules and conditions match, in their order."""
+    found, plural = after or before, write.plural
+    labels = found["metadata"].get("labels", {})
+    by_controller = write.user == CONTROLLER
+    if plural == "pods" and LABEL_NAME in labels and write.operation != "UPDATE":
+        owners = {each["kind"] for each in found["metadata"].get("ownerReferences", ())}
+        if by_controller and "ReplicaSet" not in owners:
+            yield "/controllers"
+            if write.operation == "DELETE" and "deletionTimestamp" not in found["metadata"]:
+                yield "/controllers"
+        if write.operation == "CREATE" and (write.user != OPERATOR or write.dry_run):
+            yield "/inject"
+    elif plural == "replicasets":
+        if by_controller and after and not write.part and LABEL_NAME in labels:
+            yield "/controllers"
+    elif plural in WORKLOADS and after:
+        yield from _paths_of_workload(write, before, after)
+
+
+def _paths_of_workload(write, before, after):
+    is_enabled = LABEL_NAME in after["spec"]["template"]["metadata"].get("labels", {})
+    if write.part:
+        if write.user == CONTROLLER and LABEL_HELD in after["metadata"].get("labels", {}):
+            yield "/controllers"
+    elif before is None:
+        if is_enabled:
+            yield "/recreate"
+    elif write.user != OPERATOR:
+        is_held = LABEL_HELD in before["metadata"].get("labels", {})
+        if is_held or (is_enabled and before["spec"]["template"] != after["spec"]["template"]):
+            yield "/hold"
+
+
+def _copy(value):
+    return msgspec.json.decode(msgspec.json.encode(value))

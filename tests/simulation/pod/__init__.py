@@ -1,0 +1,1 @@
+"""What runs in containers: the real agent, and models of the launcher and the ledger."""

@@ -1,0 +1,111 @@
+"""Runs the real agent in a container of the model: its boot, its driver and its HTTP handlers."""
+
+import asyncio
+from contextlib import suppress
+from dataclasses import dataclass
+from types import SimpleNamespace
+
+import msgspec
+
+from hotupgrade_agent import boot as real_boot
+from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.parts import connect
+from hotupgrade_agent.probe.probe import ProbeResult
+from hotupgrade_agent.server.server import operator_routes
+from hotupgrade_agent.settings import Settings
+from hotupgrade_agent.store import Store
+from hotupgrade_api import launcher_messages as m
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.launcher_commands import GiveCommand
+from hotupgrade_api.twin import Role
+from tests.simulation.pod.agent_connection import Connection
+from tests.simulation.timing import Delay
+
+COMMAND_SECONDS = 0.001  # to a launcher
+
+
+async def boot(container):
+    await container.sandbox.world.timing.wait(Delay.TOOL)
+    try:
+        await real_boot.boot(_settings(container))
+    except real_boot.BootFailed as failed:
+        container.end(1, str(failed))
+
+
+async def serve(container):
+    sandbox, settings = container.sandbox, _settings(container)
+    await sandbox.world.timing.wait(Delay.AGENT_START)
+    store = Store(settings.store, settings.store_limit_bytes, settings.app_volumes)
+    roles = list(Role) if settings.twin_socket else [Role.APP]
+    parts = connect(settings, store, [Socket(sandbox, each) for each in roles], Probe(sandbox))
+    listener = SimpleNamespace(ca_bundle=settings.ca_bundle)  # the model has no TLS
+    routes = operator_routes(settings, store, parts.reported, parts.upgrade, listener)
+    handlers = {each.path: each.handler for each in routes}
+    servers, address = asyncio.get_running_loop().servers, (sandbox.address, settings.agent_port)
+    servers[address] = lambda protocol: Connection(container, handlers, protocol)
+    container.at_end.callback(servers.pop, address)
+    await parts.driver.run()
+
+
+class Socket(LauncherClient):
+    """Of the launcher that now runs in one of the pod's containers."""
+
+    def __init__(self, sandbox, role):
+        self._sandbox, self._role = sandbox, role
+
+    async def call(self, command, link=None):
+        await asyncio.sleep(COMMAND_SECONDS)
+        if launcher := self._sandbox.launchers[self._role]:
+            await _carry_out(launcher, command, is_linked=link is not None)
+        if launcher is None or not launcher.container.runs:
+            raise LauncherUnreachable("cannot reach the launcher: its container has ended")
+        return launcher.status()
+
+
+async def _carry_out(launcher, command, is_linked):
+    match command:
+        case m.StatusCommand():
+            pass
+        case m.WaitCommand():
+            with suppress(TimeoutError):
+                async with asyncio.timeout(command.timeout_seconds):
+                    await launcher.await_change(command.after)
+        case m.StartCommand() if is_linked:
+            launcher.take(command)
+        case m.StartCommand():
+            launcher.start(command)
+        case GiveCommand():
+            launcher.check_give()
+        case m.KeepCommand():
+            launcher.keep_sockets(command)
+        case m.ProbeCommand():
+            raise LauncherRefused(m.LauncherErrorCode.INVALID, "the ledger has no probe command")
+        case _:
+            launcher.change(command)
+
+
+@dataclass(frozen=True)
+class Probe:
+    """The agent's request to one process, at any weight."""
+
+    sandbox: object
+
+    async def __call__(self, health, generation, pod_ip, *, as_kubelet):
+        launchers = filter(None, self.sandbox.launchers.values())
+        every = (process for each in launchers for process in each.running())
+        ledger = next((each.ledger for each in every if each.number == generation.number), None)
+        if ledger is None or not ledger.listens:
+            return ProbeResult(f"does not listen on port {health.port}")
+        is_healthy = ledger.is_ready or not health.http_get or health.http_get.path == "/live"
+        return ProbeResult("" if is_healthy else "answered 503, expected 200 to 399")
+
+
+def _settings(container):
+    folder = container.sandbox.folder
+    paths = {
+        layout.ENV_STORE: container.sandbox.store,
+        layout.ENV_TOKEN_FILE: folder / "token",
+        layout.ENV_TERMINATION_LOG: folder / "termination-log",
+        layout.ENV_SOCKET: folder / "launcher.sock",
+    }
+    return Settings.from_environment(container.env | msgspec.to_builtins(paths, enc_hook=str))

@@ -1,0 +1,150 @@
+"""The model of tests/e2e/ledger_server, its images and its volumes."""
+
+import hashlib
+from dataclasses import dataclass, field
+
+from hotupgrade_api import clock
+from tests.simulation.loop import later
+from tests.simulation.timing import Delay
+from tests.stories.judge import Answer, Entry
+from tests.stories.story import Flaw, Trait
+
+STEP_SECONDS = 0.7  # of a start, a migration and a stop
+START_SECONDS = {Flaw.SLOW: 6, Flaw.VERY_SLOW: 65}
+REGISTRY = "registry.example.com"
+AGENT_IMAGE = f"{REGISTRY}/hotupgrade/agent:1"
+
+
+@dataclass(frozen=True)
+class Image:
+    """program: the content of the ledger's file."""
+
+    repository: str
+    program: str
+
+    @property
+    def digest(self):
+        return f"sha256:{hashlib.sha256(f'image of {self.program}'.encode()).hexdigest()}"
+
+    @property
+    def id(self):
+        return f"{self.repository}@{self.digest}"
+
+    @property
+    def sha256(self):
+        """Of the program."""
+        return hashlib.sha256(self.program.encode()).hexdigest()
+
+
+class Registry:
+    def __init__(self):
+        self._images = {AGENT_IMAGE: Image(AGENT_IMAGE.partition(":")[0], "agent")}
+
+    def push(self, version, flaw, traits):
+        """Returns the image's name."""
+        repository, tag = f"{REGISTRY}/team/ledger", f"{version}-{flaw}"
+        if Trait.REPOSITORIES in traits:
+            repository, tag = f"{REGISTRY}/{tag}/ledger", "1"
+        image = Image(repository, f"{version} {flaw}")
+        name = image.id if Trait.DIGESTS in traits else f"{repository}:{tag}"
+        self._images[name] = self._images[image.digest] = image
+        return name
+
+    def find(self, name):
+        """Beside a digest, the tag does not count."""
+        return self._images[name.partition("@")[2] or name]
+
+
+@dataclass
+class Volume:
+    """tried: the versions that have started once. writer: has the lock."""
+
+    history: list = field(default_factory=list)
+    tried: set = field(default_factory=set)
+    writer: object = None
+
+
+class Ledger:
+    """One process. ended: gets its exit code. has_clients: whether new connections go to it."""
+
+    def __init__(self, container, program, env, ended, migrates=False):
+        version, flaw = program.split()
+        self.answer, self._flaw = Answer(int(version), int(env.get("SETTING", 0))), Flaw(flaw)
+        self.sandbox, self.migrates, self._env = container.sandbox, migrates, env
+        self.container, self._volume = container, self.sandbox.volume_of(container.spec)
+        self.listens = self.is_ready = self._hangs = self._is_stopped = False
+        self.has_clients, self.listened = lambda: True, lambda: None
+        self._ended, self._timers = ended, []
+        self.sandbox.ledgers.append(self)
+        container.at_end.callback(self.kill)
+        self._after(self.sandbox.world.timing.seconds(Delay.LISTEN), self._open)
+
+    @property
+    def runs(self):
+        return self in self.sandbox.ledgers
+
+    def stop(self):
+        """A migration and a start that fails go on to their end."""
+        self._is_stopped = True
+        if self._hangs:
+            self._end(0)
+        elif self.listens:
+            self._record("stops")
+            self.listens = self.is_ready = False
+            self._after(STEP_SECONDS, self._end, 0)
+
+    def kill(self):
+        self._end(137)
+
+    def _open(self):
+        volume, flaw, version = self._volume, self._flaw, self.answer.version
+        if "DATA" in self._env:
+            if volume.writer is not None:
+                self._record("collides")
+                return self._end(1)
+            volume.writer = self
+        self._record("opens")
+        fails = flaw is Flaw.BROKEN or (flaw is Flaw.FAILS_ONCE and self._is_first_try())
+        if fails or (flaw is Flaw.UNCONFIGURED and f"KEY_{version}" not in self._env):
+            self._after(STEP_SECONDS, self._finish, "fails", 1)
+        elif self.migrates:
+            self._after(STEP_SECONDS, self._finish, "migrated", 0)
+        elif flaw is Flaw.HANGS_ONCE and self._is_first_try():
+            self._hangs = True
+        else:
+            self.listens = True
+            self._after(START_SECONDS.get(flaw, STEP_SECONDS), self._serve)
+            self.listened()
+        return self.stop() if self._is_stopped else None
+
+    def _is_first_try(self):
+        is_first = self.answer.version not in self._volume.tried
+        self._volume.tried.add(self.answer.version)
+        return is_first
+
+    def _serve(self):
+        self._record("serves")
+        self.is_ready = self.listens
+
+    def _finish(self, action, exit_code):
+        self._record(action)
+        self._end(exit_code)
+
+    def _end(self, exit_code):
+        if self.runs:
+            if self.is_ready and self.has_clients():
+                self.sandbox.world.rules.note_loss()
+            self.sandbox.ledgers.remove(self)
+            self.listens = self.is_ready = False
+            if self._volume.writer is self:
+                self._volume.writer = None
+            for timer in self._timers:
+                timer.cancel()
+            self._ended(exit_code)
+
+    def _after(self, seconds, function, *args):
+        self._timers.append(later(seconds, function, *args))
+
+    def _record(self, action):
+        at = round(clock.unix_seconds() * 1000)
+        self._volume.history.append(Entry(at, self.sandbox.name, self.answer.version, action))

@@ -1,0 +1,112 @@
+"""The promises that only the simulation can check, at the step that would break them.
+
+tests/stories/judge.py has the others: one writer, no old version on new data, a true exit status.
+"""
+
+from hotupgrade_api import clock
+from tests.e2e.ledger import NAME
+from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, WORKLOADS
+from tests.simulation.kubernetes.api_server import is_ready, is_terminating, rolling_limits
+from tests.stories.judge import Answer, Rule
+
+# For so long, nobody can know that a pod is lost or wanted: three readiness probes, and a watch.
+UNKNOWN_SECONDS = 20
+
+
+class Rules:
+    """found: the first evidence for each broken rule."""
+
+    def __init__(self, world):
+        self._world, self.found = world, {}
+        self._losses = []  # when a serving pod was lost, or a further one was wanted
+        world.server.subscribers.append(self._changed)
+
+    def report(self, rule, evidence):
+        if rule not in self.found:
+            self._world.note(f"FAULT: {rule}: {evidence}")
+            self.found[rule] = evidence
+
+    def note_loss(self):
+        self._losses.append(clock.monotonic())
+
+    def note_stop(self, sandbox):
+        """A pod that serves is stopped for a release."""
+        if (workload := self._workload(sandbox.namespace)) is None:
+            return
+        others = [each for each in self._serving(sandbox.namespace) if each is not sandbox]
+        unknown = sum(at > clock.monotonic() - UNKNOWN_SECONDS for at in self._losses)
+        wanted, spare = self._limits(workload)
+        if len(others) + unknown < wanted - spare and not is_terminating(sandbox.pod):
+            seen = f"{sandbox.name} is stopped while {len(others)} others of {wanted} serve"
+            self.report(Rule.FEW_DOWN, seen)
+
+    def note_first_clients(self, ledger):
+        """The agent gives a process weight. Anybody may reach a pod that is out of its Services."""
+        if not ledger.is_ready and is_ready(ledger.sandbox.pod):
+            self.report(Rule.PROVEN, f"{ledger.answer} in {ledger.sandbox.name} is not ready")
+
+    def _changed(self, change, user):
+        before, after = change.before, change.object
+        if change.plural == "hotupgrades" and user == OPERATOR:
+            self._check_status(after)
+        elif change.plural in WORKLOADS:
+            for _ in range(self._limits(after)[0] - (self._limits(before)[0] if before else 0)):
+                self.note_loss()
+        elif change.plural == "pods" and is_terminating(after) and not is_terminating(before):
+            self._check_deletion(before, user)
+
+    def _check_deletion(self, pod, user):
+        """A ReplicaSet's deletions are left out: it cannot tell a rollout from a scale-down."""
+        meta = pod["metadata"]
+        sandbox = self._world.kubelet.workers[meta["uid"]].sandbox
+        if not any(each.is_ready for each in sandbox.serving()):
+            return
+        ordinal = meta["labels"].get("apps.kubernetes.io/pod-index")
+        workload = self._workload(sandbox.namespace)
+        is_extra = workload and ordinal and int(ordinal) >= self._limits(workload)[0]
+        is_rollout = user == CONTROLLER and "controller-revision-hash" in meta["labels"]
+        if user == OPERATOR or (is_rollout and not is_extra):
+            self.note_stop(sandbox)
+        else:
+            self.note_loss()
+
+    def _check_status(self, found):
+        """Ready must be true for the generations that it names."""
+        meta, status = found["metadata"], found.get("status", {})
+        ready = next((each for each in status.get("conditions", ()) if each["type"] == "Ready"), {})
+        workload = self._workload(meta["namespace"])
+        if (ready.get("status"), ready.get("observedGeneration")) != ("True", meta["generation"]):
+            return
+        named = found["spec"]["artifact"]["source"]["oci"].get("ref")
+        is_current = (
+            workload and status.get("workloadGeneration") == workload["metadata"]["generation"]
+        )
+        if not (workload and (named or is_current)):
+            return
+        (app,) = workload["spec"]["template"]["spec"]["containers"]
+        version = int(self._world.registry.find(named or app["image"]).program.split()[0])
+        env = {each["name"]: each["value"] for each in app.get("env", ())}
+        wanted = Answer(version, int(env.get("SETTING", 0)))
+        for sandbox in self._serving(meta["namespace"]):
+            for answer in (each.answer for each in sandbox.serving() if is_ready(sandbox.pod)):
+                if answer.version != version or (is_current and answer != wanted):
+                    self.report(Rule.TRUE_STATUS, f"{sandbox.name} serves {answer}, not {wanted}")
+
+    def _serving(self, namespace):
+        every = (worker.sandbox for worker in self._world.kubelet.workers.values())
+        present = (s for s in every if s.namespace == namespace and not is_terminating(s.pod))
+        return [each for each in present if any(ledger.is_ready for ledger in each.serving())]
+
+    def _workload(self, namespace):
+        every = (self._world.server.get(plural, namespace, NAME) for plural in WORKLOADS)
+        return next(filter(None, every), None)
+
+    def _limits(self, workload):
+        """Its number of pods, and how many of them may be down."""
+        if workload["kind"] == "DaemonSet":
+            return len(self._world.server.all("nodes")), 1
+        replicas = workload["spec"]["replicas"]
+        if workload["kind"] == "StatefulSet":
+            return replicas, 1
+        recreates = workload["spec"]["strategy"]["type"] == "Recreate"
+        return replicas, replicas if recreates else rolling_limits(workload)[1]
