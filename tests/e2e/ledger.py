@@ -60,6 +60,8 @@ def workload(shape: Shape, image: str, enabled: bool = True) -> Object:
     if shape.has_data:
         app["env"] = [{"name": "DATA", "value": "/data"}]
         app["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
+    if Trait.RESTARTS in shape.traits:  # a restart changes variables, and adds none
+        app["env"] = [*app.get("env", ()), {"name": "SETTING", "value": "0"}]
     if shape.has_one_claim:
         spec["strategy"] = {"type": "Recreate"}
         pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": _claim(0)}}]

@@ -119,7 +119,7 @@ class ReplicaSetController(Controller):
         try:
             for _ in range(wanted - len(pods)):
                 await self.create_pod(found, found["spec"]["template"], {})
-            for pod in sorted(pods[::-1], key=_worth)[: max(0, len(pods) - wanted)]:
+            for pod in sorted(pods, key=_worth, reverse=True)[wanted:]:
                 await self.delete_pod(pod)
         finally:
             counts = {"replicas": len(pods), "readyReplicas": ready, "availableReplicas": ready}
