@@ -190,6 +190,7 @@ func (l *Launcher) signalAllLocked(all []*process.Generation, how stop) {
 			continue
 		}
 		if h.ShortenGap && g.Drain.SignalledAt.IsZero() {
+			g.Mover.TakeNoMore() // that would use the CPU limit, which the server needs for its stop
 			l.endIdleConnectionsLocked(g)
 		}
 		l.giveUpOldLocked(g, h)

@@ -44,6 +44,7 @@ type order struct {
 	beginAt time.Time
 	repeats bool // for the balance
 	cancel  bool
+	noMore  bool // connections are taken
 }
 
 // settleTime lets the process accept the connections that were made before the weights changed.
@@ -95,8 +96,16 @@ func (m *Mover) Cancel() {
 	m.order = order{cancel: m.running}
 }
 
-// Pending reports whether a stop signal would come too early: the round has not reached all connections, it has reached one too
-// recently to know that it is silent, or a response that asks to reconnect is still to be sent.
+// TakeNoMore leaves the connections that the round has not reached to the app.
+func (m *Mover) TakeNoMore() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.orders++
+	m.order = order{cancel: m.order.cancel, noMore: m.running}
+}
+
+// Pending reports whether a stop signal would come too early: the round has not reached all busy connections, it has reached
+// one too recently to know that it is silent, or a response that asks to reconnect is still to be sent.
 func (m *Mover) Pending() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,6 +145,8 @@ func (m *Mover) takeOrder(generation int, r *round) bool {
 	if now := time.Now(); m.order.cancel {
 		r.cancel(now)
 		m.order = order{}
+	} else if m.order.noMore {
+		r.waiting, r.mustAsk, m.order = nil, false, order{}
 	} else if m.order.target != nil && !now.Before(m.order.beginAt) {
 		if m.order.repeats {
 			r.repeat(m.order.target, now)

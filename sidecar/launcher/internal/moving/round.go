@@ -5,6 +5,7 @@ import (
 	"maps"
 	"net/netip"
 	"os"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -113,7 +114,9 @@ func (r *round) pending(now time.Time) bool {
 			return true
 		}
 	}
-	return r.mustAsk || len(r.waiting) > 0 && len(r.relays) < maxRelays
+	// Each connection may need a stop of another process, and those are spaced out.
+	isWorthTaking := func(c candidate) bool { return r.seenMovable || mayBeMovable && c.idle < reuseTime }
+	return r.mustAsk || len(r.relays) < maxRelays && slices.ContainsFunc(r.waiting, isWorthTaking)
 }
 
 // poolInUse reports whether a client that was just asked to reconnect has silent connections left. A pool such as Envoy's sends

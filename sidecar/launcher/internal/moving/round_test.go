@@ -142,3 +142,28 @@ func TestExitOfTheLauncherWaitsForTheResponseButNotForItsClientToClose(t *testin
 		t.Error("it waits for an idle client, or that lacks the response")
 	}
 }
+
+func TestStopSignalWaitsUntilSilentConnectionsAreTakenOnlyIfOthersCouldBeMoved(t *testing.T) {
+	for name, test := range map[string]struct {
+		r     round
+		idle  time.Duration
+		waits bool
+	}{
+		"busy":                {round{}, 0, true},
+		"silent":              {round{}, reuseTime, false},
+		"silent beside HTTP":  {round{seenMovable: true}, reuseTime, true},
+		"busy, of a database": {round{seenOther: true}, 0, false},
+	} {
+		if test.r.waiting = []candidate{{idle: test.idle}}; test.r.pending(time.Now()) != test.waits {
+			t.Errorf("%s: it waits: %v", name, !test.waits)
+		}
+	}
+}
+
+func TestNoFurtherConnectionIsTakenAfterTheStopSignalOfAGap(t *testing.T) {
+	m, r := Mover{running: true}, round{waiting: []candidate{{}}}
+	active.Add(1) // as for a round that the Mover has begun
+	if m.TakeNoMore(); m.takeOrder(1, &r) || len(r.waiting) > 0 {
+		t.Error("the round goes on")
+	}
+}
