@@ -36,12 +36,15 @@ class LedgerImages:
         self._program = go_build("tests/e2e/ledger_server", "ledger").read_bytes()
 
     def get(self, version: int, flaw: Flaw = Flaw.GOOD, traits: Collection[Trait] = ()) -> str:
-        name, file = f"ledger-{version}-{flaw}", self._registry.folder / "ledger"
+        registry, tag = self._registry, f"ledger-{version}-{flaw}"
+        if Trait.REPOSITORIES in traits:
+            registry, tag = replace(registry, repository=f"{tag}/ledger", pushed=[]), "1"
+        file, key = registry.folder / "ledger", f"{registry.repository}:{tag}"
         with self._lock:
-            if name not in self._names:
+            if key not in self._names:
                 file.write_bytes(self._program + f"\n{version} {flaw}".encode())
-                self._names[name] = self._registry.push_files(name, [program("app/server", file)])
-            return self._names[name]
+                self._names[key] = registry.push_files(tag, [program("app/server", file)])
+        return registry.name_by_digest(tag) if Trait.DIGESTS in traits else self._names[key]
 
 
 def workload(shape: Shape, image: str, enabled: bool = True) -> Object:

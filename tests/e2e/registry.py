@@ -105,6 +105,14 @@ class Registry:
         self._send("PUT", f"{self._url}/manifests/{tag}", manifest, kind)
         return f"{self.address}/{self.repository}:{tag}"
 
+    def name_by_digest(self, tag: str) -> str:
+        headers = {"Authorization": LOGIN, "Accept": MANIFEST}
+        request = urllib.request.Request(
+            f"{self._url}/manifests/{tag}", None, headers, method="HEAD"
+        )
+        with urllib.request.urlopen(request, timeout=30) as answer:
+            return f"{self.address}/{self.repository}@{answer.headers['Docker-Content-Digest']}"
+
     def upload(self, digest: str, content: bytes) -> None:
         """https://github.com/opencontainers/distribution-spec: a POST, then a PUT."""
         place = self._send("POST", f"{self._url}/blobs/uploads/")

@@ -1,6 +1,7 @@
 """The stage of stories on a real Kubernetes."""
 
 import itertools
+import json
 import subprocess
 import sys
 import time
@@ -69,7 +70,12 @@ class ClusterSite(Ledger):
         return self._cluster.list(kind, self.name, f"app={NAME}" if kind == "pod" else "")
 
     def patch(self, kind: str, change: Object) -> None:
-        self._cluster.patch(kind, self.name, NAME, change)
+        if kind == "hotupgrade":  # a custom resource takes no strategic merge patch
+            self.namespace.kubectl(
+                "patch", kind, NAME, "--type=merge", "--patch", json.dumps(change)
+            )
+        else:
+            self._cluster.patch(kind, self.name, NAME, change)
 
     def delete_hot_upgrade(self) -> None:
         self._cluster.delete_all("hotupgrade", self.name)
