@@ -36,6 +36,7 @@ class Rules:
         others = [each for each in self._serving(sandbox.namespace) if each is not sandbox]
         unknown = sum(at > clock.monotonic() - UNKNOWN_SECONDS for at in self._losses)
         wanted, spare = self._limits(workload)
+        spare = spare or self._is_stop_allowed(sandbox.namespace)
         if len(others) + unknown < wanted - spare and not is_terminating(sandbox.pod):
             seen = f"{sandbox.name} is stopped while {len(others)} others of {wanted} serve"
             self.report(Rule.FEW_DOWN, seen)
@@ -100,6 +101,11 @@ class Rules:
     def _workload(self, namespace):
         every = (self._world.server.get(plural, namespace, NAME) for plural in WORKLOADS)
         return next(filter(None, every), None)
+
+    def _is_stop_allowed(self, namespace):
+        """With `overlap: Never`, one pod may stop although maxUnavailable rounds down to 0."""
+        found = self._world.server.get("hotupgrades", namespace, NAME)
+        return bool(found) and found["spec"]["handoff"].get("overlap") == "Never"
 
     def _limits(self, workload):
         """Its number of pods, and how many of them may be down."""
