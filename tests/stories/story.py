@@ -226,6 +226,8 @@ def _shape(dice: random.Random) -> Shape:
     # A quarter of a Deployment's pods may be down, which is none of three.
     odds[Trait.STOP_FIRST] = 1 / 2 * (kind is Kind.DEPLOYMENT and shape.pods >= 4)
     traits = [trait for trait, chance in odds.items() if dice.random() < chance]
+    if {Trait.NAMED, Trait.RESTARTS} <= {*traits}:  # only a followed template can be held
+        traits.remove(Trait.RESTARTS)
     traits += draw(dice, {(): 4, (Trait.DIGESTS,): 1, (Trait.REPOSITORIES,): 1})
     return replace(shape, traits=tuple(traits))
 
