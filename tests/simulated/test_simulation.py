@@ -1,13 +1,16 @@
 """The simulation itself: it repeats a story exactly, and it causes and notices what it claims."""
 
+import asyncio
 import os
 import subprocess
 import sys
+from contextlib import closing
 from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from tests.simulation.loop import SimulatedLoop
 from tests.simulation.play import simulate
 from tests.simulation.search import judged, shrunk
 from tests.stories.judge import Rule, Verdict
@@ -47,6 +50,13 @@ def test_timing_changes_the_timeline():
 )
 def test_mishap_reaches_the_operator(mishap, trace):
     assert trace in simulate(replace(SMALL, mishaps=((mishap, 1),))).played.log
+
+
+def test_time_passes_in_a_wait_for_a_rounding_error():
+    with closing(SimulatedLoop()) as loop:
+        before = loop.clock.time()
+        loop.run_until_complete(asyncio.sleep(1e-13))
+        assert loop.clock.time() > before
 
 
 def test_plain_kubernetes_replaces_every_pod():

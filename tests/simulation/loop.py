@@ -5,7 +5,8 @@ import contextvars
 import selectors
 
 EPOCH = 1_800_000_000.0  # the Unix time at the loop's time 0
-MOST_TURNS = 200_000  # of the loop, in one simulated second
+MOST_TURNS = 50_000  # of the loop, in one simulated second
+SHORTEST_WAIT = 1e-6  # a shorter one would be lost when it is added to a Unix time
 RUNNING = contextvars.ContextVar("program", default=None)
 
 
@@ -48,6 +49,11 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
 
     def time(self):
         return self.clock.now
+
+    def call_later(self, delay, callback, *args, context=None):
+        """A real clock moves during any wait, also one for what rounding has left of a time."""
+        delay = max(delay, SHORTEST_WAIT) if delay > 0 else delay
+        return super().call_later(delay, callback, *args, context=context)
 
     def run_in_executor(self, executor, function, *args):
         done = self.create_future()
