@@ -4,6 +4,8 @@ tests/stories/judge.py has the others: one writer, no old version on new data, a
 """
 
 from hotupgrade_api import clock
+from hotupgrade_operator.admission.inject import is_injected
+from hotupgrade_operator.admission.record import record_of
 from tests.e2e.ledger import NAME
 from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_ready, is_terminating, rolling_limits
@@ -19,6 +21,7 @@ class Rules:
     def __init__(self, world):
         self._world, self.found = world, {}
         self._losses = []  # when a serving pod was lost, or a further one was wanted
+        self._first_labels = {}  # by UID, of pods that were created since the template has changed
         world.server.subscribers.append(self._changed)
 
     def report(self, rule, evidence):
@@ -53,6 +56,12 @@ class Rules:
         elif change.plural in WORKLOADS:
             for _ in range(self._limits(after)[0] - (self._limits(before)[0] if before else 0)):
                 self.note_loss()
+            if before and before["spec"]["template"] != after["spec"]["template"]:
+                self._first_labels.clear()
+        elif change.plural == "pods" and change.type == "ADDED":
+            if user == CONTROLLER and is_injected(after) and not record_of(after).without_spec:
+                meta = after["metadata"]
+                self._first_labels[meta["uid"]] = meta["labels"].get("controller-revision-hash")
         elif change.plural == "pods" and is_terminating(after) and not is_terminating(before):
             self._check_deletion(before, user)
 
@@ -66,6 +75,9 @@ class Rules:
         workload = self._workload(sandbox.namespace)
         is_extra = workload and ordinal and int(ordinal) >= self._limits(workload)[0]
         is_rollout = user == CONTROLLER and "controller-revision-hash" in meta["labels"]
+        update = (workload or {}).get("status", {}).get("updateRevision", "")
+        if is_rollout and not is_extra and self._first_labels.get(meta["uid"]) == update:
+            self.report(Rule.KEEPS_PODS, f"{sandbox.name} was created with the present template")
         if user == OPERATOR or (is_rollout and not is_extra):
             self.note_stop(sandbox)
         else:

@@ -103,10 +103,12 @@ class RevisionLabelWriter:
 
     async def store(self, workload: Object, container: str, pods: Collection[str]) -> None:
         """Without `rollingUpdate`, a StatefulSet creates as many pods from its former revision as
-        have that label: newVersionedStatefulSetPod in k8s.io/kubernetes. So these pods lose it."""
+        have that label: newVersionedStatefulSetPod in k8s.io/kubernetes. So these pods lose it.
+        One with the present template keeps its label, or it would be replaced a second time."""
         revisions = await list_owned(self._revisions, workload)
         held = held_revision(brought_templates(workload)[-1], container)
-        former = labels_to_replace(workload, revisions, container) - {held}
+        present = update_revision(workload, revisions)
+        former = labels_to_replace(workload, revisions, container) - {held, present}
         for pod in {*pods_with(former, await self.owned(workload))}.intersection(pods):
             await self._label(workload, pod, held)
 

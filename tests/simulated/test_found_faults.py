@@ -1,0 +1,18 @@
+"""The shortest story of each fault that the simulation has found in the product."""
+
+import pytest
+
+from tests.simulated.test_sample import assert_passes
+from tests.stories.story import Story
+
+
+def found(name, text, *, is_cheap=False):
+    return pytest.param(text, id=name, marks=() if is_cheap else pytest.mark.long)
+
+
+FOUND = (found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),)
+
+
+@pytest.mark.parametrize("text", FOUND)
+def test_fault_stays_mended(text):
+    assert_passes(Story.parse(text))
