@@ -34,10 +34,11 @@ func (p *Process) LetGo() {
 func (p *Process) newParty() *ptrace.Party {
 	marks := ptrace.Marks{Calls: p.Marked, Value: seccomp.Mark}
 	if p.MarksConnect() {
-		marks.Functions = []string{"connect"}
+		marks.Functions, marks.GoFunctions = []string{"connect"}, []string{"syscall.connect"}
 	}
 	if slices.Contains(p.Marked, unix.SYS_UNLINKAT) {
 		marks.Functions = append(marks.Functions, "unlink", "unlinkat", "remove") // musl's remove calls neither of the others
+		marks.GoFunctions = append(marks.GoFunctions, "syscall.unlinkat")
 	}
 	return &ptrace.Party{Marks: marks}
 }

@@ -30,8 +30,8 @@ type Effort int
 const (
 	// Always marks every call.
 	Always Effort = iota + 1
-	// Sparing marks only the calls that a program makes through its C library. A thread of a program without one runs free for a
-	// few milliseconds at a time while it only reads, writes and computes.
+	// Sparing marks only the calls that a program makes through the functions in Marks. If those are not found, a thread runs free
+	// for a few milliseconds at a time while it only reads, writes and computes.
 	Sparing
 	// WhileCheap lets a process go once the Party makes many calls, unless Received says that its marked calls matter.
 	WhileCheap
@@ -43,8 +43,8 @@ const (
 type Marks struct {
 	Calls []uint32
 	Value uint64
-	// Functions are those of the C library that make the calls.
-	Functions []string
+	// Functions are those of the C library that make the calls, the most important first. GoFunctions are those of Go's.
+	Functions, GoFunctions []string
 }
 
 // A Party is some processes that are followed together, with the threads and processes that they start.

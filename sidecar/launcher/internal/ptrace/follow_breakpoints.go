@@ -9,8 +9,8 @@ import (
 )
 
 // Two stops for each call make the start of a script or an interpreter several times slower, and clients may wait for that start.
-// So with the effort Sparing, a thread runs free, and has hardware breakpoints on the functions of the C library that make the
-// marked calls. From such a breakpoint on, it stops at each call until the marked one has ended.
+// So with the effort Sparing, a thread runs free, and has hardware breakpoints on the functions that make the marked calls.
+// From such a breakpoint on, it stops at each call until the marked one has ended.
 //
 // The breakpoints are registers of the thread, so the app's code stays as it is. The kernel removes them at an exec, and gives a
 // new thread none. It does not remove them at a detach, and their SIGTRAP ends a process that has no tracer.
@@ -40,7 +40,7 @@ func (f *follower) runsFree(t *followedThread) bool {
 	}
 	if !p.examined && p.party.mayUseBreakpoints() {
 		p.examined, p.breakpoints = true, nil
-		if addresses := p.party.functions.find(t.tid, p.party.Marks.Functions); addresses != nil {
+		if addresses := p.party.functions.find(t.tid, p.party.Marks); len(addresses) > 0 {
 			p.breakpoints = &breakpoints{addresses: addresses}
 		}
 	}

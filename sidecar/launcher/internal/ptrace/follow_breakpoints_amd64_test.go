@@ -2,13 +2,30 @@ package ptrace
 
 import (
 	"bufio"
+	"fmt"
 	"os/exec"
 	"strconv"
+	"syscall"
 	"testing"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
+
+const calls = 500
+
+func init() {
+	activities["connects"] = func() string {
+		failIfMarked(unix.SYS_CONNECT)
+		for must(unix.Read(pipeFD, oneByte[:])) == 1 {
+			for range calls {
+				unix.Getppid()
+			}
+			fmt.Println(syscall.Connect(-1, &syscall.SockaddrInet4{}) == unix.EDOM)
+		}
+		return ""
+	}
+}
 
 // startShell returns a shell that runs the script, and has printed its first line.
 func startShell(t *testing.T, script string) *app {
@@ -20,7 +37,7 @@ func startShell(t *testing.T, script string) *app {
 		LetAllGo(time.Minute)
 		go func() { _ = c.Wait() }()
 	})
-	a.pid = c.Process.Pid
+	a.pid, a.tid = c.Process.Pid, c.Process.Pid
 	a.line()
 	return a
 }
@@ -31,11 +48,10 @@ func followChdir(a *app) *Party {
 	return p
 }
 
-// stops counts the times at which the process has waited, which includes each stop.
-func (a *app) stops() int { return must(strconv.Atoi(statusLine(a.pid, "voluntary_ctxt_switches:"))) }
+// stops counts the times at which the thread has waited, which includes each stop.
+func (a *app) stops() int { return must(strconv.Atoi(statusLine(a.tid, "voluntary_ctxt_switches:"))) }
 
 func TestThreadStopsOnlyAtTheFunctionsThatMakeMarkedCalls(t *testing.T) {
-	const calls = 500
 	a := startShell(t, `while read command; do for i in {1..`+strconv.Itoa(calls)+`}; do $command; done; echo; done`)
 	followChdir(a)
 	stopsFor := func(command string) int {
@@ -50,6 +66,21 @@ func TestThreadStopsOnlyAtTheFunctionsThatMakeMarkedCalls(t *testing.T) {
 		}
 		if n := stopsFor("cd /"); n < 2*calls {
 			t.Errorf("%d stops for %d marked calls", n, calls)
+		}
+	}
+}
+
+func TestProgramInGoStopsOnlyAtItsOwnFunctionForTheMarkedCall(t *testing.T) {
+	a := startApp(t, "connects")
+	a.mustPrint("0")
+	marks := Marks{Calls: []uint32{unix.SYS_CONNECT}, Value: testMark, Functions: []string{"connect"}, GoFunctions: []string{"syscall.connect"}}
+	must(0, <-(&Party{Marks: marks}).Follow([]int{a.pid}, Sparing))
+	defer LetAllGo(time.Minute)
+	for range 3 {
+		before := a.stops()
+		must(a.pipe.WriteString("."))
+		if a.mustPrint("true"); a.stops()-before >= calls {
+			t.Errorf("%d stops for %d other calls", a.stops()-before, calls)
 		}
 	}
 }

@@ -20,16 +20,21 @@ func init() {
 	activities["marks"], activities["socket"] = reportMarks, readWithTimeout
 }
 
-// reportMarks calls getsid for each byte of the pipe, which fails if it is marked. The byte says what precedes that.
-func reportMarks() string {
+// failIfMarked makes the call fail with EDOM if it is marked, and prints the result of that.
+func failIfMarked(call uint32) {
 	const load, equal, result = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ, unix.BPF_RET
 	code := []unix.SockFilter{
-		{Code: load, K: 0}, {Code: equal, K: unix.SYS_GETSID, Jf: 3}, {Code: load, K: 56}, {Code: equal, K: testMark, Jf: 1},
+		{Code: load, K: 0}, {Code: equal, K: call, Jf: 3}, {Code: load, K: 56}, {Code: equal, K: testMark, Jf: 1},
 		{Code: result, K: unix.SECCOMP_RET_ERRNO | uint32(unix.EDOM)}, {Code: result, K: unix.SECCOMP_RET_ALLOW},
 	}
 	must(0, unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
 	fmt.Println(blocking(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, unix.SECCOMP_FILTER_FLAG_TSYNC, uintptr(unsafe.Pointer(&program))))
+}
+
+// reportMarks calls getsid for each byte of the pipe. The byte says what precedes that.
+func reportMarks() string {
+	failIfMarked(unix.SYS_GETSID)
 	report := func() { fmt.Println(blocking(unix.SYS_GETSID, 0, 0, 0) == "EDOM") }
 	for must(unix.Read(pipeFD, oneByte[:])) == 1 {
 		switch oneByte[0] {
