@@ -65,7 +65,7 @@ def remove(way: Way[object]) -> None:
 
 
 def measure(options: Options, client_image: str) -> tuple[str, bool]:
-    """The row, and whether it is complete."""
+    """The table, and whether it is complete."""
     suffix = secrets.token_hex(2)
 
     def copy(name: str) -> Installation:
@@ -73,7 +73,7 @@ def measure(options: Options, client_image: str) -> tuple[str, bool]:
 
     hot, plain = Upgrade(copy("hot"), enabled=True), Upgrade(copy("plain"), enabled=False)
     own = OwnRestart(copy("own"))
-    left: list[Way[object]] = [hot, plain, own]
+    left: list[Way[object]] = [hot, plain] if options.broken else [hot, plain, own]
 
     def figures(way: Way[Figures_co], prepared: Future[None]) -> Figures_co | None:
         try:
@@ -92,11 +92,15 @@ def measure(options: Options, client_image: str) -> tuple[str, bool]:
             prepared = [pool.submit(prepare, way, client_image) for way in left]
         # The idle copies take some CPU time. In this order, that never favours hotupgrade.
         with_it, without = figures(hot, prepared[0]), figures(plain, prepared[1])
+        if options.broken:
+            row = table.rollback_row(options.name, with_it, without)
+            return table.ROLLBACK_HEAD + row, all((with_it, without))
         restart = figures(own, prepared[2])
     finally:
         for way in left:
             remove(way)
-    return table.row(options.name, restart, with_it, without), all((restart, with_it, without))
+    row = table.row(options.name, restart, with_it, without)
+    return table.HEAD + row, all((restart, with_it, without))
 
 
 def main() -> int:
@@ -104,8 +108,8 @@ def main() -> int:
     for program in ("kubectl", "helm"):
         if not shutil.which(program):
             sys.exit(f"cannot run {program}: it is not on PATH")
-    row, is_complete = measure(options, operator_image())
-    print(table.HEAD + row, end="")
+    text, is_complete = measure(options, operator_image())
+    print(text, end="")
     return 0 if is_complete else 1
 
 

@@ -22,6 +22,7 @@ class Options:
     values: list[str]
     old: str
     new: str
+    broken: bool
     workload: str
     url: str
     body: str
@@ -42,6 +43,7 @@ def parse(words: Sequence[str]) -> Options:
     add("--values", action="append", default=[], metavar="FILE", help="as for `helm install`")
     add("--old", required=True, metavar="KEY=VALUE", help="the value that names the first image")
     add("--new", required=True, metavar="KEY=VALUE", help="the value that names the second image")
+    add("--broken", action="store_true", help="the second image fails: measure its rollback")
     add("--workload", required=True, metavar="KIND/NAME", help=f"such as statefulset/{RELEASE}")
     add(
         "--url",

@@ -3,6 +3,7 @@
 import itertools
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 
 from bench.release_picture import Connection, longest_gap
 
@@ -10,6 +11,11 @@ HEAD = (
     "| Chart | Own restart, s | Gap, s: with / without | Failed connections: with / without "
     "| Pods stayed | `helm upgrade --wait`, s: with / without |\n"
     "|---|---|---|---|---|---|\n"
+)
+ROLLBACK_HEAD = (
+    "| Chart | Outage, s: with / without | Ratio | Failed connections: with / without "
+    "| `helm rollback --wait` succeeds: with / without |\n"
+    "|---|---|---|---|---|\n"
 )
 MISSING = "not measured"
 
@@ -27,6 +33,7 @@ class Release:
     connections: int
     pods_stayed: bool
     helm_seconds: float
+    helm_succeeded: bool = True
 
 
 def release_figures(
@@ -52,16 +59,33 @@ def longest_pause(connections: Sequence[Connection]) -> float:
 
 def row(name: str, own: Restart | None, hot: Release | None, plain: Release | None) -> str:
     """None: that way failed."""
-
-    def both(cell: Callable[[Release], str]) -> str:
-        return " / ".join(cell(each) if each else MISSING for each in (hot, plain))
-
-    cells = (
-        name.replace("|", r"\|"),
+    both = partial(_both, hot, plain)
+    return _line(
+        name,
         f"{own.stop_seconds + own.start_seconds:.1f}" if own else MISSING,
         both(lambda each: f"{each.gap_seconds:.1f}"),
         both(lambda each: str(each.failed)),
         ("yes" if hot.pods_stayed else "no") if hot else MISSING,
         both(lambda each: f"{each.helm_seconds:.0f}"),
     )
-    return f"| {' | '.join(cells)} |\n"
+
+
+def rollback_row(name: str, hot: Release | None, plain: Release | None) -> str:
+    """For a broken release. None: that way failed."""
+    both = partial(_both, hot, plain)
+    return _line(
+        name,
+        both(lambda each: f"{each.gap_seconds:.1f}"),
+        f"{hot.gap_seconds / plain.gap_seconds:.2f}" if hot and plain else MISSING,
+        both(lambda each: str(each.failed)),
+        both(lambda each: "yes" if each.helm_succeeded else "no"),
+    )
+
+
+def _both(hot: Release | None, plain: Release | None, cell: Callable[[Release], str]) -> str:
+    return " / ".join(cell(each) if each else MISSING for each in (hot, plain))
+
+
+def _line(name: str, *cells: str) -> str:
+    escaped = name.replace("|", r"\|")
+    return f"| {' | '.join((escaped, *cells))} |\n"

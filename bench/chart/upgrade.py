@@ -1,9 +1,10 @@
-"""`helm upgrade --wait` from the old image to the new one, while the client runs."""
+"""`helm upgrade --wait` from the old image to the new one, while the client runs. If the new
+one is broken, `helm rollback --wait` follows."""
 
 import json
 import sys
 import time
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from bench.chart.client import UP
 from bench.chart.installation import PLUGIN, CannotMeasure, Installation
@@ -11,6 +12,7 @@ from bench.chart.table import Release, longest_pause, release_figures
 from bench.release_picture import Connection
 
 LATE_SECONDS = 0.5
+NOTICE_SECONDS = 30  # from a broken release until a person or a pipeline rolls it back
 
 
 @dataclass(frozen=True)
@@ -33,9 +35,9 @@ class Upgrade:
                 self._upgrade(options.old)
         self._settle()
 
-    def _upgrade(self, image: str) -> None:
+    def _upgrade(self, image: str, wait: bool = True) -> None:
         advice = [f"--values={each}" for each in self.copy.options.advice if self.enabled]
-        self.copy.helm("upgrade", image, *advice, "--wait", self.copy.timeout)
+        self.copy.helm("upgrade", image, *advice, *["--wait"] * wait, self.copy.timeout)
 
     def _settle(self) -> None:
         self.copy.settle()
@@ -46,13 +48,29 @@ class Upgrade:
     def _pods(self) -> set[str]:
         return {each["metadata"]["uid"] for each in self.copy.pods()}
 
+    def _release(self) -> bool:
+        """Whether Helm has succeeded by itself."""
+        copy = self.copy
+        if not copy.options.broken:
+            self._upgrade(copy.options.new)
+            return True
+        self._upgrade(copy.options.new, wait=False)
+        time.sleep(NOTICE_SECONDS)
+        try:
+            copy.run("helm", "rollback", copy.name, "--wait", copy.timeout)
+        except CannotMeasure as error:  # a StatefulSet never replaces an unready pod
+            print(f"{copy.name}: deletes the pods, because {error}", file=sys.stderr)
+            copy.run("kubectl", "delete", "pods", *(p["metadata"]["name"] for p in copy.pods()))
+            return False
+        return True
+
     def measure(self) -> Release:
         before = self._pods()
         with self.copy.client("load", self.copy.options.per_second) as client:
             client.until(UP)
             began = time.monotonic()
             try:
-                self._upgrade(self.copy.options.new)
+                succeeded = self._release()
                 seconds = time.monotonic() - began
                 self._settle()  # Helm can return while an old pod still serves
             finally:
@@ -64,9 +82,10 @@ class Upgrade:
             why = f"the client began no connection for {pause:.1f} s, because its node is busy"
             print(f"{self.copy.name}: the gap may be too long: {why}", file=sys.stderr)
         try:
-            return release_figures(connections, self._pods() == before, seconds)
+            figures = release_figures(connections, self._pods() == before, seconds)
         except ValueError as error:
             raise CannotMeasure(str(error)) from error
+        return replace(figures, helm_succeeded=succeeded)
 
     def finish(self) -> None:
         if self.enabled:

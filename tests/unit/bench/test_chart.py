@@ -6,7 +6,16 @@ from bench.chart.installation import CannotMeasure
 from bench.chart.options import parse
 from bench.chart.own_restart import NEXT, with_both_versions
 from bench.chart.protocols import Target, parse_target, scram_final
-from bench.chart.table import HEAD, Release, Restart, longest_pause, release_figures, row
+from bench.chart.table import (
+    HEAD,
+    ROLLBACK_HEAD,
+    Release,
+    Restart,
+    longest_pause,
+    release_figures,
+    rollback_row,
+    row,
+)
 from bench.release_picture import Connection
 from hotupgrade_api.image_status import ImageConfig
 
@@ -49,6 +58,14 @@ def test_row_has_no_figure_for_a_way_that_failed():
     cells = row("db", None, None, Release(2, 3, 9, False, 4)).strip("| \n").split(" | ")
     assert cells[1:3] == ["not measured", "not measured / 2.0"]
     assert cells[4] == "not measured"
+
+
+def test_row_of_a_rollback_has_the_ratio_of_the_outages():
+    hot, plain = Release(33, 9, 90, False, 35), Release(44, 220, 300, False, 40, False)
+    text = rollback_row("db", hot, plain)
+    assert text == "| db | 33.0 / 44.0 | 0.75 | 9 / 220 | yes / no |\n"
+    assert text.count("|") == ROLLBACK_HEAD.splitlines()[0].count("|")
+    assert rollback_row("db", hot, None).split(" | ")[2] == "not measured"
 
 
 def pod(tag, **more):
