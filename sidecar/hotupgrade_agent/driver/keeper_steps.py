@@ -13,6 +13,7 @@ from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.keeping import Step
 from hotupgrade_agent.upgrade.pair import Pair
+from hotupgrade_agent.upgrade.stop_first import starts_by_itself
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.launcher_messages import LauncherStatus, RollbackCommand
 from hotupgrade_api.twin import Role
@@ -34,16 +35,20 @@ class KeeperSteps:
         if await self.needs_image(journal.command.revision):
             await self._upgrade.apply(NeedsImage(Role.APP), journal)
 
-    async def start(self, journal: Journal) -> Event:
+    async def start(self, journal: Journal) -> Event | None:
         """Returns when the launcher has the upgrade. Not earlier: the driver would pause while the
-        container restarts. Raises Failed."""
+        container restarts. None: a recovery must look again. Raises Failed."""
         await self._upgrade.apply(Fact.STARTING, journal)
         deadline, own = monotonic() + keeping.MOST_AWAIT_SECONDS, journal.command.id
+        has_waited = False
         while True:
             pair = await self._both.read()
             journal = self._upgrade.latest(journal)
             step = keeping.next_step(journal, pair)
             if step is Step.START and pair.app is not None:
+                is_new = starts_by_itself(pair.app) or (has_waited and keeping.serves(pair))
+                if journal.failure and is_new:
+                    return None  # a container that has restarted brings the process itself
                 if journal.progress.awaits and keeping.serves(pair):
                     # The twin has ended, and an older launcher has started the version by itself.
                     await self._upgrade.apply(Fact.DATA_MAY_CHANGE, journal)
@@ -63,6 +68,7 @@ class KeeperSteps:
                 await self._upgrade.apply(Fact.OLD_STILL_SERVES, journal)
             await self._upgrade.report_wait("the kubelet to restart the app's container")
             await self._both.wait(Role.APP, pair)
+            has_waited = True
 
     async def _give_up(self, pair: Pair) -> None:
         """The version may be good, so the pod is replaced. Raises Failed."""

@@ -89,14 +89,20 @@ class StopFirstSteps:
         return status
 
     async def _stop(self, journal: Journal, status: LauncherStatus) -> Event | None:
-        if journal.failure and (running := (await self._kept(journal)).running(status)):
-            return running
-        if journal.progress.state is PodState.STAGED:
-            may_stop = stop_first.progress_of(journal).permit.includes(Permit.STOP)
-            seconds = stop_first.seconds_before_stop(journal, self._upgrade.clock())
-            if journal.failure and seconds:  # the container may restart during the back-off
+        is_staged = journal.progress.state is PodState.STAGED
+        seconds = stop_first.seconds_before_stop(journal, self._upgrade.clock())
+        if journal.failure:
+            # A container that restarts brings the process itself. A start would stop that one.
+            if running := (await self._kept(journal)).running(status):
+                return running
+            if stop_first.starts_by_itself(status):
+                await self._wait(journal, status)
+                return None
+            if is_staged and seconds:  # it may also restart during the back-off
                 await self._upgrade.sleep(WAIT_SECONDS, journal)
                 return None
+        elif is_staged:
+            may_stop = stop_first.progress_of(journal).permit.includes(Permit.STOP)
             await self._upgrade.sleep(seconds if may_stop else None, journal)
             status = await self._launcher.status()
         if self.keeper is not None:

@@ -21,6 +21,7 @@ from hotupgrade_api.launcher_status import LauncherStatus, UpgradeStatus
 from hotupgrade_api.restart import Configuration, Values
 from hotupgrade_api.stop_first import Gap, Permit, StopProgress
 from hotupgrade_api.store_records import RevisionRecord
+from hotupgrade_api.twin import Part
 
 FIRST_PAUSE_SECONDS, MOST_PAUSE_SECONDS = 10.0, 300.0  # the kubelet's back-off
 MOST_INIT_PAUSE_SECONDS = 86400.0  # each try adds ephemeral containers, which cannot be removed
@@ -42,6 +43,15 @@ class Kept(Struct, frozen=True):
         is_own = launcher.revision == self.revision and self.has_files and self.has_image
         process = serving_process(launcher)
         return Adopted(process.started_at) if process and is_own else None
+
+
+def starts_by_itself(launcher: LauncherStatus) -> bool:
+    """Whether the launcher of a new container is about to start its first process. It answers
+    before that, while it verifies the file. One that leaves the start to the agent reports the
+    process of the last container as ended."""
+    pair = launcher.pairing
+    is_alone = pair is None or pair.part is Part.ALONE
+    return is_alone and launcher.upgrade is None and not launcher.generations
 
 
 def progress_of(journal: Journal | None) -> StopProgress:

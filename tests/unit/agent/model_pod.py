@@ -28,6 +28,7 @@ FILE = Artifact(
 )
 ENDED = (UpgradeState.PROMOTED, UpgradeState.ROLLED_BACK)
 SLOW_SECONDS = 65  # longer than the default of readyTimeoutSeconds
+HASH_SECONDS = 0.8  # a new launcher answers already, and has no process yet
 LATENCY = 0.1  # seconds, to a launcher and back again
 
 
@@ -125,6 +126,7 @@ class Pod:
         self.keep = None  # the upgrade of the twin, while it keeps the sockets
         self.copies = {}  # of the init container, by name
         self.happened, self.has_passed = set(), False  # the new version, a probe
+        self.has_started = False  # a container
         self.app = AppContainer(self)
 
     def behaviour(self, planned, revision):
@@ -147,6 +149,7 @@ class Pod:
         if self.app:
             for number in list(self.app.processes):
                 self.app.end(number)
+            self.app.is_due = False
             self.app, self.keep = None, self.keep and replace(self.keep, state=UpgradeState.STOPPED)
             later(seconds, self._start_container) if seconds else self._start_container()
 
@@ -201,7 +204,15 @@ class AppContainer:
         self.revision = self.image.revision if self.image else pod.store.current()
         self.is_idle = pod.keep is not None
         is_unprepared = pod.store.prepared() == "" or self.revision != pod.store.current()
-        if not (self.is_idle or (is_unprepared and pod.store.files.get("gap") is not None)):
+        self.awaits_agent = is_unprepared and pod.store.files.get("gap") is not None
+        self.is_due = not (self.is_idle or self.awaits_agent)
+        self.has_answered = False
+        later(HASH_SECONDS if pod.has_started else 0.0, self._launch_first)
+        pod.has_started = True
+
+    def _launch_first(self):
+        if self.is_due:
+            self.is_due = False
             self._launch(self.revision, 100)
 
     @property
@@ -222,12 +233,13 @@ class AppContainer:
             probed = self._change(command)
         elif isinstance(command, m.ProbeCommand) and self.serving:
             probed = self._probe(self.serving)
-        part = Part.IDLE if self.is_idle else Part.ALONE
+        part, self.has_answered = Part.IDLE if self.is_idle else Part.ALONE, True
+        ended = m.ProcessGeneration(number=0, state=ProcessState.EXITED)  # stands in for the last
         return m.LauncherStatus(
             sequence=0,
             mode=m.Mode.TRANSPARENT,
             revision=self.revision,
-            generations=list(self.processes.values()),
+            generations=[*self.processes.values(), *[ended] * self.awaits_agent],
             upgrade=self.upgrade,
             pairing=self.image and Pairing(role=Role.APP, part=part, container=self.image),
             probed=probed,
@@ -238,6 +250,8 @@ class AppContainer:
             return
         if self.is_upgrading:
             raise LauncherUnreachable("another upgrade is under way")
+        self._launch_first()  # the command waits for it
+        self._check_repetition(command)
         if self.is_idle:
             self.is_idle, self.pod.keep = False, replace(self.pod.keep, state=UpgradeState.STARTING)
         self.upgrade = m.UpgradeStatus(
@@ -251,6 +265,14 @@ class AppContainer:
             self._drain(self.processes)
         else:
             self._launch_new()
+
+    def _check_repetition(self, command):
+        """The agent cannot know of a container that started while its command was on the way."""
+        is_first = self.upgrade is None and self.has_answered and self.serving
+        is_prepared = self.pod.store.prepared() in (None, self.revision)
+        is_same = self.revision == self.pod.store.journal().command.revision and is_prepared
+        if is_first and is_same and command.upgrade.startswith("recovery"):
+            self.pod.violations.append("a recovery stops the process that it is to start")
 
     def _change(self, command):
         state, new = self.upgrade.state, self.upgrade.generation

@@ -5,6 +5,7 @@
 3. The new version starts only after its migration has passed.
 4. Every history ends: the committed version serves, unless it is broken and must stay.
 5. The result is true: a good version that stays succeeds, and no unproven one does.
+6. After a restart of the container, a recovery does not stop and start the same version again.
 
 A failure prints its steps, and the arguments with which `play` repeats it.
 """
@@ -68,6 +69,14 @@ def test_invariants_hold_with_each_event_at_every_step(release, tmp_path):
     assert steps > 20
     for step, event in itertools.product(range(steps), KILLS + COMMANDS):
         play(release, tmp_path, {step: event})
+
+
+@pytest.mark.parametrize("way", ["stop", "keeper"])
+@pytest.mark.parametrize("event", ["kill container", "lose sandbox"])
+def test_container_that_restarts_in_the_window_starts_the_version_once(way, event, tmp_path):
+    lines = play(Release(way), tmp_path, {}).lines
+    step = next(at for at, line in enumerate(lines) if "u1 watching" in line)
+    assert play(Release(way), tmp_path, {step: event}).pod.app.count == 1
 
 
 @pytest.mark.parametrize(
