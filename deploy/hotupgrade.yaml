@@ -1668,6 +1668,9 @@ spec:
                   replaces:
                     type: string
                     description: The image that the hold would give to new pods.
+              dataRevision:
+                type: string
+                description: The named version that may have changed the app's data. While there is one, a pod is created only if the operator answers.
               preflight:
                 type: array
                 description: The most severe first; at most 20.
@@ -3457,6 +3460,58 @@ spec:
     message: the operator may not change a ScaledObject's spec
 
 ---
+# Source: hotupgrade/templates/admission-data.yaml
+# Only the webhook gives a named version to a new pod, and it fails open. Such a pod would start the older
+# program of its image, on data that the named version may have migrated. So it is not created, and its
+# controller tries again. The policy reads the HotUpgrade, so a user can end this without the operator.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-data
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # the pods of other workloads must also start without the CRD
+  paramKind: {apiVersion: hotupgrade.io/v1alpha1, kind: HotUpgrade}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-hot-upgrade
+    expression: params != null && object.metadata.labels['hotupgrade.io/name'] == params.metadata.name
+  - name: a-named-version-has-the-data
+    expression: >-
+      params != null && params.?status.?dataRevision.orValue('') != '' &&
+      has(params.spec.artifact) && params.spec.?handoff.?goBack.orValue('Auto') != 'Always'
+  # Its pods only check images.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  validations:
+  - expression: >-
+      variables.record != '' && !variables.record.contains('"withoutSpec":true') &&
+      !variables.record.contains('"suspended":true')
+    message: >-
+      the operator of hotupgrade cannot give this pod its named version now, and the program of its image
+      could damage the newer data; if that program can read the data, set spec.handoff.goBack to Always
+      in the HotUpgrade
+
+---
 # Source: hotupgrade/templates/admission-images.yaml
 # Restricts which ephemeral containers the operator may add, which RBAC cannot: only those that check or
 # compare their image, or copy a file of it into the store of a pod that has the launcher. With images.whole,
@@ -4553,6 +4608,27 @@ metadata:
 spec:
   policyName: hotupgrade-operator-scaled-objects
   validationActions: [Deny, Audit]
+
+---
+# Source: hotupgrade/templates/admission-data.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-data
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-data
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every HotUpgrade of the request's namespace
+    parameterNotFoundAction: Allow
 
 ---
 # Source: hotupgrade/templates/admission-images.yaml

@@ -193,6 +193,9 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     injection: InjectionStatus = InjectionStatus()
     gap: GapStatus = GapStatus()
     started: StartedVersion = StartedVersion()
+    data_revision: str = ""
+    """The named version that may have changed the app's data. While there is one, a pod is created
+    only if the operator answers."""
     preflight: list[PreflightFinding] = []
     """The most severe first; at most 20."""
     weights: Weights = Weights()

@@ -1577,6 +1577,9 @@ spec:
                   replaces:
                     type: string
                     description: The image that the hold would give to new pods.
+              dataRevision:
+                type: string
+                description: The named version that may have changed the app's data. While there is one, a pod is created only if the operator answers.
               preflight:
                 type: array
                 description: The most severe first; at most 20.

@@ -88,7 +88,10 @@ def named_version(facts: Facts) -> Iterator[Finding]:
         and lasting_mounts(facts)
         and not goes_back(facts)
     ):
-        why = "while no operator answers, a new pod starts the image's older program on the data"
+        why = (
+            "while no operator answers, no new pod starts; a restore from a backup starts the "
+            "image's older program on the data"
+        )
         yield Finding("", why, "follow the workload's image in spec.artifact", warning=True)
 
 

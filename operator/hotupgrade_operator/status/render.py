@@ -122,6 +122,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
+        data_revision=stop_first.data_revision(wanted, after),
         stable_name=_stable_name(after),
         wanted_name=_wanted_name(wanted, after),
     )

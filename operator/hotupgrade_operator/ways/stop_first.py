@@ -13,6 +13,7 @@ from datetime import UTC, datetime
 from msgspec.structs import replace
 
 from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GapStatus, Permit, StartedVersion, StopFirst
@@ -26,7 +27,8 @@ from hotupgrade_operator.model.actions import (
     SetPermit,
     StoreVersion,
 )
-from hotupgrade_operator.model.revisions import Target
+from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.model.revisions import Target, from_history
 from hotupgrade_operator.model.standing import Standing, Standings, runs_its_image
 from hotupgrade_operator.model.standings import find_rollback_standings, stable_target
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
@@ -160,6 +162,16 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
         image=target.image,
         replaces=hold.record.good_image if hold.record else "",
     )
+
+
+def data_revision(wanted: Wanted, status: HotUpgradeStatus) -> str:
+    """The named version that a new pod must get, because the program of its image may be older than
+    the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
+    if follows_workload(wanted.seen.spec.artifact) or not wanted.delivery.keeps_data:
+        return ""
+    newest_first = status.fallback_revision, status.started.revision, status.stable_revision
+    named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
+    return next((each for each in named if not from_history(status, each, "").image), "")
 
 
 def gap(pods: Iterable[AssessedPod]) -> GapStatus:

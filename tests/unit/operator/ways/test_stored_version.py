@@ -1,11 +1,14 @@
 """The hold says which version may have changed a pod's data, because a restore drops the status."""
 
 import pytest
+from msgspec.structs import replace
 
+from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.model.actions import SetPermit
 from tests.worlds.followed_image import FOLLOWS
-from tests.worlds.stopping_world import CLAIMS, RECREATE, run, stopping
+from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
+from tests.worlds.world import GOOD
 
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
@@ -60,3 +63,32 @@ def test_permission_to_go_back_reaches_the_hold_also_if_the_operator_is_killed()
     assert w.seen.workload.hold.started.revision
     w.reconcile()
     assert w.seen.status.started.revision == w.seen.workload.hold.started.revision == ""
+
+
+def test_status_names_a_named_version_from_before_its_first_permit_to_stop():
+    w, has_permit = stopping(GOOD, 2, top=CLAIMS), False
+    for _ in range(40):
+        permits = (each.permit for each in w.reconcile().actions if isinstance(each, SetPermit))
+        has_permit |= any(each.includes(Permit.STOP) for each in permits)
+        assert bool(w.seen.status.data_revision) == has_permit
+        w.run_pods()
+    assert w.seen.status.data_revision == w.seen.status.stable_revision != "image"
+
+
+@pytest.mark.parametrize(
+    ("artifact", "more"),
+    [
+        (FOLLOWS, {"top": CLAIMS}),
+        (GOOD, {}),
+        (GOOD, {"top": CLAIMS, "handoff": replace(NEVER, go_back=GoBack.ALWAYS)}),
+    ],
+    ids=["followed", "no data", "goes back"],
+)
+def test_pods_of_other_workloads_need_no_operator(artifact, more):
+    w = stopping(artifact, 1, **more)
+    run(w, 2)
+    if artifact is FOLLOWS:
+        w.set_image("app:2")
+    run(w, 20)
+    assert w.seen.status.stable_revision != "image"
+    assert not w.seen.status.data_revision
