@@ -101,3 +101,9 @@ func (t *followedThread) mayHaveTrapPending(status unix.WaitStatus) bool {
 	var r unix.PtraceRegs
 	return t.breakpoints != nil && isEvent(status) && unix.PtraceGetRegs(t.tid, &r) == nil && slices.Contains(t.breakpoints.addresses, r.PC())
 }
+
+// mayPostponeSignal reports whether a lent thread may execute calls before it receives the signal. One that runs free has no other
+// stop. With a fast timer, it would be waiting with a signal each time that the follower gets to it.
+func (f *follower) mayPostponeSignal(tid int, s unix.Signal) bool {
+	return f.lends && s != 0 && s != unix.SIGSTOP && f.threads[tid] != nil && f.threads[tid].breakpoints != nil
+}

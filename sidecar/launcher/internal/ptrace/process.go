@@ -142,12 +142,15 @@ func (p *Process) collect() {
 	})
 }
 
-// chooseCaller finds a thread that is at a call instruction, and is neither receiving a signal nor stopped by one. It takes the
-// main thread only if there is no other, because waiting for that would never end if the process were killed.
+// chooseCaller finds a thread that is at a call instruction, and is neither receiving a signal nor stopped by one; but see
+// mayPostponeSignal. It takes the main thread only if there is no other, because waiting for that would never end if the process
+// were killed.
 func (p *Process) chooseCaller() error {
 	for _, tid := range slices.Sorted(maps.Keys(p.stopped)) {
 		status, t := p.stopped[tid], &Thread{tid: tid, whileLate: p.runOthers}
-		if tid == p.pid && len(p.stopped) > 1 || !isEvent(status) || status.StopSignal() != unix.SIGTRAP {
+		t.signal = signalOf(status)
+		isInterrupted := isEvent(status) && status.StopSignal() == unix.SIGTRAP
+		if tid == p.pid && len(p.stopped) > 1 || !isInterrupted && !following.mayPostponeSignal(tid, t.signal) {
 			continue
 		}
 		instruction, err := t.findOwnCall()
