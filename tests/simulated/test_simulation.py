@@ -10,9 +10,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.e2e.manifests import service
+from tests.simulation.kubernetes.admission import USER, Refusal
+from tests.simulation.kubernetes.api_server import ApiServer
 from tests.simulation.loop import SimulatedLoop
 from tests.simulation.play import simulate
 from tests.simulation.search import judged, shrunk
+from tests.simulation.timing import Timing
 from tests.stories.judge import Rule, Verdict
 from tests.stories.story import Mishap, Story
 
@@ -57,6 +61,13 @@ def test_time_passes_in_a_wait_for_a_rounding_error():
         before = loop.clock.time()
         loop.run_until_complete(asyncio.sleep(1e-13))
         assert loop.clock.time() > before
+
+
+def test_nothing_is_created_in_a_deleted_namespace():
+    server = ApiServer(Timing(0))
+    server.deleted.add("gone")
+    with closing(SimulatedLoop()) as loop, pytest.raises(Refusal, match="is being terminated"):
+        loop.run_until_complete(server.create(USER, "services", "gone", service("web")))
 
 
 def test_plain_kubernetes_replaces_every_pod():

@@ -208,6 +208,7 @@ class Site:
                 for each in self._server.all(plural, self.name):
                     await self._server.erase("namespace", plural, each)
 
+        self._server.deleted.add(self.name)  # a controller may still be creating a pod
         self._world.run(erase_all())
 
     def _sandbox(self, pod):

@@ -41,11 +41,12 @@ NAME_LETTERS = "bcdfghjklmnpqrstvwxz2456789"
 
 
 class ApiServer(ObjectStore):
-    """subscribers: get each change, and who has caused it. Each verb raises Refusal."""
+    """subscribers: get each change, and who has caused it. deleted: namespaces. Each verb raises
+    Refusal."""
 
     def __init__(self, timing):
         super().__init__()
-        self.timing, self.subscribers = timing, []
+        self.timing, self.subscribers, self.deleted = timing, [], set()
         self.admission = Admission(self)
         self._user = ""
 
@@ -61,6 +62,8 @@ class ApiServer(ObjectStore):
         body.pop("status", None)
         write = Write(user, "CREATE", plural, namespace, dry_run=dry_run)
         body = _with_defaults(plural, await self.admission.admit(write, None, body))
+        if namespace in self.deleted:
+            raise Refusal(403, f"namespace {namespace} is being terminated")
         meta = body["metadata"]
         if "name" not in meta:
             meta["name"] = meta["generateName"] + "".join(
