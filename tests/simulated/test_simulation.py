@@ -70,6 +70,13 @@ def test_nothing_is_created_in_a_deleted_namespace():
         loop.run_until_complete(server.create(USER, "services", "gone", service("web")))
 
 
+def test_pod_that_would_miss_its_named_version_is_created_later():
+    story = "Deployment 1 database Path named: good done +0 kill-operator +0 evict"
+    played = simulate(Story.parse(story)).played
+    assert "the webhook /inject is missed" in played.log
+    assert Rule.NO_OLD_VERSION not in played.faults
+
+
 def test_plain_kubernetes_replaces_every_pod():
     played = simulate(Story.parse("StatefulSet 2 database Path: good"), enabled=False).played
     assert (played.faults, played.kept) == ({}, 0)

@@ -1,4 +1,5 @@
-"""Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods."""
+"""Calls the webhooks as the chart's webhook.yaml asks for, and enforces its admission-data.yaml and
+a quota of pods."""
 
 import asyncio
 import base64
@@ -7,7 +8,7 @@ from dataclasses import dataclass
 import jsonpatch
 import msgspec
 
-from hotupgrade_api.resource import LABEL_HELD, LABEL_NAME
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD, LABEL_NAME
 from tests.e2e import neighbours
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
@@ -45,6 +46,12 @@ class Admission:
 
     async def admit(self, write, before, after):
         """The object to store. Raises Refusal."""
+        after = await self._mutated(write, before, after)
+        if (write.plural, write.operation) == ("pods", "CREATE") and write.user != OPERATOR:
+            self._check_data(write.namespace, after)
+        return after
+
+    async def _mutated(self, write, before, after):
         for path in _paths(write, before, after):
             after = await self._review(path, write, before, after)
         changed = self._of_neighbours(write, after)
@@ -66,6 +73,15 @@ class Admission:
     def counted_pods(self, namespace):
         phases = (pod["status"]["phase"] for pod in self._objects.all("pods", namespace))
         return sum(phase not in ("Succeeded", "Failed") for phase in phases)
+
+    def _check_data(self, namespace, pod):
+        meta = pod["metadata"]
+        name = meta.get("labels", {}).get(LABEL_NAME, "")
+        found = self._objects.get("hotupgrades", namespace, name) or {}
+        record = meta.get("annotations", {}).get(ANNOTATION_INJECTED, "")
+        is_missed = not record or '"withoutSpec":true' in record or '"suspended":true' in record
+        if is_missed and found.get("status", {}).get("dataRevision"):
+            raise Refusal(422, "the operator cannot give this pod its named version now")
 
     async def _review(self, path, write, before, after):
         if self.call is None:
