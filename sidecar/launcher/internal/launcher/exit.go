@@ -58,7 +58,9 @@ func (l *Launcher) handleMainExit(g *process.Generation) {
 	table, weight := l.generations, g.Weight
 	l.withdrawWeightLocked(g) // first, because the checks below may take milliseconds
 	mayBeDaemon := !g.Stopped && !table.Stopping && reaper.Succeeded(g.Status) && g.Exit == "" && l.mayGoToBackground(g)
-	if table.AdoptNextMainLocked(g) || mayBeDaemon && l.mode.AdoptDaemonLocked(g) || table.AwaitLeftoversLocked(g, func() { l.endLocked(g) }) {
+	// Clients wait for a helper such as Erlang's epmd. A second stop signal harms it less than the end of its container would.
+	isUrgent := l.gap != nil && l.config.InPod() && g.Drain.Handoff.ShortenGap
+	if table.AdoptNextMainLocked(g) || mayBeDaemon && l.mode.AdoptDaemonLocked(g) || table.AwaitLeftoversLocked(g, isUrgent, func() { l.endLocked(g) }) {
 		g.Weight = weight
 		l.sockets.UpdateLocked()
 		return

@@ -107,8 +107,8 @@ func (t *Table) KillDescendants() {
 }
 
 // AwaitLeftoversLocked reports whether a main process that was asked to stop has left processes. If so, it calls done with
-// the lock held when they have exited.
-func (t *Table) AwaitLeftoversLocked(g *Generation, done func()) bool {
+// the lock held when they have exited. isUrgent skips forwardingGrace.
+func (t *Table) AwaitLeftoversLocked(g *Generation, isUrgent bool, done func()) bool {
 	if g.Drain.SignalledAt.IsZero() && !g.ExitedOfQuit() || !g.KilledAt.IsZero() || g.StartError != nil {
 		return false
 	}
@@ -120,7 +120,7 @@ func (t *Table) AwaitLeftoversLocked(g *Generation, done func()) bool {
 	}
 	g.Reaped = true // until done, so that a reexec handles the exit again
 	w := &leftoverWatcher{
-		table: t, generation: g, stopRequest: g.stop, mainExitedAt: time.Now(),
+		table: t, generation: g, stopRequest: g.stop, mainExitedAt: time.Now(), isUrgent: isUrgent,
 		mainHandled: !g.Status.Signaled() || g.Status.Signal() != g.stop.signal,
 		signalled:   map[int]bool{}, layouts: map[procfs.Layout]bool{g.stop.layout: true}, trackers: map[int]*connections.Tracker{},
 	}
@@ -140,6 +140,7 @@ type leftoverWatcher struct {
 	table        *Table
 	generation   *Generation
 	mainExitedAt time.Time
+	isUrgent     bool
 	mainHandled  bool // the main process did not die of the signal
 	signalled    map[int]bool
 	layouts      map[procfs.Layout]bool // of the processes that got the stop signal
@@ -182,19 +183,20 @@ func (w *leftoverWatcher) check() (done bool) {
 type leftover struct {
 	listens, hasClients bool
 	isFork              bool // of a process that got the stop signal
+	isUrgent            bool
 }
 
 // needsSignal reports whether the process gets the stop signal now, so long after the main process exited.
 func (l leftover) needsSignal(mainHandled bool, since time.Duration) bool {
 	isFinishing := l.hasClients && (l.isFork || !l.listens) // it exits with its clients, or has got the signal
-	return !isFinishing && (!mainHandled || since >= forwardingGrace)
+	return !isFinishing && (!mainHandled || l.isUrgent || since >= forwardingGrace)
 }
 
 // inspect treats a process that cannot be inspected as a server.
 func (w *leftoverWatcher) inspect(pid int) leftover {
 	held, complete := procfs.SocketsOf([]int{pid})
 	layout := procfs.LayoutOf(pid)
-	l := leftover{listens: !complete, isFork: layout != procfs.Layout{} && w.layouts[layout]}
+	l := leftover{isUrgent: w.isUrgent, listens: !complete, isFork: layout != procfs.Layout{} && w.layouts[layout]}
 	for _, inode := range slices.AppendSeq(slices.Clone(w.clients.Listeners), maps.Keys(sockdiag.Listening())) {
 		l.listens = l.listens || held[inode]
 	}
