@@ -119,11 +119,12 @@ class PodWorker:
                 return
             await self._timing.wait(Delay.SANDBOX)
             self.sandbox.address, self._is_initialized = self._kubelet.new_address(), False
-            for slot in self._slots.values():
-                slot.is_of_earlier_sandbox = True
-        for each in spec.get("ephemeralContainers", ()):
-            if each["name"] not in self._slots:
-                await self._start(self._slot(each), is_ephemeral=True)
+            ephemeral = {each["name"] for each in spec.get("ephemeralContainers", ())}
+            for name, slot in self._slots.items():  # an ephemeral container keeps its result
+                slot.is_of_earlier_sandbox = name not in ephemeral
+        for slot in map(self._slot, spec.get("ephemeralContainers", ())):
+            if slot.container is None:  # also if the sandbox was lost before it was created
+                await self._start(slot, is_ephemeral=True)
         if await self._initialize(spec, restarts):
             slots = [self._slot(each) for each in spec["containers"]]
             for slot in slots:

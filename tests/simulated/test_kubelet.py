@@ -1,0 +1,9 @@
+"""The model of the kubelet does what the real one does."""
+
+from tests.simulated.test_sample import assert_passes
+from tests.stories.story import Story
+
+
+def test_ephemeral_container_keeps_its_result_when_the_sandbox_is_lost():
+    events = "+2 kill-agent +0.6 lose-sandbox +0.3 kill-app"
+    assert_passes(Story.parse(f"Deployment 1 database Path digests: good set {events} / 8303"))
