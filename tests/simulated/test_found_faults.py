@@ -10,7 +10,13 @@ def found(name, text, *, is_cheap=False):
     return pytest.param(text, id=name, marks=() if is_cheap else pytest.mark.long)
 
 
-FOUND = (found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),)
+FOUND = (
+    found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
+    found(
+        "failure-of-the-named-version-before",
+        "Deployment 4 stateless Path quota named: fails-once starting +0 release / 7788",
+    ),
+)
 
 
 @pytest.mark.parametrize("text", FOUND)

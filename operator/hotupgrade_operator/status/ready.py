@@ -96,9 +96,11 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
     if not is_rejected(after, after.rejected_revision, wanted.generation):
         return None
     known = entry(after, after.rejected_revision)
-    # A pipeline that waits for the next followed image must not fail because of the one before.
-    is_over = known is not None and wanted.followed_image not in ("", known.image)
-    return None if is_over and wanted.refusal is not None else known
+    if known is None or wanted.refusal is None:
+        return known
+    # A pipeline that waits for the next image must not fail because of the one before.
+    is_named = wanted.refusal.temporary and wanted.seen.generation != wanted.generation
+    return None if is_named or wanted.followed_image not in ("", known.image) else known
 
 
 def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:

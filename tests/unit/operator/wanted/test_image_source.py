@@ -18,7 +18,7 @@ from hotupgrade_operator.kube.image_container import (
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.image_source import name_with_digest, with_digest
 from hotupgrade_operator.model.observation import PodObservation
-from tests.worlds.examples import GOOD, template_of
+from tests.worlds.examples import BAD, GOOD, template_of
 from tests.worlds.image_world import (
     TAG,
     digest,
@@ -315,3 +315,13 @@ def test_pods_without_a_launcher_must_be_replaced_before_an_image_can_be_checked
     w.seen = replace(w.seen, pods=before)
     w.settle()
     assert w.condition("Ready") == ("True", "Upgraded")
+
+
+def test_rejection_of_the_version_before_is_no_failure_of_an_image_that_is_resolved() -> None:
+    w = image_world(BAD)
+    w.settle()
+    assert w.condition("Stalled")[0] == "True"
+    w.apply(spec(from_image()))
+    w.reconcile()
+    assert w.condition("Ready") == ("False", "ResolvingImage")
+    assert w.condition("Stalled")[0] == "False"
