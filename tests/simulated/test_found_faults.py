@@ -16,6 +16,10 @@ FOUND = (
         "failure-of-the-named-version-before",
         "Deployment 4 stateless Path quota named: fails-once starting +0 release / 7788",
     ),
+    found(
+        "retry-rejected-by-the-failure-before",
+        "StatefulSet 1 stateless Path: unconfigured before +0.6 undo / 7548 two-leaders 14",
+    ),
 )
 
 

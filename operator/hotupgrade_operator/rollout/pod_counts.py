@@ -61,3 +61,9 @@ def lost_in_flight(status: HotUpgradeStatus, pod: AssessedPod, standing: Standin
     """Whether the pod stopped responding during its upgrade: the upgrade may still go on."""
     lost = standing is Standing.UNREACHABLE and not pod.upgrade_has_ended
     return lost and pod.uid in status.in_flight
+
+
+def reports_failure(pod: AssessedPod, revision: str) -> bool:
+    """Whether its last upgrade was one to this revision, and has failed."""
+    last = pod.progress
+    return last is not None and last.state is PodState.FAILED and last.revision == revision

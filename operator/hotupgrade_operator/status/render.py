@@ -35,7 +35,7 @@ from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout.action_list import started_version
 from hotupgrade_operator.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.rollout.pod_counts import flipped, pods_in_flight
+from hotupgrade_operator.rollout.pod_counts import flipped, pods_in_flight, reports_failure
 from hotupgrade_operator.rollout.stable_versions import with_stable_image
 from hotupgrade_operator.status.completion import boots_new_revision, is_complete, is_scaled_to_zero
 from hotupgrade_operator.status.conditions import conditions, delivery_status, phase
@@ -181,8 +181,13 @@ def _started(wanted: Wanted, plan: Plan) -> StartedVersion:
 
 def _in_flight(plan: Plan) -> list[str]:
     """Includes the upgrades that begin now, because the status is written before the agents get
-    their commands. Losing one of so many pods is harmless."""
-    begun = {action.pod.uid for action in plan.actions if isinstance(action, StartUpgrade)}
+    their commands. Losing one of so many pods is harmless.
+
+    A pod that tries a revision again is added when it has begun. Until then it reports the earlier
+    failure, which would count as a new one.
+    """
+    starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
+    begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
     return sorted(begun.union(pods_in_flight(plan.status, plan.standings)))[:MAX_IN_FLIGHT]
 
 

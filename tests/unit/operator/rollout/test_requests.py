@@ -101,6 +101,16 @@ def test_retry_starts_a_rejected_revision_from_its_first_step() -> None:
     assert sorted(w.started) == sorted(set(w.started)), "each try has ids of its own"
 
 
+def test_failure_before_a_retry_does_not_count_while_its_command_is_on_the_way() -> None:
+    w = world(BAD, pods=1)
+    w.settle()
+    w.request("retry/1")
+    w.decide()
+    w.reconcile()
+    assert len(w.started) == 2
+    assert w.condition("Ready") == ("False", "Upgrading")
+
+
 def test_undo_restores_the_previous_revision_and_retry_the_new_one() -> None:
     w = upgraded()
     other = revision_of(BAD)
