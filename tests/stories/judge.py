@@ -92,6 +92,8 @@ class Goal:
     def is_rightly_rejected(self, shape: Shape, answers: Answers) -> bool:
         """Without data, hotupgrade goes back from a version that has failed, as it promises."""
         older = [each for each in answers if each and each.version < self.answer.version]
+        if Trait.NAMED in shape.traits:  # no rollout is held, so an edit arrives all the same
+            older = [each for each in older if each.setting == self.answer.setting]
         return self.flaw.recovers and not shape.has_data and len(older) == len(answers) == self.pods
 
 
