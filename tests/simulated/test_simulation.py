@@ -77,6 +77,13 @@ def test_pod_that_would_miss_its_named_version_is_created_later():
     assert Rule.NO_OLD_VERSION not in played.faults
 
 
+def test_pod_that_is_created_for_a_deleted_hot_upgrade_is_collected():
+    text = "DaemonSet 1 stateless Image: good set +0.6 reboot +0 delete-hotupgrade / 7172"
+    played = simulate(Story.parse(text)).played
+    assert "garbage-collector: " in played.log.partition("HotUpgrade ledger is gone")[2]
+    assert played.faults == {}
+
+
 def test_plain_kubernetes_replaces_every_pod():
     played = simulate(Story.parse("StatefulSet 2 database Path: good"), enabled=False).played
     assert (played.faults, played.kept) == ({}, 0)

@@ -76,7 +76,11 @@ class ApiServer(ObjectStore):
             raise Refusal(409, f'{plural} "{meta["name"]}" already exists')
         if plural == "daemonsets":
             meta["annotations"] = {TEMPLATE_GENERATION: "1"} | meta.get("annotations", {})
-        return body if dry_run else await self._put(user, plural, namespace, body)
+        if dry_run:
+            return body
+        created = await self._put(user, plural, namespace, body)
+        await self._collect_garbage(namespace)
+        return created
 
     async def replace(self, user, plural, body, part=""):
         meta = body["metadata"]
@@ -129,11 +133,17 @@ class ApiServer(ObjectStore):
             )
 
     async def erase(self, user, plural, found):
-        """At once. The garbage collector then deletes the pods of a HotUpgrade."""
+        """At once."""
         meta, self._user = found["metadata"], user
         await self.delete(BY_PLURAL[plural], meta["namespace"], meta["name"])
-        for pod in self.all("pods", meta["namespace"]) if plural == "hotupgrades" else ():
-            if owner_of(pod).get("uid") == meta["uid"]:
+        if plural == "hotupgrades":
+            await self._collect_garbage(meta["namespace"])
+
+    async def _collect_garbage(self, namespace):
+        """Deletes the pods whose HotUpgrade is gone, also those that were created after that."""
+        owners = {each["metadata"]["uid"] for each in self.all("hotupgrades", namespace)}
+        for pod in self.all("pods", namespace):
+            if owner_of(pod).get("kind") == "HotUpgrade" and owner_of(pod)["uid"] not in owners:
                 await self.erase("garbage-collector", "pods", pod)
 
     async def _put(self, user, plural, namespace, body):
