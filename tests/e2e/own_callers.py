@@ -32,10 +32,10 @@ class Hook:
 
     def _answer(self, _: str) -> str:
         self.calls += 1
+        self.may_end.wait(MOST_SECONDS)
         if self.failures:
             self.failures -= 1
             raise ConnectionAbortedError("the test makes this hook fail")
-        self.may_end.wait(MOST_SECONDS)
         return "done"
 
 

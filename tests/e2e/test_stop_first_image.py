@@ -124,7 +124,11 @@ def test_clients_wait_for_the_post_start_hook_and_own_callers_do_not(namespace, 
         assert (starts(pod), hook.calls) == (["v2", "v4"], 2)
 
         hook.failures = 1
+        hook.may_end.clear()  # its failure could end the process before that has noted its start
         set_image(namespace, unprepared := release(images, "2", "v2"), SET)
+        noted = namespace.cluster.layout.data / namespace.name / "starts"
+        namespace.until("a third start", lambda: len(noted.read_text().split()) == 3)
+        hook.may_end.set()
         assert "the postStart hook failed" in until_rejected(namespace, unprepared, SET)
         namespace.until("it has gone back", lambda: hook.calls == 4)
         assert starts(pod) == ["v2", "v4", "v2", "v4"]
