@@ -20,6 +20,11 @@ FOUND = (
         "retry-rejected-by-the-failure-before",
         "StatefulSet 1 stateless Path: unconfigured before +0.6 undo / 7548 two-leaders 14",
     ),
+    found("fix-of-a-pod-that-never-starts", "Deployment 1 migration Path steps: broken"),
+    found(
+        "restore-without-the-pod",
+        "StatefulSet 1 database Path: good serving +0 scale-to-zero +0 restore",
+    ),
 )
 
 

@@ -59,6 +59,8 @@ def _event(
         return HoldEvent.MUST_ROLL
     if _cannot_be_pulled(wanted, now) or _steps_have_ended(wanted, decision, state, now):
         return HoldEvent.MUST_ROLL
+    if _no_pod_starts(wanted, decision, state) and not _awaits_command(wanted):
+        return HoldEvent.MUST_ROLL
     if not (_awaits_valid_spec(wanted) or _awaits_new_pod(wanted, state.standings)):
         if _nothing_goes_hot(wanted):
             return HoldEvent.MUST_ROLL
@@ -128,6 +130,21 @@ def _steps_have_ended(
         return not state.status.started.revision and bool(rolling_in_steps.unproven(wanted))
     is_on_way = state.in_steps and decision.goal is Goal.UPGRADE
     return is_on_way and window_is_over(wanted, state.status, now)
+
+
+def _no_pod_starts(wanted: Wanted, decision: Decision, state: UpgradeState) -> bool:
+    """Whether every pod fails before its app runs, as in an init container, with the image that the
+    hold would also give its successor. No step and no hot upgrade brings the fix to such a pod."""
+    status = state.status
+    has_steps_left = status.current_step_index < len(wanted.spec.strategy.steps)
+    if decision.goal is not Goal.UPGRADE or has_steps_left or status.started.revision:
+        return False
+    return bool(state.standings) and all(
+        standing is Standing.ABSENT
+        and pod.keeps_crashing
+        and not (pod.started or pod.is_ending or pod.origin == wanted.held_image)
+        for pod, standing in state.standings
+    )
 
 
 def _awaits_new_pod(wanted: Wanted, standings: Standings) -> bool:
