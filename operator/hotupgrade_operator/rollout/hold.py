@@ -55,11 +55,10 @@ def _event(
         return HoldEvent.MUST_ROLL
     if failure:  # it stays held, whatever happens to the pods or to the rest of the template
         return HoldEvent.REJECTED
-    if _has_used_label(wanted) and not _awaits_command(wanted):
+    needs_new_pods = _has_used_label(wanted) or _no_pod_starts(wanted, decision, state)
+    if needs_new_pods and not _awaits_command(wanted):
         return HoldEvent.MUST_ROLL
     if _cannot_be_pulled(wanted, now) or _steps_have_ended(wanted, decision, state, now):
-        return HoldEvent.MUST_ROLL
-    if _no_pod_starts(wanted, decision, state) and not _awaits_command(wanted):
         return HoldEvent.MUST_ROLL
     if not (_awaits_valid_spec(wanted) or _awaits_new_pod(wanted, state.standings)):
         if _nothing_goes_hot(wanted):
