@@ -1,7 +1,6 @@
 """Plays one release with the real driver in a model pod, in simulated time."""
 
 import asyncio
-import selectors
 import shutil
 
 from msgspec.structs import replace
@@ -16,6 +15,7 @@ from hotupgrade_api.health import Exec, Health, Startup
 from hotupgrade_api.init_run import RESULTS, InitRun, InitRuns, container_name
 from hotupgrade_api.stop_first import Permit, StopFirst
 from hotupgrade_api.twin import ContainerVersion, Role
+from tests.simulation.loop import SimulatedLoop
 from tests.unit.agent.model_pod import FILE, NEW, OLD, Pod, Socket, later, now
 from tests.unit.agent.paired_launchers import WHOLE
 
@@ -23,33 +23,7 @@ KILLS = ("kill agent", "kill container", "kill both", "lose sandbox")
 COMMANDS = ("rollback", "promote", "weight", "permit", "undo", "again")
 MIGRATION = InitRun(name="migrate", changes_data=True)
 MOST_ROUNDS = 2000  # of the operator, two in a second
-MOST_TURNS = 200_000  # of the event loop
 HALT_SECONDS = 15  # for so long, a history follows a version that fails and stays
-
-
-class Clock(selectors.SelectSelector):
-    """Advances the time in place of waiting."""
-
-    now, turns = 1000.0, 0
-
-    def select(self, timeout=None):
-        self.now, self.turns = self.now + timeout, self.turns + 1
-        assert self.turns != MOST_TURNS, "the agent is in a busy loop"
-        return []
-
-
-class SimulatedLoop(asyncio.SelectorEventLoop):
-    def __init__(self):
-        self.clock = Clock()
-        super().__init__(self.clock)
-
-    def time(self):
-        return self.clock.now
-
-    def run_in_executor(self, executor, function, *args):
-        done = self.create_future()
-        done.set_result(function(*args))
-        return done
 
 
 def play(release, root, plan):
@@ -83,7 +57,7 @@ class History:
             pod.violations.append(f"it does not end: {unfinished}")
         self.plan = {}
         errors = [task.exception() for task in self.tasks if task.done() and not task.cancelled()]
-        return [*filter(None, errors), *pod.violations]
+        return [*filter(None, errors), *asyncio.get_running_loop().errors, *pod.violations]
 
     def unfinished(self):
         """Why the history has not ended; empty if it has."""

@@ -21,7 +21,7 @@ from hotupgrade_api.launcher_messages import (
 )
 from hotupgrade_api.resource import Expect, Health, HttpGet, TcpSocket
 from hotupgrade_api.stop_first import StopFirst
-from tests.unit.agent.model_history import SimulatedLoop
+from tests.simulation.loop import SimulatedLoop
 from tests.unit.agent.model_pod import now
 
 GET, TCP = HttpGet(port=80), TcpSocket(port=81)
