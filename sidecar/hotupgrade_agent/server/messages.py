@@ -8,6 +8,7 @@ from aiohttp import web
 from aiohttp.http import HttpProcessingError
 from aiohttp.typedefs import Handler
 
+from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api.agent_messages import AgentError, AgentErrorCode
 from hotupgrade_api.pod_layout import OPERATOR_COMMON_NAME
 
@@ -20,14 +21,6 @@ HTTP_STATUS = {
 }
 INVALID_HTTP = (HttpProcessingError, web.RequestPayloadError)
 T = TypeVar("T")
-
-
-class Refused(Exception):
-    """The request gets an AgentError as its answer."""
-
-    def __init__(self, code: AgentErrorCode, message: str) -> None:
-        super().__init__(message)
-        self.code = code
 
 
 async def read(request: web.Request, kind: type[T]) -> T:

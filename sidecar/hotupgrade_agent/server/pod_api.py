@@ -9,11 +9,12 @@ from aiohttp import web
 from hotupgrade_agent.certificate import server_context
 from hotupgrade_agent.fetch.connectivity import HostCheck
 from hotupgrade_agent.server.listener import Listener
-from hotupgrade_agent.server.messages import Refused, answer, read
+from hotupgrade_agent.server.messages import answer, read
 from hotupgrade_agent.server.status_api import StatusApi
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
+from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api.agent_messages import (
     AgentErrorCode,
     OwnerUpdate,

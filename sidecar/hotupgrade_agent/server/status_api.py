@@ -13,10 +13,10 @@ from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
 from hotupgrade_agent.server import messages
 from hotupgrade_agent.server.listener import Listener
-from hotupgrade_agent.server.messages import Refused
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
+from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api import clock, later_reasons
 from hotupgrade_api.agent_messages import FINAL, AgentErrorCode, AgentStatus, trust_digest
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState

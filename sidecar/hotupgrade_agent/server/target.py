@@ -3,9 +3,9 @@ IP."""
 
 from typing import TypeVar
 
-from hotupgrade_agent.server.messages import Refused
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
+from hotupgrade_agent.upgrade.refusal import Refused
 from hotupgrade_api.agent_messages import AgentErrorCode, TargetedCommand
 
 C = TypeVar("C", bound=TargetedCommand)

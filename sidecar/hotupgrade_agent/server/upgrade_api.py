@@ -9,20 +9,16 @@ from aiohttp import web
 
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.client import Launcher, LauncherUnreachable, serving_revision
-from hotupgrade_agent.server.messages import Refused, read
+from hotupgrade_agent.server.messages import read
 from hotupgrade_agent.server.status_api import StatusApi
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.store import Store
-from hotupgrade_agent.upgrade import stop_first
-from hotupgrade_agent.upgrade.journal import Journal, is_outdated
+from hotupgrade_agent.upgrade.refusal import Refused, is_known, is_new
 from hotupgrade_api.agent_messages import (
-    FINAL,
     AgentErrorCode,
     PermitRequest,
-    PodState,
     PromoteRequest,
     RollbackRequest,
-    TargetedCommand,
     UpgradeCommand,
     WeightRequest,
 )
@@ -42,9 +38,9 @@ class UpgradeApi:
 
     async def begin(self, request: web.Request) -> web.Response:
         command = self._with_artifact(self.target.checked(await read(request, UpgradeCommand)))
-        if self._is_known(command):
-            return await self.status.answer(request)
         journal = self.upgrade.journal
+        if is_known(command, journal):
+            return await self.status.answer(request)
         try:
             launcher = await self.launcher.status()
         except LauncherUnreachable as error:
@@ -75,76 +71,30 @@ class UpgradeApi:
             raise Refused(AgentErrorCode.INVALID, f"cannot start {command.id}: {why}")
         return command
 
-    def _is_known(self, command: UpgradeCommand) -> bool:
-        """Whether the journal is already about this command. Raises Refused if another upgrade is
-        not finished, or was sent later."""
-        journal = self.upgrade.journal
-        if journal is None or journal.reported.id == command.id:
-            return journal is not None
-        if journal.reported.state not in FINAL:
-            raise Refused(
-                AgentErrorCode.BUSY,
-                f"cannot start {command.id}: {journal.command.id} is {journal.progress.state}",
-            )
-        if is_outdated(command, journal):
-            why = f"cannot start {command.id}: {journal.reported.id} came after it"
-            raise Refused(AgentErrorCode.CONFLICT, why)
-        return False
-
     async def set_weight(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, WeightRequest))
-        journal = self._journal_of(command, set(PodState) - {PodState.HOLDING}, "set the weight")
-        if command.weight == journal.weight and (journal.retire or not command.retire):
-            return await self.status.answer(request)
-        _check_newest(command.seen, journal, "set the weight")
-        log.info("audit: weight %d for %s", command.weight, command.id)
-        await self.upgrade.set_weight(command.weight, command.retire)
+        if is_new(command, self.upgrade.journal):
+            log.info("audit: weight %d for %s", command.weight, command.id)
+            await self.upgrade.set_weight(command.weight, command.retire)
         return await self.status.answer(request)
 
     async def permit(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, PermitRequest))
-        journal = self._journal_of(command, {*FINAL, PodState.ROLLING_BACK}, "permit")
-        if command.permit is stop_first.progress_of(journal).permit:
-            return await self.status.answer(request)
-        _check_newest(command.seen, journal, "permit")
-        log.info("audit: permit %s to %s", command.id, command.permit)
-        await self.upgrade.permit(command.permit, command.service_ports)
+        if is_new(command, self.upgrade.journal):
+            log.info("audit: permit %s to %s", command.id, command.permit)
+            await self.upgrade.permit(command.permit, command.service_ports)
         return await self.status.answer(request)
 
     async def promote(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, PromoteRequest))
-        journal = self._journal_of(command, {PodState.FAILED, PodState.ROLLING_BACK}, "promote")
-        if journal.promote and (command.prove or not journal.prove):
-            return await self.status.answer(request)
-        _check_newest(command.seen, journal, "promote")
-        log.info("audit: promote %s", command.id)
-        await self.upgrade.promote(command.prove, command.proven_ports)
+        if is_new(command, self.upgrade.journal):
+            log.info("audit: promote %s", command.id)
+            await self.upgrade.promote(command.prove, command.proven_ports)
         return await self.status.answer(request)
 
     async def roll_back(self, request: web.Request) -> web.Response:
         command = self.target.checked(await read(request, RollbackRequest))
-        too_late = {PodState.COMMITTING, PodState.RETURNING, PodState.COMMITTED}
-        if self._journal_of(command, too_late, "roll back").failure is None:
+        if is_new(command, self.upgrade.journal):
             log.info("audit: roll back %s: %s", command.id, command.message)
             await self.upgrade.roll_back(command.message)
         return await self.status.answer(request)
-
-    def _journal_of(
-        self, command: TargetedCommand, impossible: set[PodState], verb: str
-    ) -> Journal:
-        """Raises Refused if the journal is about another upgrade, or in one of these states."""
-        journal = self.upgrade.journal
-        if journal is None or journal.reported.id != command.id:
-            raise Refused(AgentErrorCode.CONFLICT, f"cannot {verb}: no upgrade {command.id} here")
-        if journal.reported.state in impossible:
-            raise Refused(
-                AgentErrorCode.CONFLICT, f"cannot {verb}: the upgrade is {journal.reported.state}"
-            )
-        return journal
-
-
-def _check_newest(seen: int | None, journal: Journal, verb: str) -> None:
-    """seen: how many commands the sender knew of. Commands can arrive in another order than they
-    were sent."""
-    if seen not in (None, journal.progress.commands):
-        raise Refused(AgentErrorCode.CONFLICT, f"cannot {verb}: another command came since")

@@ -1,0 +1,82 @@
+"""Pure: which of the operator's commands an agent refuses, and which it has had already."""
+
+from typing import assert_never
+
+from hotupgrade_agent.upgrade import stop_first
+from hotupgrade_agent.upgrade.journal import Journal, is_outdated
+from hotupgrade_api.agent_messages import (
+    FINAL,
+    AgentErrorCode,
+    PermitRequest,
+    PodState,
+    PromoteRequest,
+    RollbackRequest,
+    UpgradeCommand,
+    WeightRequest,
+)
+
+Request = WeightRequest | PermitRequest | PromoteRequest | RollbackRequest
+
+
+class Refused(Exception):
+    """The request gets an AgentError as its answer."""
+
+    def __init__(self, code: AgentErrorCode, message: str) -> None:
+        super().__init__(message)
+        self.code = code
+
+
+def is_known(command: UpgradeCommand, journal: Journal | None) -> bool:
+    """Whether the journal is already about this command. Raises Refused if another upgrade is not
+    finished, or was sent later."""
+    if journal is None or journal.reported.id == command.id:
+        return journal is not None
+    if journal.reported.state not in FINAL:
+        raise Refused(
+            AgentErrorCode.BUSY,
+            f"cannot start {command.id}: {journal.command.id} is {journal.progress.state}",
+        )
+    if is_outdated(command, journal):
+        why = f"cannot start {command.id}: {journal.reported.id} came after it"
+        raise Refused(AgentErrorCode.CONFLICT, why)
+    return False
+
+
+def is_new(request: Request, journal: Journal | None) -> bool:
+    """Whether the request changes the upgrade. Raises Refused if the journal is about another
+    upgrade, if its state forbids the request, or if a later request has arrived first."""
+    match request:
+        case WeightRequest():
+            verb = "set the weight"
+            journal = _journal_of(request, journal, set(PodState) - {PodState.HOLDING}, verb)
+            has_it = request.weight == journal.weight and (journal.retire or not request.retire)
+        case PermitRequest():
+            verb = "permit"
+            journal = _journal_of(request, journal, {*FINAL, PodState.ROLLING_BACK}, verb)
+            has_it = request.permit is stop_first.progress_of(journal).permit
+        case PromoteRequest():
+            verb = "promote"
+            journal = _journal_of(request, journal, {PodState.FAILED, PodState.ROLLING_BACK}, verb)
+            has_it = journal.promote and (request.prove or not journal.prove)
+        case RollbackRequest():
+            too_late = {PodState.COMMITTING, PodState.RETURNING, PodState.COMMITTED}
+            return _journal_of(request, journal, too_late, "roll back").failure is None
+        case _:
+            assert_never(request)
+    # Requests can arrive in another order than they were sent. `seen` is how many the sender knew.
+    if not has_it and request.seen not in (None, journal.progress.commands):
+        raise Refused(AgentErrorCode.CONFLICT, f"cannot {verb}: another command came since")
+    return not has_it
+
+
+def _journal_of(
+    request: Request, journal: Journal | None, impossible: set[PodState], verb: str
+) -> Journal:
+    """Raises Refused if the journal is about another upgrade, or in one of these states."""
+    if journal is None or journal.reported.id != request.id:
+        raise Refused(AgentErrorCode.CONFLICT, f"cannot {verb}: no upgrade {request.id} here")
+    if journal.reported.state in impossible:
+        raise Refused(
+            AgentErrorCode.CONFLICT, f"cannot {verb}: the upgrade is {journal.reported.state}"
+        )
+    return journal
