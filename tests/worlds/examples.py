@@ -14,6 +14,7 @@ from hotupgrade_api.resource import (
     WorkloadRef,
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.kube.pod_template import WorkloadSpec
@@ -25,6 +26,10 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 GOOD = Artifact(source=Source(http=HttpSource(url="http://a/2")), sha256="2" * 64, version="2")
 BAD = Artifact(source=Source(http=HttpSource(url="http://a/3")), sha256="3" * 64, version="3")
 WORKLOAD = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
+
+
+def is_bad(revision: str) -> bool:
+    return program_of(revision) == revision_of(BAD)
 
 
 def spec(artifact: Artifact | None, **more: object) -> HotUpgradeSpec:

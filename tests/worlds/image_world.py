@@ -42,17 +42,16 @@ class ImageWorld(World):
     differences: dict[str, str] = field(default_factory=dict)
     refuses: str = ""  # why the API server refuses ephemeral containers
 
-    holding: set[str] = field(default_factory=set)  # IDs of the upgrades that wait for a weight
-
     def command(self, action: PodAction) -> None:
         if isinstance(action, AddImageContainer):
             self._add(action)
-            return
-        super().command(action)
-        if isinstance(action, StartUpgrade) and image_source(action.target.artifact):
-            started = self.now.timestamp()
-            self.holding |= {action.id} if action.hold else set()
-            self.progress(action.pod, state=PodState.FETCHING, started_at=started)
+        else:
+            super().command(action)
+
+    def fetch(self, action: StartUpgrade) -> None:
+        """A program from an image arrives in `run_containers`."""
+        if not image_source(action.target.artifact):
+            super().fetch(action)
 
     def run_containers(self) -> None:
         """Every node pulls and runs what its pods have. The agents get their copies."""
@@ -65,8 +64,7 @@ class ImageWorld(World):
                 continue
             began = format_time(datetime.fromtimestamp(progress.started_at, UTC))
             if any(c.finished_at >= began and c.name in copiers for c in done):
-                state = PodState.HOLDING if progress.id in self.holding else PodState.WATCHING
-                self.progress(pod, state=PodState.STAGED if pod.stop else state)
+                self.fetched(pod)
 
     def run_pods(self) -> None:
         """Nodes and agents make one step."""
@@ -135,6 +133,5 @@ def fail_with_other_libraries(w: ImageWorld) -> None:
         w.run_containers()
         for pod in w.seen.pods:
             if pod.agent and pod.agent.progress and pod.agent.progress.state is PodState.WATCHING:
-                why = {"reason": FailureReason.OTHER_LIBRARIES, "message": "libc.so.6 differs"}
-                w.progress(pod, state=PodState.FAILED, **why)
+                w.fail(pod, FailureReason.OTHER_LIBRARIES, "libc.so.6 differs")
         w.wait(2)

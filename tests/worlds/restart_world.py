@@ -4,7 +4,7 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.restart import ObjectChanges, RestartOn, Values
 from hotupgrade_api.revision import restart_of
 from hotupgrade_operator.kube.env_expansion import Variable
@@ -60,14 +60,19 @@ class RestartWorld(ImageWorld):
             return
         self.commands.append(action)
         given = action.configuration
-        if restart_of(action.target.revision) or (given and given.values is Values.RESTORE):
-            self.progress(action.pod, state=PodState.HOLDING if action.hold else PodState.WATCHING)
         if given and given.values is Values.READ:
             self.mounted[action.pod.name] = self.tried[action.pod.name] = self.content
             self._report(action.pod, restart_of(action.target.revision))
             if "broken" in (self.content, given.variables.get("LEVEL")):
-                reason = FailureReason.PROCESS_EXITED
-                self.progress(action.pod, state=PodState.FAILED, reason=reason, message="exit 4")
+                self.fail(action.pod, FailureReason.PROCESS_EXITED, "exit 4")
+
+    def fetch(self, action):
+        """A restart has its program already."""
+        given = action.configuration
+        if restart_of(action.target.revision) or (given and given.values is Values.RESTORE):
+            self.fetched(action.pod)
+        else:
+            super().fetch(action)
 
     def restarts(self):
         """The revisions of those that pods were told to make."""

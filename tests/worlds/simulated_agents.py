@@ -4,9 +4,10 @@ from dataclasses import dataclass, field
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
-from hotupgrade_api.command_order import is_older
-from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_agent.upgrade import events
+from hotupgrade_agent.upgrade.refusal import is_new
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_operator.controller import agent_commands
 from hotupgrade_operator.kube.image_container import ImageContainer
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.actions import (
@@ -22,32 +23,36 @@ from hotupgrade_operator.model.actions import (
     StartUpgrade,
 )
 from hotupgrade_operator.model.observation import PodObservation
-from tests.worlds.examples import BAD
+from hotupgrade_operator.model.wanted import Wanted
+from hotupgrade_operator.wanted.find import find_wanted
+from tests.worlds.examples import is_bad
 from tests.worlds.stopping_agents import StoppingAgents
+
+REQUESTS = {
+    SetPermit: agent_commands.permit_request,
+    SetWeight: agent_commands.weight_request,
+    Promote: agent_commands.promote_request,
+    RollBack: agent_commands.rollback_request,
+}
 
 
 @dataclass
 class SimulatedAgents(StoppingAgents):
     started: list[str] = field(default_factory=list)  # "<pod> <ID of its upgrade>"
+    commands: dict = field(default_factory=dict)  # of each pod: its last start that stops first
+    planned: Wanted | None = None  # what the last plan was made from
+
+    @property
+    def wanted(self) -> Wanted:
+        return find_wanted(self.seen, self.now)
 
     def command(self, action: PodAction) -> None:
+        """Raises Refused as an agent would."""
         match action:
             case StartUpgrade():
                 self._start(action)
-            case SetPermit():
-                self.permit(action)
-            case SetWeight():
-                self.progress(action.pod, weight=action.weight)
-                if action.retire:
-                    self.progress(action.pod, retired=True, drained=True)
-                if action.weight == 100:
-                    self.change(action.pod, revision=action.revision)
-            case Promote(pod=pod, revision=revision):
-                self.put(msgspec.structs.replace(self.find(pod.name), ready=True))
-                self.progress(pod, state=PodState.COMMITTED)
-                self.change(pod, revision=revision, committed_revision=revision)
-            case RollBack():
-                self._roll_back(action)
+            case SetPermit() | SetWeight() | Promote() | RollBack():
+                self._request(action)
             case AddImageContainer(pod=pod, name=name) if action.settings:
                 read = (
                     *pod.image_containers,
@@ -76,50 +81,53 @@ class SimulatedAgents(StoppingAgents):
         self.step_stops()
 
     def finish_one(self, found: PodObservation) -> None:
-        progress = found.agent.progress if found.agent else None
-        assert progress is not None
-        if program_of(progress.revision) == revision_of(BAD):
-            reason, message = FailureReason.PROBE_FAILED, "status is 'DOWN'"
-            self.progress(found, state=PodState.FAILED, reason=reason, message=message)
-            return
-        self.put(msgspec.structs.replace(found, ready=True))
-        self.change(
-            found,
-            progress=msgspec.structs.replace(progress, state=PodState.COMMITTED),
-            revision=progress.revision,
-            version=progress.version,
-            committed_revision=progress.revision,
-        )
+        if is_bad(self.find(found.name).progress.revision):
+            self.fail(found, FailureReason.PROBE_FAILED, "status is 'DOWN'")
+        else:
+            self._commit(found)
+
+    def fetch(self, action: StartUpgrade) -> None:
+        """A world in which this takes time calls `fetched` later."""
+        self.fetched(action.pod)
+
+    def fetched(self, pod: PodObservation) -> None:
+        command = self.journal(pod).command
+        if command.stop_first:
+            self.go_on(pod, PodState.STAGED)
+        elif command.hold and is_bad(command.revision):  # it fails before it can be held
+            self.go_on(pod, PodState.PROBING)
+        else:
+            self.go_on(pod, PodState.WATCHING)
 
     def _start(self, action: StartUpgrade) -> None:
-        self._expect_newer(action)
-        self.started.append(f"{action.pod.name} {action.id}")
+        pod = action.pod
+        self.started.append(f"{pod.name} {action.id}")
         if action.stop_first is not None:
-            self.stage(action)
-            return
-        # The bad version fails before it can be held.
-        held = action.hold and program_of(action.target.revision) != revision_of(BAD)
-        progress = Progress(
-            id=action.id,
-            revision=action.target.revision,
-            state=PodState.HOLDING if held else PodState.WATCHING,
-            version=action.target.version,
-        )
-        self.change(action.pod, progress=progress)
+            self.commands[pod.name] = action
+        if self.begin(pod, agent_commands.upgrade_command(action, self.planned or self.wanted)):
+            if self.find(pod.name).progress.state is PodState.FETCHING:
+                self.fetch(action)
+            else:  # the revision serves already
+                self.go_on(pod)
 
-    def _expect_newer(self, action: StartUpgrade) -> None:
-        """Agents refuse a command that is older than their last one, or that they had before."""
-        mine = [each for each in self.started if each.startswith(f"{action.pod.name} ")]
-        last = mine[-1].partition(" ")[2] if mine else ""
-        assert not is_older(action.id, last), f"{action.id} after {last}"
-        assert f"{action.pod.name} {action.id}" not in mine[:-1], f"{action.id} once more"
-
-    def _roll_back(self, action: RollBack) -> None:
-        if (found := self.find(action.pod.name)).stop is not None:
-            self.end_stop(found)
+    def _request(self, action: SetPermit | SetWeight | Promote | RollBack) -> None:
+        pod, journal = action.pod, self.journal(action.pod)
+        state = journal.reported.state if journal else None
+        if not is_new(REQUESTS[type(action)](action, self.seen), journal):
             return
-        requested = FailureReason.REQUESTED
-        self.progress(action.pod, state=PodState.FAILED, reason=requested, weight=0)
-        found = self.find(action.pod.name)
-        assert found.agent is not None
-        self.change(found, revision=found.agent.committed_revision)
+        match action:
+            case SetPermit():
+                self.happen(pod, action.permit)
+            case SetWeight():
+                self.happen(pod, events.WeightRequested(action.weight, action.retire))
+                self.go_on(pod)
+            case Promote():
+                self.happen(pod, events.PromoteRequested(action.prove, action.proven_ports))
+                if state in (PodState.HOLDING, PodState.WATCHING):
+                    self._commit(pod)
+            case RollBack() if state is not PodState.FAILED:
+                self.fail(pod, FailureReason.REQUESTED, action.message)
+
+    def _commit(self, pod: PodObservation) -> None:
+        self.put(msgspec.structs.replace(self.find(pod.name), ready=True))
+        self.go_on(pod)

@@ -7,9 +7,9 @@ import msgspec
 
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
-from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.revision import program_of
 from hotupgrade_operator.model.observation import Observation, PodObservation
-from tests.worlds.examples import BAD, NOW
+from tests.worlds.examples import NOW, is_bad
 
 
 @dataclass
@@ -34,13 +34,6 @@ class SimulatedPods:
             )
         )
 
-    def progress(self, of: PodObservation, **changes: object) -> None:
-        """Changes what the pod's agent reports of its upgrade."""
-        current = self.find(of.name).agent
-        assert current is not None
-        assert current.progress is not None
-        self.change(of, progress=msgspec.structs.replace(current.progress, **changes))
-
     def revisions(self) -> set[str]:
         return {p.agent.revision for p in self.seen.pods if p.agent}
 
@@ -50,8 +43,9 @@ class SimulatedPods:
 
     @staticmethod
     def running(pod: PodObservation) -> bool:
-        progress = pod.agent.progress if pod.agent else None
-        return progress is not None and progress.state is PodState.WATCHING
+        """Whether its upgrade ends without a further command."""
+        state = pod.progress.state if pod.progress else None
+        return state is PodState.WATCHING or (state is PodState.PROBING and pod.stop is None)
 
     def stop_agent(self, name: str, ready: bool = True) -> None:
         """The agent no longer responds."""
@@ -73,5 +67,5 @@ class SimulatedPods:
         if found.agent.launcher is None:
             launcher = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, configurable=True)
             self.change(found, launcher=launcher, revision=found.agent.committed_revision)
-            bad = program_of(found.agent.committed_revision) == revision_of(BAD)
+            bad = is_bad(found.agent.committed_revision)
             self.put(msgspec.structs.replace(self.find(name), ready=not bad, crash_looping=False))

@@ -5,6 +5,8 @@ from dataclasses import dataclass, field, replace
 
 import msgspec
 
+from hotupgrade_agent.upgrade.events import Fact, NeedsImage
+from hotupgrade_agent.upgrade.next_action import WITH_NEW_PROCESS
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import Artifact, OciSource, Source
@@ -19,8 +21,6 @@ from hotupgrade_operator.model.actions import (
     ChangeImage,
     CheckImage,
     RequestCpu,
-    RollBack,
-    StartUpgrade,
 )
 from tests.worlds.image_world import ImageWorld, digest, image_world
 
@@ -77,18 +77,22 @@ class TwinWorld(ImageWorld):
                 for each in self.raw[action.pod.name]["spec"]["containers"]:
                     each["resources"]["requests"]["cpu"] = f"{action.millicores[each['name']]}m"
                 self.observe(action.pod.name)
-            case StartUpgrade() if action.pod.twin:
-                super().command(action)
-                if program_of(action.target.revision) == action.pod.twin.app.version.revision:
-                    self.progress(action.pod, state=PodState.WATCHING)  # a restart, in place
-                else:
-                    self.progress(action.pod, state=PodState.FETCHING, awaits=Role.TWIN)
-            case RollBack():
-                assert self.find(action.pod.name).agent.progress.state is not PodState.RETURNING
-                super().command(action)
-                self.progress(action.pod, awaits=None)
             case _:
                 super().command(action)
+
+    def fetch(self, action):
+        twin = action.pod.twin
+        if twin is None:
+            super().fetch(action)
+        elif program_of(action.target.revision) == twin.app.version.revision:
+            self.fetched(action.pod)  # a restart, in place
+        else:
+            self.happen(action.pod, NeedsImage(Role.TWIN, asks=True))
+
+    def keep(self, pod, journal):
+        super().keep(pod, journal)
+        if journal.launcher is not None:
+            self.change(pod, launchers=_launchers_in(journal.progress.state))
 
     def step(self):
         self.reconcile()
@@ -187,14 +191,24 @@ class TwinWorld(ImageWorld):
         if container.version.upgrade != progress.id or not container.status.started_at:
             return
         if progress.awaits is Role.APP:
-            self.progress(pod, awaits=None)
-            self.finish_one(self.find(pod.name))
-            self.change(pod, launchers=launchers(Role.APP))
+            self.happen(pod, Fact.RETURN_STARTED)
+            self.finish_one(pod)
         elif container.image.partition("@")[2] in self.unhealthy:
-            self.progress(pod, state=PodState.FAILED, message="status is 'DOWN'", awaits=None)
+            self.go_on(pod, PodState.PROBING)
+            self.fail(pod, message="status is 'DOWN'")
         else:
-            self.progress(pod, state=PodState.RETURNING, awaits=Role.APP)
-            self.change(pod, revision=progress.revision, launchers=launchers(Role.TWIN))
+            self.go_on(pod)
+
+
+def _launchers_in(state):
+    """During a move to the twin and back."""
+    if state in WITH_NEW_PROCESS:
+        app, twin = (
+            Pairing(role=Role.APP, part=Part.GIVING),
+            Pairing(role=Role.TWIN, part=Part.TAKING),
+        )
+        return Launchers(app=app, twin=twin)
+    return launchers(Role.TWIN if state is PodState.RETURNING else Role.APP)
 
 
 def launchers(serving):

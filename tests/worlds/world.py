@@ -27,10 +27,8 @@ from hotupgrade_operator.model.actions import (
     StoreVersion,
 )
 from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.rollout import plan
 from hotupgrade_operator.status.render import render
-from hotupgrade_operator.wanted.find import find_wanted
 from tests.worlds.examples import BAD, GOOD, NOW, pod, spec
 from tests.worlds.simulated_agents import SimulatedAgents
 from tests.worlds.simulated_workload import SimulatedWorkload
@@ -48,14 +46,10 @@ class World(SimulatedAgents, SimulatedWorkload):
 
     def decide(self) -> plan.Plan:
         """Makes a plan and writes the status, like an operator that ends before it acts."""
-        wanted = self.wanted
+        wanted = self.planned = self.wanted
         made = plan.make(wanted, self.now)
         self.write(render(wanted, made, self.now))
         return made
-
-    @property
-    def wanted(self) -> Wanted:
-        return find_wanted(self.seen, self.now)
 
     def reconcile(self) -> plan.Plan:
         made = self.decide()

@@ -175,7 +175,7 @@ def test_a_restart_that_fails_before_any_pod_has_the_values_is_not_repeated():
 def test_a_pod_that_has_committed_a_rejected_restart_gets_its_former_values():
     w = restart_world(GOOD)
     w.request("restart/1")
-    while not any(restart_of(each) for each in w.revisions()):
+    while not any(restart_of(each.agent.committed_revision) for each in w.seen.pods):
         w.settle(rounds=1)
     w.request("abort/2")
     w.settle()

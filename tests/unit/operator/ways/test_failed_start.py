@@ -147,8 +147,7 @@ def test_hot_only_keeps_the_pod_and_goes_on_when_a_try_succeeds():
     w = failing(2, strategy=Strategy(type=StrategyType.HOT_ONLY))
     run(w, 10)
     assert (w.condition("Halted")[0], w.created_pods) == ("True", 0)
-    w.change(w.find("web-1"), recovery=None)
-    w.progress(w.find("web-1"), state=PodState.COMMITTED, reason=None)
+    w.go_on(w.find("web-1"))
     run(w, 30)
     assert (w.condition("Ready")[0], w.created_pods) == ("True", 0)
 
