@@ -14,6 +14,7 @@ from tests.e2e.pod import Pod
 from tests.stories.judge import Answer, Answers, Check, Entry, Faults, Goal, Observed, faults
 from tests.stories.stage import Site, Stage
 from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
+from tests.worlds.velero import from_backup
 
 T = TypeVar("T")
 
@@ -34,7 +35,6 @@ BACKED_UP = (
     *("Pod", "ReplicaSet", "ControllerRevision"),
     *("DaemonSet", "Deployment", "HotUpgrade", "StatefulSet"),
 )
-RESTORED_METADATA = ("name", "labels", "annotations", "finalizers")
 
 
 @dataclass(frozen=True)
@@ -231,7 +231,7 @@ class Player:
             self._add_neighbours()
             self.site.copy_volumes(source)
             backup = [
-                _as_restored(kind, each)
+                from_backup({**each, "kind": kind})
                 for kind in BACKED_UP
                 for each in source.list(kind.lower())
                 if "deletionTimestamp" not in each["metadata"]
@@ -411,12 +411,3 @@ def _running(pod: Object) -> dict[str, str]:
     every = [*status.get("initContainerStatuses", []), *status.get("containerStatuses", [])]
     running = [each for each in every if "running" in each["state"]]
     return {each["name"]: each["containerID"].partition("://")[2] for each in running}
-
-
-def _as_restored(kind: str, saved: Object) -> Object:
-    metadata = {key: value for key, value in saved["metadata"].items() if key in RESTORED_METADATA}
-    restored = {**saved, "kind": kind, "metadata": metadata}
-    restored.pop("status", None)
-    if kind == "Pod":
-        restored["spec"] = {**saved["spec"], "nodeName": None, "priority": None}
-    return restored

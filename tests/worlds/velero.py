@@ -13,9 +13,10 @@ MODIFIERS = Path(__file__).parents[2] / "deploy/velero/resource-modifiers.yaml"
 
 def from_backup(saved):
     found = copy.deepcopy({key: value for key, value in saved.items() if key != "status"})
-    kept = ("name", "labels", "annotations")
+    kept = ("name", "labels", "annotations", "finalizers")
     found["metadata"] = {key: value for key, value in found["metadata"].items() if key in kept}
-    found["spec"].pop("nodeName", None)
+    for name in ("nodeName", "priority"):  # of a pod
+        found.get("spec", {}).pop(name, None)
     return found
 
 
