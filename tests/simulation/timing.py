@@ -27,6 +27,8 @@ class Timing:
     """Some delays are longer throughout a story. So one part overtakes another in some stories, and
     is overtaken in others."""
 
+    poll_seconds = 0.1  # of a command of the launcher that waits for a file
+
     def __init__(self, seed):
         self.dice = random.Random(seed)
         factors = {each: self.dice.choice((1, 1, 1, 1, 3, 8)) for each in Delay}

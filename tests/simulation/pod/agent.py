@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import msgspec
 
 from hotupgrade_agent import boot as real_boot
-from hotupgrade_agent.launcher.client import LauncherClient, LauncherRefused, LauncherUnreachable
+from hotupgrade_agent.launcher.client import LauncherClient, LauncherUnreachable
 from hotupgrade_agent.parts import connect
 from hotupgrade_agent.probe.probe import ProbeResult
 from hotupgrade_agent.server.server import operator_routes
@@ -17,6 +17,7 @@ from hotupgrade_agent.store import Store
 from hotupgrade_api import launcher_messages as m
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.launcher_commands import GiveCommand
+from hotupgrade_api.launcher_status import ProbeOutcome
 from hotupgrade_api.twin import Role
 from tests.simulation.pod.agent_connection import Connection
 from tests.simulation.timing import Delay
@@ -55,16 +56,24 @@ class Socket(LauncherClient):
 
     async def call(self, command, link=None):
         await asyncio.sleep(COMMAND_SECONDS)
+        return await self.deliver(command, link)
+
+    async def deliver(self, command, link):
         if launcher := self._sandbox.launchers[self._role]:
             await _carry_out(launcher, command, is_linked=link is not None)
         if launcher is None or not launcher.container.runs:
             raise LauncherUnreachable("cannot reach the launcher: its container has ended")
-        return launcher.status()
+        if not isinstance(command, m.ProbeCommand):
+            return launcher.status()
+        process = launcher.probed(command)
+        failure = "" if process and process.ledger.is_ready else "exit status 1"
+        outcome = ProbeOutcome(failure=failure, reached=True)
+        return msgspec.structs.replace(launcher.status(), probed=outcome)
 
 
 async def _carry_out(launcher, command, is_linked):
     match command:
-        case m.StatusCommand():
+        case m.StatusCommand() | m.ProbeCommand():
             pass
         case m.WaitCommand():
             with suppress(TimeoutError):
@@ -78,8 +87,6 @@ async def _carry_out(launcher, command, is_linked):
             launcher.check_give()
         case m.KeepCommand():
             launcher.keep_sockets(command)
-        case m.ProbeCommand():
-            raise LauncherRefused(m.LauncherErrorCode.INVALID, "the ledger has no probe command")
         case _:
             launcher.change(command)
 

@@ -86,7 +86,8 @@ class Upgrade:
 
 class Launcher:
     """serving: the process that has the clients, or had them last. has_socket: a connection is
-    queued, and not refused, while no process accepts it."""
+    queued, and not refused, while no process accepts it. due: the first version, for the
+    `verify_seconds` in which the launcher answers already, and checks its file."""
 
     def __init__(self, container):
         self.container, self.sandbox, self.env = container, container.sandbox, container.env
@@ -94,6 +95,7 @@ class Launcher:
         self.image = msgspec.json.decode(found, type=ContainerVersion)
         self.own = Version(container.image.program, self.image.revision)
         self.processes, self.serving, self.upgrade, self.gap = [], None, None, None
+        self.due, self.verify_seconds = None, 0.0
         self.sequence = self.last_number = self.restarts = 0
         self.is_stopping = self.has_socket = False
         self.superseded, self._changed = "", asyncio.Event()
@@ -129,9 +131,18 @@ class Launcher:
         is_unprepared = prepared.exists() and not prepared.read_bytes()
         if (is_unprepared or not has_image) and gap_file(self.sandbox):
             self.continue_gap(version, clock.monotonic())
+        elif self.verify_seconds:
+            self.due = version
+            later(self.verify_seconds, self.launch_due)
         else:
             self.serving = self.launch(version, 100)
         self.changed()
+
+    def launch_due(self):
+        version, self.due = self.due, None
+        if version and self.container.runs:
+            self.serving = self.launch(version, 100)
+            self.changed()
 
     def stop(self):
         """At the container's stop signal. Clients are refused from now on."""
@@ -307,6 +318,7 @@ class Launcher:
     def start(self, command):
         if self.upgrade and self.upgrade.command.upgrade == command.upgrade:
             return
+        self.launch_due()  # the command waits for it
         self.check_start(command.stop_first)
         version, old = self._version_of(command), self.serving
         if command.stop_first:
@@ -348,11 +360,23 @@ class Launcher:
         if upgrade.state is UpgradeState.STARTING and self.container.runs:
             self.roll_back(upgrade, m.TakenBack.NOT_READY, "the new process did not listen in time")
 
-    def change(self, command):
+    def probed(self, command):
+        """The process that a command of a probe reaches; None if it has ended."""
+        if command.upgrade and self._upgrade_of(command).state not in LISTENS:
+            why = f"the upgrade is {self.upgrade.state}"
+            raise LauncherRefused(LauncherErrorCode.CONFLICT, why)
+        process = self.upgrade.new if command.upgrade else self.serving
+        return process if process and process.runs else None
+
+    def _upgrade_of(self, command):
         upgrade = self.upgrade
         if upgrade is None or upgrade.command.upgrade != command.upgrade:
             why = f"there is no upgrade {command.upgrade!r} here"
             raise LauncherRefused(LauncherErrorCode.NOT_FOUND, why)
+        return upgrade
+
+    def change(self, command):
+        upgrade = self._upgrade_of(command)
         match command:
             case m.ResumeCommand():
                 upgrade.is_paused = False
@@ -426,7 +450,7 @@ class Launcher:
     # The status.
 
     def status(self):
-        version = self.serving.version if self.serving else self.own
+        version = self.serving.version if self.serving else self.due or self.own
         return m.LauncherStatus(
             sequence=self.sequence,
             mode=m.Mode.TRANSPARENT,

@@ -2,6 +2,7 @@
 
 import hashlib
 from dataclasses import dataclass, field
+from enum import StrEnum
 
 from hotupgrade_api import clock
 from tests.simulation.loop import later
@@ -13,6 +14,19 @@ STEP_SECONDS = 0.7  # of a start, a migration and a stop
 START_SECONDS = {Flaw.SLOW: 6, Flaw.VERY_SLOW: 65}
 REGISTRY = "registry.example.com"
 AGENT_IMAGE = f"{REGISTRY}/hotupgrade/agent:1"
+LATE_SECONDS = 65  # longer than the default of readyTimeoutSeconds
+CRASH_SECONDS = 3
+
+
+class Defect(StrEnum):
+    """The flaws that only the model has. The agent's model test uses them, and no story does."""
+
+    LISTENS_LATE = "listens-late"
+    UNREADY = "unready"
+    CRASHES = "crashes"  # after it has served
+
+
+FLAWS = {each.value: each for each in (*Flaw, *Defect)}
 
 
 @dataclass(frozen=True)
@@ -69,11 +83,12 @@ class Ledger:
 
     def __init__(self, container, program, env, ended, migrates=False):
         version, flaw = program.split()
-        self.answer, self._flaw = Answer(int(version), int(env.get("SETTING", 0))), Flaw(flaw)
+        self.answer, self._flaw = Answer(int(version), int(env.get("SETTING", 0))), FLAWS[flaw]
         self.sandbox, self.migrates, self._env = container.sandbox, migrates, env
         self.container, self._volume = container, self.sandbox.volume_of(container.spec)
-        self.listens = self.is_ready = self._hangs = self._is_stopped = False
+        self.listens = self.is_ready = self.hangs = self._is_stopped = False
         self.has_clients, self.listened = lambda: True, lambda: None
+        self._step = float(env.get("STEP_SECONDS", STEP_SECONDS))
         self._ended, self._timers = ended, []
         self.sandbox.ledgers.append(self)
         container.at_end.callback(self.kill)
@@ -86,12 +101,12 @@ class Ledger:
     def stop(self):
         """A migration and a start that fails go on to their end."""
         self._is_stopped = True
-        if self._hangs:
+        if self.hangs:
             self._end(0)
         elif self.listens:
             self._record("stops")
             self.listens = self.is_ready = False
-            self._after(STEP_SECONDS, self._end, 0)
+            self._after(self._step, self._end, 0)
 
     def kill(self):
         self._end(137)
@@ -106,16 +121,25 @@ class Ledger:
         self._record("opens")
         fails = flaw is Flaw.BROKEN or (flaw is Flaw.FAILS_ONCE and self._is_first_try())
         if fails or (flaw is Flaw.UNCONFIGURED and f"KEY_{version}" not in self._env):
-            self._after(STEP_SECONDS, self._finish, "fails", 1)
+            self._after(self._step, self._finish, "fails", 1)
         elif self.migrates:
-            self._after(STEP_SECONDS, self._finish, "migrated", 0)
+            self._after(self._step, self._finish, "migrated", 0)
         elif flaw is Flaw.HANGS_ONCE and self._is_first_try():
-            self._hangs = True
+            self.hangs = True
+        elif flaw is Defect.LISTENS_LATE:
+            self.hangs = True
+            self._after(LATE_SECONDS, self._listen)
         else:
-            self.listens = True
-            self._after(START_SECONDS.get(flaw, STEP_SECONDS), self._serve)
-            self.listened()
+            self._listen()
         return self.stop() if self._is_stopped else None
+
+    def _listen(self):
+        self.listens, self.hangs = True, False
+        if self._flaw is not Defect.UNREADY:
+            self._after(START_SECONDS.get(self._flaw, self._step), self._serve)
+        if self._flaw is Defect.CRASHES:
+            self._after(CRASH_SECONDS, self._finish, "fails", 1)
+        self.listened()
 
     def _is_first_try(self):
         is_first = self.answer.version not in self._volume.tried

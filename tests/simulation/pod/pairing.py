@@ -41,7 +41,7 @@ class PairedLauncher(Launcher):
     def part(self):
         if self.kept:
             return Part.KEEPING
-        return self.side or (Part.ALONE if self.serving else Part.IDLE)
+        return self.side or (Part.ALONE if self.serving or self.due else Part.IDLE)
 
     def begin(self):
         """Only the app's launcher starts the app, and only if the twin's has no socket."""
@@ -105,6 +105,7 @@ class PairedLauncher(Launcher):
     # The move.
 
     def check_give(self):
+        self.launch_due()
         if self.kept:
             if self.linked:
                 raise LauncherUnreachable("the container that the sockets are kept for still runs")
@@ -198,6 +199,7 @@ class PairedLauncher(Launcher):
             raise LauncherUnreachable("cannot keep the sockets: a launcher is busy")
         if app.is_stopping or (app.gap and app.gap.ends_container):
             raise LauncherUnreachable("cannot keep the sockets: the launcher is stopping")
+        app.launch_due()
         if not app.serving.runs:
             app.park(app.serving)
         self.linked, app.linked = app, self

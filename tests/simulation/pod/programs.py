@@ -21,8 +21,6 @@ from tests.simulation.pod.ledger import Ledger
 from tests.simulation.pod.pairing import PairedLauncher
 from tests.simulation.timing import Delay
 
-POLL_SECONDS = 0.1
-
 
 def program_of(container):
     first, *rest = container.words
@@ -91,32 +89,39 @@ async def _compare(container):
     if file := _option(container, "--list"):
         _write(file, b"")
         return ""
-    while not _option(container, "--with").exists():  # noqa: ASYNC110  (another container writes it)
-        await asyncio.sleep(POLL_SECONDS)
+    while not _option(container, "--with").exists():
+        await _pause(container)
     return msgspec.json.encode(Brought(path=GO.program, differences=1)).decode()
 
 
 async def _init(container):
     """Runs the migration once, when the agent consents: hotupgrade_api/init_run.py."""
     store, name = container.sandbox.store, container.words[2]
+    file = store / CONSENT_FILE
 
     def consent():
-        file = store / CONSENT_FILE
-        return msgspec.json.decode(file.read_bytes(), type=Consent) if file.exists() else Consent()
+        try:
+            return msgspec.json.decode(file.read_bytes(), type=Consent)
+        except FileNotFoundError:
+            return Consent()
 
     if name not in consent().expected or (store / RESULTS / name).exists():
         return
     result = container.at_end.enter_context((store / RESULTS / name).open("wb"))
     fcntl.flock(result, fcntl.LOCK_EX)
-    while name in (found := consent()).expected and found.run != name:  # noqa: ASYNC110
-        await asyncio.sleep(POLL_SECONDS)
+    while name in (found := consent()).expected and found.run != name:
+        await _pause(container)
     if name in found.expected:
         codes = []
         Ledger(container, container.image.program, container.env, codes.append, migrates=True)
-        while not codes:  # noqa: ASYNC110
-            await asyncio.sleep(POLL_SECONDS)
+        while not codes:
+            await _pause(container)
         result.write(msgspec.json.encode(InitResult(exit_code=codes[0])))
         container.end(codes[0])
+
+
+def _pause(container):
+    return asyncio.sleep(container.sandbox.world.timing.poll_seconds)
 
 
 def _option(container, name):

@@ -1,7 +1,6 @@
 """Plays one release with the real driver in a model pod, in simulated time."""
 
 import asyncio
-import shutil
 
 from msgspec.structs import replace
 
@@ -9,15 +8,18 @@ from hotupgrade_agent.driver.driver import Driver
 from hotupgrade_agent.driver.pod_upgrade import PodUpgrade
 from hotupgrade_agent.launcher.pair_client import BothLaunchers, UpgradeLauncher
 from hotupgrade_agent.probe.health_checker import HealthChecker
+from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FINAL, HealthDefault, PodState, UpgradeCommand
+from hotupgrade_api.clock import unix_seconds as now
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.health import Exec, Health, Startup
-from hotupgrade_api.init_run import RESULTS, InitRun, InitRuns, container_name
+from hotupgrade_api.init_run import InitRun, InitRuns, container_name
 from hotupgrade_api.stop_first import Permit, StopFirst
 from hotupgrade_api.twin import ContainerVersion, Role
-from tests.simulation.loop import SimulatedLoop
-from tests.unit.agent.model_pod import FILE, NEW, OLD, Pod, Socket, later, now
+from tests.simulation.loop import SimulatedLoop, later
+from tests.simulation.pod.launcher import gap_file
 from tests.unit.agent.paired_launchers import WHOLE
+from tests.unit.agent.stepped_pod import NEW, OLD, Pod, Socket
 
 KILLS = ("kill agent", "kill container", "kill both", "lose sandbox")
 COMMANDS = ("rollback", "promote", "weight", "permit", "undo", "again")
@@ -29,7 +31,6 @@ HALT_SECONDS = 15  # for so long, a history follows a version that fails and sta
 def play(release, root, plan):
     """plan: one of KILLS or COMMANDS, by the number of the step at which it happens."""
     history = History(release, plan)
-    shutil.rmtree(root / RESULTS, ignore_errors=True)
     with asyncio.Runner(loop_factory=SimulatedLoop) as runner:
         violations = runner.run(history.run(root))
     assert not violations, "\n".join([f"{violations[0]}: {release} with {plan}", *history.lines])
@@ -45,6 +46,7 @@ class History:
 
     async def run(self, root):
         """Returns the violated invariants."""
+        clock.CURRENT.set(asyncio.get_running_loop().clock)
         pod = self.pod = Pod(self.release, root, self.step)
         self.start_agent()
         await asyncio.sleep(1)
@@ -73,11 +75,13 @@ class History:
             return "it is halted" * (now() < result.finished_at + HALT_SECONDS)
         if current == result.revision and result.reason not in (None, "Requested"):
             return "a good version stays, and is reported as failed"
-        if journal.progress.state not in FINAL or pod.store.files.get("gap") is not None:
+        if journal.progress.state not in FINAL or gap_file(pod.sandbox):
             return "the gap is open"
-        if not (pod.app and pod.app.serving) or pod.app.is_upgrading:
+        serving = pod.app and pod.app.serving
+        if not (serving and serving.weight) or pod.app.active:
             return "no process serves, or the launcher still has an upgrade"
-        return "" if pod.app.revision == current else f"{pod.app.revision} serves, not {current}"
+        revision = serving.version.revision
+        return "" if revision == current else f"{revision} serves, not {current}"
 
     def step(self, what):
         """The agent touches the store or a launcher. A repeated poll is no further step."""
@@ -137,8 +141,7 @@ class History:
             if (name := container_name(own.id, MIGRATION.name, back)) in own.awaits_init:
                 pod.add_copy(name, revision)
         if own.awaits and pod.image.upgrade != own.id:
-            pod.image = ContainerVersion(revision=own.revision, upgrade=own.id)
-            pod.restart_container(0.3)
+            pod.set_image(ContainerVersion(revision=own.revision, upgrade=own.id))
         if own.state is PodState.STAGED:
             await self.command("permit", Permit.STOP)
         elif own.state is PodState.STOPPED:
@@ -181,11 +184,11 @@ class History:
             hot_upgrade_uid="h",
             id=f"u{self.attempts}",
             revision=revision,
-            artifact=(WHOLE if release.way == "keeper" else FILE) if is_new else None,
+            artifact=(WHOLE if release.way == "keeper" else pod.file) if is_new else None,
             handoff=handoff,
             health=Health(exec=Exec(command=["check"])),
             hold=release.hold,
             stop_first=None if release.way == "overlap" else stop,
             init=None if release.migration == "none" else init,
         )
-        await self.upgrade.begin(command, pod.app.revision)
+        await self.upgrade.begin(command, pod.app.status().revision)

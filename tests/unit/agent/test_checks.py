@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from hotupgrade_agent.driver.pod_upgrade import monotonic as now
 from hotupgrade_agent.probe.checks import Check, checks, resolved, without_repeated_commands
 from hotupgrade_agent.probe.health_checker import HealthChecker
 from hotupgrade_agent.upgrade.failure import Failed
@@ -22,7 +23,6 @@ from hotupgrade_api.launcher_messages import (
 from hotupgrade_api.resource import Expect, Health, HttpGet, TcpSocket
 from hotupgrade_api.stop_first import StopFirst
 from tests.simulation.loop import SimulatedLoop
-from tests.unit.agent.model_pod import now
 
 GET, TCP = HttpGet(port=80), TcpSocket(port=81)
 

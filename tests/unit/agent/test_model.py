@@ -17,7 +17,7 @@ import random
 import pytest
 
 from tests.unit.agent.model_history import COMMANDS, KILLS, play
-from tests.unit.agent.model_pod import NEW, OLD, Release
+from tests.unit.agent.stepped_pod import NEW, OLD, Release
 
 VERSIONS = ("good", "exits", "unready", "crashes")
 RELEASES = [
@@ -76,7 +76,7 @@ def test_invariants_hold_with_each_event_at_every_step(release, tmp_path):
 def test_container_that_restarts_in_the_window_starts_the_version_once(way, event, tmp_path):
     lines = play(Release(way), tmp_path, {}).lines
     step = next(at for at, line in enumerate(lines) if "u1 watching" in line)
-    assert play(Release(way), tmp_path, {step: event}).pod.app.count == 1
+    assert play(Release(way), tmp_path, {step: event}).pod.app.last_number == 1
 
 
 @pytest.mark.parametrize(
