@@ -41,6 +41,7 @@ class History:
     def __init__(self, release, plan):
         self.release, self.plan = release, plan
         self.steps, self.lines, self.tasks = set(), [], []
+        self.accepted = []  # without a plan: each step with each command that has an effect there
         self.upgrade = None
         self.attempts, self.disturbed_at = 0, 0.0
 
@@ -95,6 +96,8 @@ class History:
             return
         event = self.plan.get(len(self.steps), "")
         self.lines.append(f"{len(self.steps)} {state}, launcher {theirs}: {what} {event.upper()}")
+        if not self.plan:
+            self.spawn(self.note_accepted(len(self.steps)))
         self.steps.add(key)
         if event:
             self.disturb(event)
@@ -149,24 +152,39 @@ class History:
         elif own.state is PodState.HOLDING:
             await self.command("promote" if own.weight else "weight")
 
-    async def command(self, name, permit=Permit.START):
-        """Only in the states in which the agent's server accepts it."""
-        upgrade = self.upgrade
-        if upgrade is None or upgrade.journal is None:
-            return
-        state, stop = upgrade.journal.reported.state, upgrade.journal.progress.stop_first
+    async def note_accepted(self, step):
+        """It runs at the moment at which a command of that step would."""
+        self.accepted += [(step, name) for name in COMMANDS if self.accepts(name)]
+
+    def accepts(self, name, permit=Permit.START):
+        """Whether the command has an effect in the upgrade's state."""
+        if self.upgrade is None or (journal := self.upgrade.journal) is None:
+            return False
+        state, stop = journal.reported.state, journal.progress.stop_first
         if state in FINAL:
-            if name in ("undo", "again"):
+            return name in ("undo", "again")
+        goes_on = state is not PodState.ROLLING_BACK
+        return {
+            "rollback": state is not PodState.COMMITTING,
+            "weight": state is PodState.HOLDING,
+            "promote": goes_on,
+            "permit": goes_on and stop is not None and not stop.permit.includes(permit),
+        }.get(name, False)
+
+    async def command(self, name, permit=Permit.START):
+        if not self.accepts(name, permit):
+            return
+        match name:
+            case "undo" | "again":
                 await self.begin(OLD if name == "undo" else NEW)
-        elif name == "rollback" and state is not PodState.COMMITTING:
-            await upgrade.roll_back("")
-        elif name == "weight" and state is PodState.HOLDING:
-            await upgrade.set_weight(50)
-        elif state is not PodState.ROLLING_BACK:
-            if name == "promote":
-                await upgrade.promote()
-            elif name == "permit" and stop and not stop.permit.includes(permit):
-                await upgrade.permit(permit)
+            case "rollback":
+                await self.upgrade.roll_back("")
+            case "weight":
+                await self.upgrade.set_weight(50)
+            case "promote":
+                await self.upgrade.promote()
+            case "permit":
+                await self.upgrade.permit(permit)
 
     async def begin(self, revision):
         pod, release, is_new = self.pod, self.release, revision == NEW

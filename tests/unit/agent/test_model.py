@@ -65,9 +65,10 @@ def test_undisturbed_release_has_the_right_result(release, tmp_path):
     ids=str,
 )
 def test_invariants_hold_with_each_event_at_every_step(release, tmp_path):
-    steps = len(play(release, tmp_path, {}).steps)
-    assert steps > 20
-    for step, event in itertools.product(range(steps), KILLS + COMMANDS):
+    calm = play(release, tmp_path, {})
+    assert len(calm.steps) > 20
+    assert len(calm.accepted) > 20
+    for step, event in (*itertools.product(range(len(calm.steps)), KILLS), *calm.accepted):
         play(release, tmp_path, {step: event})
 
 
