@@ -25,6 +25,11 @@ FOUND = (
         "restore-without-the-pod",
         "StatefulSet 1 database Path: good serving +0 scale-to-zero +0 restore",
     ),
+    found(
+        "rejected-pod-of-a-missed-call-stays",
+        "Deployment 3 stateless Path: fails-once set +0.6 scale-up"
+        " / 3555 miss-webhook 7 kill-before-write 8",
+    ),
 )
 
 

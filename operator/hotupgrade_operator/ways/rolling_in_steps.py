@@ -46,7 +46,8 @@ def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
 
 def unproven(wanted: Wanted) -> dict[str, str]:
     """The pods that a step or a missed webhook has brought, by name, each with the revision of its
-    image."""
+    image. Such a pod has a launcher if only the call for its controller was missed. With data, the
+    operator itself gives new pods the version that has started."""
     record = wanted.seen.workload.hold.record
     if record is None or not wanted.delivery.can_replace_pods:
         return {}
@@ -56,7 +57,7 @@ def unproven(wanted: Wanted) -> dict[str, str]:
         pod.name: tried[image]
         for image in tried
         for pod in _with_image(wanted, image)
-        if wanted.delivery.can_roll_in_steps or not pod.injected
+        if wanted.delivery.can_roll_in_steps or not (pod.injected and wanted.delivery.keeps_data)
     }
 
 
