@@ -1,13 +1,14 @@
 """Answers for what the controller of a workload writes: ReplicaSets, pods and the status."""
 
 import logging
+from dataclasses import replace
 
 import msgspec
 from aiohttp import web
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.admission import held_controllers
+from hotupgrade_operator.admission import held_controllers, watched_set
 from hotupgrade_operator.admission.admission_review import (
     Request,
     allowed,
@@ -19,9 +20,13 @@ from hotupgrade_operator.admission.held_controllers import held_status
 from hotupgrade_operator.clients.api_call import api_call
 from hotupgrade_operator.clients.api_error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.delivery.facts import Facts
+from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.kube.hold import HOLD_FIELDS, hold_record, read_hold
 from hotupgrade_operator.kube.labels import node_name
 from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.wanted.spec import spec_for_new_pod
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -44,6 +49,7 @@ class ControllerWebhook:
         self._rollouts = cluster.held_rollouts
         self._hot_upgrades = cluster.hot_upgrades
         self._read_node = cluster.read_node
+        self._claims = cluster.claims
 
     async def review(self, incoming: web.Request) -> web.Response:
         request = await read_request(incoming, _Object)
@@ -65,8 +71,7 @@ class ControllerWebhook:
         """None: the request is denied."""
         made, before = request.object, request.old_object
         if made["kind"] in HOLD_FIELDS:
-            is_held = before is not None and hold_record(made) is not None
-            return held_status(before, made, clock.now()) if before and is_held else made
+            return _with_status(before, made) if before and hold_record(made) else made
         if request.operation == "DELETE" and held_controllers.has_ended(made):
             return made
         owners = made["metadata"].get("ownerReferences") or []
@@ -110,7 +115,26 @@ class ControllerWebhook:
             return True
         meta = workload["metadata"]
         found = await self._hot_upgrades.read((meta["namespace"], meta["labels"][LABEL_HELD]))
-        return found is not None and found.read_status().started.includes(pod)
+        if found is None:
+            return False
+        status = found.read_status()
+        if status.started.includes(pod):
+            return True
+        if not watched_set.may_have_missed_pod(workload):
+            return False
+        # In doubt, an app with data gets the template's image, as it would without hotupgrade.
+        read = read_workload(msgspec.json.encode(workload), workload["kind"])
+        spec = spec_for_new_pod(found, status, read)
+        read = await self._claims.added_to(read, meta["namespace"], spec)
+        facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
+        return delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data
+
+
+def _with_status(before: Object, made: Object) -> Object:
+    now = clock.now()
+    if made["kind"] == "StatefulSet":
+        made = watched_set.with_condition(before, made, now)
+    return held_status(before, made, now)
 
 
 def _must_wait(error: ApiError, deletes: bool) -> bool:
