@@ -11,6 +11,10 @@ FOUND = (
         "pod-that-nobody-has-seen",
         "StatefulSet 1 database Path: good set +0 kill-operator +5 evict / 1",
     ),
+    found(
+        "restore-of-a-named-version",
+        "StatefulSet 1 database Path named: good done +0 restore",
+    ),
 )
 
 

@@ -4,13 +4,12 @@ Boot installs the launcher and then stages the program. The image's container ne
 makes the other, so it runs between two of them.
 """
 
-import msgspec
-
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.store_records import CURRENT
 from hotupgrade_operator.admission import agent_user
+from hotupgrade_operator.admission.containers import with_boot_config
 from hotupgrade_operator.admission.image_container import image_container, variables_set_by_pod
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import image_source
@@ -49,7 +48,8 @@ def with_image(
         "volumeMounts": store_and_no_token,
         **variables_set_by_pod(app),
     }
-    return [{**boot, "name": layout.INSTALL_CONTAINER, "env": _without_artifact(boot)}, image, boot]
+    install = {**with_boot_config(boot, BootConfig()), "name": layout.INSTALL_CONTAINER}
+    return [install, image, boot]
 
 
 def _security(pod: Object, boot: Object) -> Object:
@@ -61,8 +61,3 @@ def _security(pod: Object, boot: Object) -> Object:
     if user is not None or by_pod is not None or OPENSHIFT in annotations:
         return dict(boot["securityContext"])
     return {**boot["securityContext"], "runAsUser": agent_user.IMAGE_UID}
-
-
-def _without_artifact(boot: Object) -> list[Object]:
-    nothing = {"name": layout.ENV_BOOT, "value": msgspec.json.encode(BootConfig()).decode()}
-    return [nothing if each["name"] == layout.ENV_BOOT else each for each in boot["env"]]

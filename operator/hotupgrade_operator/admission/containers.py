@@ -61,6 +61,13 @@ def boot_and_agent(
     return [boot, _agent(common, injection, health, allocation)]
 
 
+def with_boot_config(container: Object, config: BootConfig) -> Object:
+    """container: boot or the agent."""
+    own = {"name": layout.ENV_BOOT, "value": _json(config)}
+    env = [own if each["name"] == layout.ENV_BOOT else each for each in container["env"]]
+    return {**container, "env": env}
+
+
 def with_boot_as_hook(agent: Object) -> Object:
     """For a pod that fetches nothing. The kubelet starts no other container before the hook has
     ended, whereas it takes up to a second to notice the end of an init container."""
@@ -69,6 +76,21 @@ def with_boot_as_hook(agent: Object) -> Object:
         "env": [*agent["env"], {"name": layout.ENV_BOOT_IS_HOOK, "value": "true"}],
         "lifecycle": {"postStart": {"exec": {"command": [*BOOT]}}},
     }
+
+
+def with_boot_apart(agent: Object) -> list[Object]:
+    """Boot and agent, from an agent that has boot as its hook."""
+    env = [each for each in agent["env"] if each["name"] != layout.ENV_BOOT_IS_HOOK]
+    agent = {key: value for key, value in agent.items() if key != "lifecycle"} | {"env": env}
+    shared = ("image", "imagePullPolicy", "securityContext", "resources")
+    of_boot = (layout.STORE_VOLUME, layout.NO_TOKEN_VOLUME, layout.SECRET_VOLUME)
+    boot = {key: agent[key] for key in shared if key in agent} | {
+        "name": layout.BOOT_CONTAINER,
+        "command": [*BOOT],
+        "env": [e for e in env if e["name"] not in (layout.ENV_POD_IP, layout.ENV_DEFAULT_HEALTH)],
+        "volumeMounts": [each for each in agent["volumeMounts"] if each["name"] in of_boot],
+    }
+    return [boot, agent]
 
 
 def with_late_proxy_named(pod: Object) -> Object:

@@ -7,8 +7,10 @@ everything that another webhook may add is checked both times.
 import copy
 from collections.abc import Sequence
 
+import msgspec
+
 from hotupgrade_api import pod_layout as layout
-from hotupgrade_api.agent_messages import HealthDefault
+from hotupgrade_api.agent_messages import BootConfig, HealthDefault
 from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.injection_record import InjectionRecord, SharedState
 from hotupgrade_api.restart import Restart
@@ -33,7 +35,9 @@ from hotupgrade_operator.admission.containers import (
     boot_and_agent,
     mounted_secrets,
     volumes,
+    with_boot_apart,
     with_boot_as_hook,
+    with_boot_config,
     with_late_proxy_named,
 )
 from hotupgrade_operator.admission.eligibility import (
@@ -227,6 +231,23 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
     after = _completed(after, support, bool(record.twin), record.stop_first, pod)
     keeper.keep_forced_pull(pod["spec"], after["spec"], app)
     return after
+
+
+def with_version(pod: Object, config: BootConfig) -> Object:
+    """An injected pod that starts with this named version. One with a twin stays as it is."""
+    init, record = pod["spec"]["initContainers"], record_of(pod)
+    if record.twin or record.revision == config.revision:
+        return pod
+    found = [each for each in init if each["name"] == layout.BOOT_CONTAINER]
+    boot, agent = [*found, _agent(pod)] if found else with_boot_apart(_agent(pod))
+    plain = without_injection(pod)
+    app = next(each for each in plain["spec"]["containers"] if each["name"] == record.container)
+    runner = _runner(app, app.get("command") or record.command)
+    own = with_image(plain, with_boot_config(boot, config), config, app, runner)
+    own.append(with_boot_config(agent, config))
+    spec = {**pod["spec"], "initContainers": _placed(_spec_of_others(pod)["initContainers"], own)}
+    record = msgspec.structs.replace(record, revision=config.revision)
+    return with_record({**pod, "spec": spec}, record, annotations_of(pod))
 
 
 def without_injection(pod: Object) -> Object:

@@ -8,10 +8,11 @@ import copy
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.twin import ANNOTATION_APP
-from hotupgrade_operator.admission import twin
+from hotupgrade_operator.admission import inject, twin
 from hotupgrade_operator.admission.record import annotations_of, record_of, with_record
-from hotupgrade_operator.kube import running_image
+from hotupgrade_operator.kube import running_image, running_version
 from hotupgrade_operator.kube.image_container import PREFIX
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import TAG
@@ -20,13 +21,14 @@ EPHEMERAL = "ephemeralContainers"
 
 
 def as_new(pod: Object) -> Object:
-    """Without the operator's ephemeral containers, and with the image that it last ran."""
+    """Without the operator's ephemeral containers, and with the version that it last ran."""
     if added := pod["spec"].get(EPHEMERAL):
         others = [each for each in added if not each["name"].startswith(PREFIX)]
         pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
     notes = annotations_of(pod)
     if not notes.get(running_image.IMAGE):
-        return pod
+        named = named_version(pod)
+        return inject.with_version(pod, named) if named else pod
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
     app = next((each for each in spec["containers"] if each["name"] == record.container), None)
     if app is None:
@@ -39,6 +41,12 @@ def as_new(pod: Object) -> Object:
     if record.twin:
         notes[ANNOTATION_APP] = twin.FIRST_IMAGE
     return with_record({**pod, "spec": spec}, msgspec.structs.replace(record, image=image), notes)
+
+
+def named_version(pod: Object) -> BootConfig | None:
+    """The one that may have changed its data. None for a pod that is not from a backup."""
+    found = running_version.read(annotations_of(pod).get(running_version.ANNOTATION, ""))
+    return found if found and inject.is_injected(pod) and record_of(pod).container else None
 
 
 def trusting(pod: Object, ca_bundle: str) -> Object:

@@ -38,6 +38,7 @@ from hotupgrade_operator.concurrency.precedence import Precedence
 from hotupgrade_operator.kube.dry_run import ANNOTATION_TRIAL
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.limits.http_server import HttpServer, Limits, start_server
+from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.settings import Settings
 from hotupgrade_operator.telemetry import metrics
 
@@ -162,6 +163,9 @@ class Webhook:
             if without_spec and is_restored and inject.fits(saved, injection.limit_ranges):
                 saved = restored_pod.trusting(saved, self._ca_bundle)
                 return inject.inject_again(saved, injection.twin_support), ""
+            named = restored_pod.named_version(saved)
+            if named and not (injection.boot.artifact or follows_workload(injection.spec.artifact)):
+                injection = replace(injection, boot=named)  # the restore has dropped the status
             after = inject.inject(pod, injection)
         except NotInjected as error:
             if isinstance(error, CommandUnknown) and self._waits(request, name, error):

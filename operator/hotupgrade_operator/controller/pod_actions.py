@@ -25,7 +25,7 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.pod_cache import PodCache
 from hotupgrade_operator.controller import agent_commands
 from hotupgrade_operator.controller.refusals import Refusals
-from hotupgrade_operator.kube import running_image
+from hotupgrade_operator.kube import running_image, running_version
 from hotupgrade_operator.kube.inspection import ANNOTATION_CHECK
 from hotupgrade_operator.kube.pod import Pod
 from hotupgrade_operator.kube.resource import Object
@@ -54,6 +54,7 @@ from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.telemetry import metrics
 from hotupgrade_operator.ways.keeper import checks_beside
+from hotupgrade_operator.ways.stop_first import version_to_restore
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -135,8 +136,9 @@ class PodActions:
         return None
 
     async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
-        """Before a stop, it publishes the next image: a backup must have that before the version
-        can change the data. It reads the Services only now, because a release may change them."""
+        """Before a stop, it publishes the next image or named version: a backup must have that
+        before the version can change the data. It reads the Services only now, because a release
+        may change them."""
         pod = self._pods.find_same((wanted.seen.namespace, action.pod.name), action.pod.uid)
         if pod is None or not action.permit.includes(Permit.STOP):
             return agent_commands.permit_request(action, wanted.seen)
@@ -144,6 +146,9 @@ class PodActions:
         if (image := wanted.image_to_publish(action.pod, action.revision)) is not None:
             notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
             await self._annotate(action, pod, notes)
+        named = running_version.encode(version_to_restore(wanted, action.revision))
+        if named != pod.metadata.annotations.named_version:
+            await self._annotate(action, pod, {running_version.ANNOTATION: named or None})
         return agent_commands.permit_request(action, wanted.seen, ports)
 
     async def _annotate(self, action: PodAction, pod: Pod, notes: Object) -> None:

@@ -17,7 +17,7 @@ from hotupgrade_api.resource import (
     WorkloadRef,
 )
 from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
-from hotupgrade_operator.kube import enlargement, pod_status, running_image
+from hotupgrade_operator.kube import enlargement, pod_status, running_image, running_version
 from hotupgrade_operator.kube.boot_problem import (
     NOT_PULLED,
     InitStatus,
@@ -55,6 +55,7 @@ REPORT_SECONDS = 5  # the kubelet reports the end of a container within this tim
 class _Annotations(msgspec.Struct, frozen=True, gc=False):
     version: str = msgspec.field(default="", name=ANNOTATION_VERSION)
     image: str = msgspec.field(default="", name=running_image.IMAGE)
+    named_version: str = msgspec.field(default="", name=running_version.ANNOTATION)
     injected: str = msgspec.field(default="", name=ANNOTATION_INJECTED)
     enlarged: str = msgspec.field(default="", name=enlargement.ANNOTATION)
     app_version: str = msgspec.field(default="", name=ANNOTATION_APP)

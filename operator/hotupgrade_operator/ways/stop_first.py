@@ -12,6 +12,8 @@ from datetime import UTC, datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -172,6 +174,21 @@ def data_revision(wanted: Wanted, status: HotUpgradeStatus) -> str:
     newest_first = status.fallback_revision, status.started.revision, status.stable_revision
     named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
     return next((each for each in named if not from_history(status, each, "").image), "")
+
+
+def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
+    """What a pod from a backup must start with, once this revision may have changed its data. None:
+    the pod's image decides. It waits for its artifact, whatever spec.newPods says."""
+    is_target = revision == wanted.target.revision
+    known = wanted.target if is_target else from_history(wanted.status, revision, "")
+    if known.artifact is None or known.image or not wanted.delivery.keeps_data:
+        return None
+    return BootConfig(
+        revision=program_of(revision),
+        version=known.version,
+        artifact=known.artifact,
+        base=known.base or Base(),
+    )
 
 
 def gap(pods: Iterable[AssessedPod]) -> GapStatus:

@@ -2,12 +2,15 @@
 
 from dataclasses import replace
 
+import msgspec
 import pytest
 
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.inject import inject, inject_again, pod_patch
 from hotupgrade_operator.admission.restored_pod import as_new, trusting
-from hotupgrade_operator.kube import running_image
+from hotupgrade_operator.kube import running_image, running_version
 from tests.worlds.admitted_pods import init_names, pod, what
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.twin_world import WHOLE
@@ -71,3 +74,31 @@ def test_volumes_are_filled_before_the_agent_starts():
 def test_resource_modifiers_need_no_webhook(saved, image):
     spec = modified(saved)["spec"]
     assert (spec["ephemeralContainers"], spec["containers"][0]["image"]) == ([], image)
+
+
+def named(revision, source):
+    return BootConfig(revision=revision, artifact=msgspec.convert({"source": source}, Artifact))
+
+
+FILE = named("r2", {"http": {"url": "https://example.com/2"}})
+COPY = named("r3", {"oci": {"ref": f"app@sha256:{'3' * 64}", "path": "/app/server"}})
+
+
+@pytest.mark.parametrize(
+    "first", [PATH, *(replace(what(), boot=each) for each in (BootConfig(), FILE, COPY))]
+)
+@pytest.mark.parametrize("last", [FILE, COPY])
+def test_it_equals_a_new_pod_with_the_named_version_that_had_its_data(first, last):
+    saved, new = created("app:1", first), created("app:1", replace(what(), boot=last))
+    for each in (saved, new):
+        each["metadata"]["annotations"][running_version.ANNOTATION] = running_version.encode(last)
+    assert inject_again(as_new(saved)) == new
+
+
+@pytest.mark.parametrize(
+    ("injection", "note"), [(what(), "{"), (what(), "{}"), (TWIN, running_version.encode(FILE))]
+)
+def test_named_version_that_it_cannot_start_changes_nothing(injection, note):
+    saved = created("app:1", injection)
+    saved["metadata"]["annotations"][running_version.ANNOTATION] = note
+    assert as_new(saved) == saved
