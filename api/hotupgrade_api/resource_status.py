@@ -144,7 +144,9 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     observed_generation: int = 0
     """The generation of the spec that this status is about."""
     workload_generation: int = 0
-    """The same for the workload, if its image is followed."""
+    """The same for the workload, if its image is followed or a named version has halted."""
+    halted_template: str = ""
+    """The digest of the pod template with which a named version has halted."""
     accepted_generation: int = 0
     """The generation of the last valid spec."""
     accepted_spec: str = ""

@@ -15,6 +15,10 @@ FOUND = (
         "restore-of-a-named-version",
         "StatefulSet 1 database Path named: good done +0 restore",
     ),
+    found(
+        "fix-of-a-named-version",
+        "Deployment 1 database Path named: unconfigured / 1",
+    ),
 )
 
 

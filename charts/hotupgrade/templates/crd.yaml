@@ -1382,7 +1382,10 @@ spec:
                 description: The generation of the spec that this status is about.
               workloadGeneration:
                 type: integer
-                description: The same for the workload, if its image is followed.
+                description: The same for the workload, if its image is followed or a named version has halted.
+              haltedTemplate:
+                type: string
+                description: The digest of the pod template with which a named version has halted.
               acceptedGeneration:
                 type: integer
                 description: The generation of the last valid spec.

@@ -116,6 +116,8 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
             done = failed = False
         # If running pods cannot pull the image, new pods may still get it from a mirror.
         failed = failed and not (_is_unavailable(found) and may_roll(found.spec))
+    elif failed and found.status.halted_template:
+        failed = not await _has_changed(cluster, found)
     cannot_pull = workload is not None and workload.rolling and _is_unavailable(found)
     return _State(progress(found), is_known=True, done=done, failed=failed, cannot_pull=cannot_pull)
 
@@ -133,6 +135,16 @@ async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
         raise Forbidden(
             f"{error}; {found.name} follows its image, so --wait needs the right to get it"
         ) from error
+
+
+async def _has_changed(cluster: Cluster, found: HotUpgrade) -> bool:
+    """Whether the workload of a halted named version may have a fix that the operator has not seen.
+    A user of named versions need not have the right to read it. Raises CannotReach."""
+    try:
+        workload = await cluster.read_workload(found.spec.workload_ref)
+    except (Forbidden, NotFound):
+        return False
+    return workload.generation != found.status.workload_generation
 
 
 def _is_unavailable(found: HotUpgrade) -> bool:

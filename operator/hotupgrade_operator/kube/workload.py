@@ -36,6 +36,7 @@ class Workload:
     hold: Hold = FREE
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
+    template_digest: str = ""
     generation: int = 0
     replicas: int | None = None
     rolling: bool = False

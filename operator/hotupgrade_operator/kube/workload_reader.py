@@ -15,6 +15,7 @@ from hotupgrade_operator.kube.ownership import Owner, controller_name
 from hotupgrade_operator.kube.pod_template import WorkloadSpec
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import has_old_pods
+from hotupgrade_operator.kube.template_image import digest_without_image
 from hotupgrade_operator.kube.template_settings import settings_digest
 from hotupgrade_operator.kube.workload import Workload
 
@@ -108,6 +109,7 @@ def read_spec(spec: Object) -> Workload:
                 c["name"]: default_probes.shared_state(c, pod) for c in pod["containers"]
             },
             settings_digest=settings_digest({"metadata": {}, **spec["template"]}),
+            template_digest=digest_without_image({"metadata": {}, **spec["template"]}, ""),
         )
     except (msgspec.ValidationError, *WRONG_TYPE):
         return Workload(spec=_basic_spec(spec), is_unreadable=True)

@@ -58,10 +58,12 @@ MAX_IN_FLIGHT = 500
 def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     before, time = wanted.seen.status, format_time(now)
     follows = follows_workload(wanted.seen.spec.artifact)
+    workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
     after = msgspec.structs.replace(
         plan.status,
         observed_generation=wanted.seen.generation,
-        workload_generation=wanted.seen.workload.generation if follows else 0,
+        workload_generation=workload.generation if follows or is_halted else 0,
+        halted_template=workload.template_digest if is_halted and not follows else "",
         pods=sum(1 for p in wanted.pods if not p.is_ending),
         updated_pods=flipped(plan.standings),
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),

@@ -77,18 +77,26 @@ def replacements(
 
 
 def resumed(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
-    """Ends a halt whose version has become healthy. The release begins with its first step."""
+    """Ends a halt whose version has become healthy, or may have got its fix. The release begins
+    with its first step."""
     failed = entry(status, status.rejected_revision)
     if not (failed and wanted.is_rejected(status) and status.started.revision == failed.revision):
         return status
     pods = [
         p for p in wanted.pods if _is_fresh(wanted, p) or p.committed_revision == failed.revision
     ]
-    if failed.reason in DECIDED or not all(pod.ready and not pod.is_ending for pod in pods):
-        return status
-    if not any(_has_recovered(pod, failed, now) for pod in pods):
+    are_ready = all(pod.ready and not pod.is_ending for pod in pods)
+    is_healthy = are_ready and any(_has_recovered(pod, failed, now) for pod in pods)
+    if failed.reason in DECIDED or not (is_healthy or _is_edited(wanted, status)):
         return status
     return replace(status, rejected_revision="", rejected_generation=0, update_revision="")
+
+
+def _is_edited(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+    """Whether the pod template has changed during the halt of a named version, which has no hold to
+    say so. Another image is no fix: the revision was made for this one."""
+    is_other = status.halted_template not in ("", wanted.seen.workload.template_digest)
+    return is_other and not wanted.rolls_out_image
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:

@@ -236,3 +236,18 @@ async def test_wait_takes_only_a_status_of_the_workloads_generation(plugin, cond
     await follow(plugin, condition, "web:2", workloadGeneration=generation)
     answer = await plugin.run(*WAIT_LONG)
     assert (answer.code, "not done within" in answer.error) == (int(condition == "Stalled"), False)
+
+
+@pytest.mark.parametrize("behind", [0, 1])
+async def test_halt_of_a_named_version_counts_only_for_the_present_workload(plugin, behind):
+    stored = await plugin.server.put(kind_of("deployments"), "default", deployment("web:1"))
+    status = {
+        "conditions": [{"type": "Stalled", "status": "True", "reason": "", "message": ""}],
+        "observedGeneration": 1,
+        "workloadGeneration": stored["metadata"]["generation"] - behind,
+        "haltedTemplate": "a",
+    }
+    body = {"metadata": {"name": "web"}, "spec": SPEC, "status": status}
+    await plugin.server.put(kind_of("hotupgrades"), "default", body)
+    answer = await plugin.run(*(WAIT if behind else WAIT_LONG))
+    assert (answer.code, "not done within" in answer.error) == (1, bool(behind))

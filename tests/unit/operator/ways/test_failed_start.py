@@ -262,3 +262,21 @@ def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
     w.seen = dataclasses.replace(w.seen, generation=w.seen.generation + 1)
     run(w, 5)
     assert (w.seen.status.stable_revision, w.releases) == ("image", [])
+
+
+@pytest.mark.parametrize(("change", "halts"), [({}, "True"), ({"template_digest": "b"}, "False")])
+def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(change, halts):
+    w = stopping(GOOD, 1, top=CLAIMS)
+    for _ in range(20):
+        run(w, 1)
+        if (pod := w.seen.pods[-1]).stop and pod.stop.started:
+            break
+    w.progress(pod, state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED, message="exit 1")
+    again = Progress(id="again", revision=pod.progress.revision, state=PodState.STAGED, failures=2)
+    w.change(pod, recovery=again, clock=w.now.timestamp())
+    w.reconcile()
+    assert w.condition("Halted")[0] == "True"
+    w.change_workload(generation=w.seen.workload.generation + 1, **change)
+    w.reconcile()
+    assert w.condition("Halted")[0] == halts
+    assert w.seen.status.started.includes("web-0")
