@@ -2,26 +2,27 @@
 
 import pytest
 
-from tests.simulated.test_found_faults import found
-from tests.simulated.test_sample import assert_passes
+from tests.simulation.search import judged
 from tests.stories.story import Story
 
+pytestmark = pytest.mark.long
 FOUND = (
-    found(
-        "pod-that-nobody-has-seen",
+    pytest.param(
         "StatefulSet 1 database Path: good set +0 kill-operator +5 evict / 1",
+        id="pod-that-nobody-has-seen",
     ),
-    found(
-        "restore-of-a-named-version",
+    pytest.param(
         "StatefulSet 1 database Path named: good done +0 restore",
+        id="restore-of-a-named-version",
     ),
-    found(
-        "fix-of-a-named-version",
+    pytest.param(
         "Deployment 1 database Path named: unconfigured / 1",
+        id="fix-of-a-named-version",
     ),
 )
 
 
 @pytest.mark.parametrize("text", FOUND)
 def test_fault_stays_mended(text):
-    assert_passes(Story.parse(text))
+    result = judged(Story.parse(text))
+    assert not result.played.faults, str(result)

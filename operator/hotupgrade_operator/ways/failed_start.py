@@ -94,9 +94,10 @@ def resumed(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgra
 
 def _is_edited(wanted: Wanted, status: HotUpgradeStatus) -> bool:
     """Whether the pod template has changed during the halt of a named version, which has no hold to
-    say so. Another image is no fix: the revision was made for this one."""
+    say so. Another image is no fix: the revision was made for this one. A StatefulSet stays
+    halted, because it applies no edit until a person deletes its broken pod."""
     is_other = status.halted_template not in ("", wanted.seen.workload.template_digest)
-    return is_other and not wanted.rolls_out_image
+    return is_other and not (wanted.rolls_out_image or wanted.delivery.rules.is_ordered)
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:

@@ -6,12 +6,13 @@ import pytest
 from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.resource_status import DeliveryStatus
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest
-from tests.worlds.stopping_world import CLAIMS, run, stopping
+from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
 from tests.worlds.world import GOOD, world
 
 CRASHES = {"ready": False, "restarts": 3, "start_problem": "container web does not run: Error"}
@@ -264,9 +265,17 @@ def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
     assert (w.seen.status.stable_revision, w.releases) == ("image", [])
 
 
-@pytest.mark.parametrize(("change", "halts"), [({}, "True"), ({"template_digest": "b"}, "False")])
-def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(change, halts):
-    w = stopping(GOOD, 1, top=CLAIMS)
+@pytest.mark.parametrize(
+    ("kind", "change", "halts"),
+    [
+        ("Deployment", {}, "True"),
+        ("Deployment", {"template_digest": "b"}, "False"),
+        ("StatefulSet", {"template_digest": "b"}, "True"),
+    ],
+)
+def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(kind, change, halts):
+    top = RECREATE if kind == "Deployment" else CLAIMS
+    w = stopping(GOOD, 1, kind, top, handoff=replace(NEVER, go_back=GoBack.NEVER))
     for _ in range(20):
         run(w, 1)
         if (pod := w.seen.pods[-1]).stop and pod.stop.started:
