@@ -11,6 +11,11 @@ def found(name, text, *, is_cheap=False):
 
 
 FOUND = (
+    found(
+        "restored-pod-keeps-the-undone-image",
+        "DaemonSet 1 stateless Image webhook steps: good serving +1 restore +0 kill-app +0 undo;"
+        " unconfigured done +0.6 undo / 8243",
+    ),
     found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
     found(
         "failure-of-the-named-version-before",

@@ -21,6 +21,7 @@ from hotupgrade_operator.rollout import plan as planner
 from hotupgrade_operator.rollout.plan import Plan
 from hotupgrade_operator.status.render import render
 from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.ways import wrong_image
 from hotupgrade_operator.ways.rolling import Replacement
 
 IDLE_RECONCILES = 2  # in a row make it idle: the watches may be behind at the first one
@@ -99,6 +100,8 @@ def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> flo
         return POLL_SECONDS  # the hold may end after a while
     if wanted.refusal is not None and wanted.refusal.unwatched:
         return POLL_SECONDS
+    if wrong_image.pods(wanted) and not wrong_image.why_kept(wanted):
+        return POLL_SECONDS  # they are replaced after a while
     if missing or unrollable or wanted.seen.budgets:  # no watch reports a budget
         return BLOCKED_SECONDS
     return max(FULL_SECONDS, hot_upgrades * FULL_SECONDS_EACH)

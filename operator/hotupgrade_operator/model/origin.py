@@ -39,6 +39,13 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     return max(choice, key=lambda name: _likeness(name, own), default=own)
 
 
+def is_other_release(name: str, own: str) -> bool:
+    """Whether the digests or the tags prove it. A mirror may have any repository."""
+    if image_digest(name) and image_digest(own):
+        return image_digest(name) != image_digest(own)
+    return bool(tag_of(name) and tag_of(own)) and tag_of(name) != tag_of(own)
+
+
 def _may_become(name: str, own: str) -> bool:
     """Whether a webhook can have made `own` from it. own: empty if the pod has no record."""
     if not own:

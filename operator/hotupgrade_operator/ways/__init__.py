@@ -10,6 +10,7 @@ init_containers.py  runs those with the app's image again, before a hot way star
 rolling.py       new pods
 rolling_in_steps.py  new pods, with steps and analysis
 missed_injection.py  new pods for those without a launcher
+wrong_image.py       and for those whose label hides another image
 next_replacement.py  which of those come next, within the workload's strategy and its budgets
 hot.py           the interface of a scope, and how these modules work together
 """

@@ -4,6 +4,8 @@ They were created before their HotUpgrade, while no operator answered, or while 
 suspended. They are replaced between two releases, and no other pod is: ways/next_replacement.py
 says which come next. Their successors may fare no better. Then nothing more is replaced until every
 pod is injected and ready; status.rollout remembers the attempt until then.
+
+The pods of ways/wrong_image.py are replaced in the same way, whatever spec.missedInjection says.
 """
 
 import hashlib
@@ -24,6 +26,7 @@ from hotupgrade_operator.model.delivery import Cause
 from hotupgrade_operator.model.observation import Observation
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.ways import wrong_image
 from hotupgrade_operator.ways.next_replacement import can_roll_all, next_pods, rules_of
 from hotupgrade_operator.ways.rolling import (
     MOST_TRIES,
@@ -42,17 +45,23 @@ INSTALL_SECONDS = 600.0  # older pods may serve users who expect no replacement
 WEBHOOK_SECONDS = 20.0  # an operator reconciles before the API server reaches its webhook
 SETTLE_SECONDS = 20.0  # until a budget and a workload show that a pod has become ready
 REPLACES = "pods that missed their injection are replaced"
+REPLACES_IMAGE = "pods with another image are replaced"
 
 
 def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
     """The pods that lack something that a new pod gets, each with what that is."""
     stops_first = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
-    found = ((pod, _lack(wanted, pod, stops_first)) for pod in wanted.pods)
+    found = (
+        (pod, wrong_image.problem(wanted, pod) or _lack(wanted, pod, stops_first))
+        for pod in wanted.pods
+    )
     return [(pod, why) for pod, why in found if why and pod.is_at_hand]
 
 
 def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
     """Those of `missed` that the spec and the workload's strategy let the operator replace."""
+    if wrong := wrong_image.pods(wanted):
+        return wrong if wrong_image.may_replace(wanted, now) else []
     if not _may_replace_any(wanted):
         return []
     return [(pod, why) for pod, why in missed(wanted) if _may_replace(wanted, pod, now)]
@@ -69,22 +78,23 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
     if not allowed or _why_given_up(wanted, last, now):
         return None
     pods, (pod, why) = [pod for pod, _ in allowed], allowed[0]
+    what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
 
     def found(state: Replacement, token: str = "", step: ReplaceMissed | None = None) -> Fallback:
         return Fallback(state, Cause.NOT_INJECTED.value, f"{pod.name}: {why}", token, single=step)
 
     if _waits(wanted, status, pod, now):
-        return found(Replacement.BACKING_OFF).told_as(REPLACES)
+        return found(Replacement.BACKING_OFF).told_as(what)
     if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         return found(Replacement.DUE, last.token if last.token.startswith(TOKEN) else token)
     step = next_pods(wanted, pods, _available(wanted, now), is_first=not _has_begun(last))
     if isinstance(step, str):
         may_pass = _is_changing(wanted, last, now)
-        return found(Replacement.BACKING_OFF).told_as(REPLACES) if may_pass else None
+        return found(Replacement.BACKING_OFF).told_as(what) if may_pass else None
     newest = _newest_before(last) if _has_begun(last) else max(p.created for p in wanted.pods)
     token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
-    return found(Replacement.DUE, token, step).told_as(REPLACES)
+    return found(Replacement.DUE, token, step).told_as(what)
 
 
 def why_kept(wanted: Wanted) -> str:

@@ -12,6 +12,7 @@ from hotupgrade_operator.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.kube.single_pod import can_detach
 from hotupgrade_operator.model.actions import ReplaceMissed, SingleWay
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.ways import wrong_image
 
 UNAVAILABLE = "too few pods of the workload are available"
 
@@ -23,10 +24,11 @@ def rules_of(wanted: Wanted) -> RolloutRules:
 
 
 def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
-    """Whether a Deployment's rolling update would replace only these pods, within the budgets."""
+    """Whether a Deployment's rolling update would replace only these pods, within the budgets.
+    For a wrong image it may replace others too: the operator may not detach every such pod."""
     rules = rules_of(wanted)
     is_all = len(pods) == sum(not pod.is_ending for pod in wanted.pods)
-    if wanted.spec.workload_ref.kind != "Deployment" or not is_all:
+    if wanted.spec.workload_ref.kind != "Deployment" or not (is_all or wrong_image.pods(wanted)):
         return False
     if rules.recreates and rules.replicas > 1 and _deletable(wanted, pods):
         return False  # one pod at a time is no outage

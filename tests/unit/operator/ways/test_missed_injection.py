@@ -14,6 +14,7 @@ from hotupgrade_api.spec import MissedInjection
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.observation import PodObservation
+from tests.worlds.examples import pod as new_pod
 from tests.worlds.followed_image import FOLLOWS, rejected, upgraded
 from tests.worlds.image_world import digest, image_world
 from tests.worlds.rolling import for_an_hour, not_capable, not_injected, rolled
@@ -288,6 +289,14 @@ def aborted_beside_a_pod_without_a_launcher(w):
 @pytest.mark.parametrize("make", [image_world, stopping])
 def test_rollback_replaces_a_pod_that_has_missed_the_webhook_and_has_the_rejected_image(make):
     w = aborted_beside_a_pod_without_a_launcher(make(FOLLOWS))
+    assert [pod.first_image for pod in w.seen.pods] == ["app:1"] * 3
+    assert (w.rolls, w.seen.status.phase, w.seen.workload.held) == ([], "Aborted", True)
+
+
+def test_rollback_replaces_a_pod_with_a_launcher_whose_controller_has_missed_the_webhook():
+    w = aborted_beside_a_pod_without_a_launcher(image_world(FOLLOWS))
+    w.put(new_pod("web-2", "app:2"))
+    go_on(w, 10)
     assert [pod.first_image for pod in w.seen.pods] == ["app:1"] * 3
     assert (w.rolls, w.seen.status.phase, w.seen.workload.held) == ([], "Aborted", True)
 

@@ -1,0 +1,71 @@
+"""A pod that its controller takes for current is no success while it has another image."""
+
+import pytest
+from msgspec.structs import replace
+
+from hotupgrade_api.resource import Strategy, StrategyType
+from hotupgrade_api.spec import MissedInjection
+from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.model.origin import is_other_release
+from tests.worlds.examples import WORKLOAD, pod
+from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.image_world import digest, image_world
+from tests.worlds.stopping_world import CLAIMS, stopping
+
+
+def restored(w, image="app:2"):
+    """The template has app:1."""
+    w.put(replace(pod("web-1", image), created=format_time(w.now)))
+    w.settle(rounds=3)
+    return w
+
+
+def go_on(w):
+    for _ in range(12):
+        w.wait(30)
+        w.reconcile()
+        if w.seen.workload.rolling:
+            w.roll_one()
+
+
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+def test_it_is_replaced_once(kind):
+    ref = replace(WORKLOAD, kind=kind)
+    w = image_world(FOLLOWS, workload_ref=ref, missed_injection=MissedInjection.KEEP)
+    restored(w)
+    assert w.condition("Ready") == ("False", "PodsNotReplaced")
+    assert (w.rolls, w.singles) == ([], []), "the workload's watch may be late"
+    go_on(w)
+    assert {each.first_image for each in w.seen.pods} == {"app:1"}
+    assert (len(w.rolls), len(w.singles)) == ((1, 0) if kind == "Deployment" else (0, 1))
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
+@pytest.mark.parametrize(
+    ("make", "more", "why"),
+    [
+        (stopping, {"top": CLAIMS}, "older than its data"),
+        (image_world, {"strategy": Strategy(type=StrategyType.HOT_ONLY)}, "HotOnly"),
+    ],
+)
+def test_it_stays_if_a_person_must_decide(make, more, why):
+    w = restored(make(FOLLOWS, missed_injection=MissedInjection.REPLACE, **more))
+    go_on(w)
+    assert (w.rolls, w.singles, w.condition("Ready")) == ([], [], ("False", "PodsNotReplaced"))
+    assert why in w.message("Ready")
+
+
+@pytest.mark.parametrize(
+    ("name", "own", "is_other"),
+    [
+        ("team/app:1", "mirror:5000/team-app:1", False),
+        ("app:1", f"app:1@{digest(1)}", False),
+        ("app:1", f"mirror:5000/app@{digest(1)}", False),
+        ("app", "docker.io/library/app:latest", False),
+        (f"app:1@{digest(1)}", f"app:2@{digest(1)}", False),
+        ("app:1", "mirror:5000/app:2", True),
+        (f"app:1@{digest(1)}", f"app:1@{digest(2)}", True),
+    ],
+)
+def test_what_a_webhook_does_to_a_name_is_no_other_release(name, own, is_other):
+    assert is_other_release(name, own) is is_other
