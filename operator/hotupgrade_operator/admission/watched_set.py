@@ -2,9 +2,9 @@
 
 While the webhook does not answer, the controller creates pods with the held image. Such a pod may
 change its data, and be gone before the operator has seen it. But the controller also writes the
-status then, and each write drops all conditions: updateStatefulSet in
-k8s.io/kubernetes/pkg/controller/statefulset. So the webhook adds a condition to the first status of
-a hold, and passes it on. It is missing from the first write that the webhook has missed.
+status then. So the webhook adds a condition to the first status of a hold, and passes it on with
+the counts of each later one. After a write that the webhook has missed, the condition has other
+counts than the status. Or it is gone, because the controllers of older versions drop it.
 """
 
 from datetime import datetime
@@ -15,6 +15,7 @@ from hotupgrade_operator.kube.revision_labels import has_old_pods, updated_pods
 from hotupgrade_operator.kube.timestamps import format_time
 
 WATCHED = "hotupgrade.io/Watched"
+COUNTS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas")
 
 
 def with_condition(before: Object, after: Object, now: datetime) -> Object:
@@ -26,6 +27,7 @@ def with_condition(before: Object, after: Object, now: datetime) -> Object:
     known = max(len(hold.started.pods), hold.replaced)
     if updated_pods(after) > known and not hold.has_good_image:
         found = []  # the webhook has missed only the creation of a pod
+    found = [each | {"message": _counts(after)} for each in found]
     conditions = [each for each in _conditions(after) if each["type"] != WATCHED] + found
     if conditions == _conditions(after):
         return after
@@ -54,4 +56,11 @@ def _conditions(workload: Object) -> list[Object]:
 
 
 def _condition(workload: Object) -> list[Object]:
-    return [each for each in _conditions(workload) if each["type"] == WATCHED]
+    """Empty if it is that of another status."""
+    own = (each for each in _conditions(workload) if each["type"] == WATCHED)
+    return [each for each in own if each.get("message") == _counts(workload)]
+
+
+def _counts(workload: Object) -> str:
+    status = workload.get("status") or {}
+    return ", ".join(f"{name}: {status.get(name, 0)}" for name in COUNTS)

@@ -70,10 +70,7 @@ class Controller:
     async def write_status(self, found, status):
         status = {key: value for key, value in status.items() if value or key == "replicas"}
         status["observedGeneration"] = found["metadata"]["generation"]
-        before = dict(found.get("status", {}))
-        if self.PLURAL == "statefulsets":  # inconsistentStatus does not compare them
-            before.pop("conditions", None)
-        if status != before:
+        if status != found.get("status"):
             await self.server.replace(CONTROLLER, self.PLURAL, found | {"status": status}, "status")
 
     async def _set_owners(self, plural, found, owners):

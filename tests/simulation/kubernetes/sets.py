@@ -96,6 +96,7 @@ class StatefulSetController(RevisionController):
             "updatedReplicas": labels.count(update),
             "currentRevision": current,
             "updateRevision": update,
+            "conditions": found.get("status", {}).get("conditions"),
         }
         await self.write_status(found, status)
 

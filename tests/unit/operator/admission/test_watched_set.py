@@ -19,6 +19,11 @@ def missed(before, **status):
     return {**before, "status": {"updateRevision": "2", "replicas": 3, **status}}
 
 
+def missed_and_copied(before, **status):
+    """As the controller of Kubernetes 1.37 writes it."""
+    return missed(before, conditions=before["status"]["conditions"], **status)
+
+
 def seen(before, **status):
     return with_condition(before, missed(before, **status), NOW)
 
@@ -34,6 +39,8 @@ def noted(workload, notes):
         (RESTORED, False),
         (seen(RESTORED), False),
         (seen(missed(BEGUN)), True),
+        (missed_and_copied(seen(BEGUN), replicas=2), True),
+        (seen(missed_and_copied(seen(BEGUN), replicas=2)), True),
         (seen(seen(missed(seen(BEGUN)))), True),
         (seen(missed(BEGUN), updateRevision="3"), True),
         (seen(seen(seen(BEGUN), updatedReplicas=1)), True),
