@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.simulated.test_sample import assert_passes
+from tests.simulation.search import assert_passes
 from tests.stories.story import Story
 
 
@@ -11,6 +11,12 @@ def found(name, text, *, is_cheap=False):
 
 
 FOUND = (
+    found(
+        "pod-that-nobody-has-seen",
+        "StatefulSet 1 database Path: good set +0 kill-operator +5 evict / 1",
+    ),
+    found("restore-of-a-named-version", "StatefulSet 1 database Path named: good done +0 restore"),
+    found("fix-of-a-named-version", "Deployment 1 database Path named: unconfigured / 1"),
     found(
         "restored-pod-keeps-the-undone-image",
         "DaemonSet 1 stateless Image webhook steps: good serving +1 restore +0 kill-app +0 undo;"

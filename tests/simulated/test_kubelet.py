@@ -1,6 +1,6 @@
 """The model of the kubelet does what the real one does."""
 
-from tests.simulated.test_sample import assert_passes
+from tests.simulation.search import assert_passes
 from tests.stories.story import Story
 
 

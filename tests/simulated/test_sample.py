@@ -2,8 +2,7 @@
 
 import pytest
 
-from tests.simulation.search import at_each_write, judged
-from tests.stories.judge import Verdict
+from tests.simulation.search import assert_passes, at_each_write
 from tests.stories.story import Story, story_of
 
 WAYS = (
@@ -14,11 +13,6 @@ WAYS = (
     "StatefulSet 1 migration Image: fails-once",
     "DaemonSet 2 stateless Image: good",
 )
-
-
-def assert_passes(story):
-    result = judged(story)
-    assert result.verdict is Verdict.PASSED, f"{result}\n{result.played.log}"
 
 
 @pytest.mark.parametrize("text", WAYS)

@@ -30,6 +30,11 @@ def judged(story):
     return Result(story, played, verdict(played.faults, plain))
 
 
+def assert_passes(story):
+    result = judged(story)
+    assert result.verdict is Verdict.PASSED, f"{result}\n{result.played.log}"
+
+
 def shrunk(failed):
     """The result of the simplest story found that breaks the same rule."""
     rule, tries = next(iter(failed.played.faults)), 0
