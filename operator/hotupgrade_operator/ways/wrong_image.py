@@ -29,6 +29,8 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
         return ""
     if workload.held or workload.rolling or workload.unrollable or not _runs_first_image(pod):
         return ""
+    if pod.record.container not in ("", wanted.app.name):
+        return ""  # spec.container has changed, and the first image is that of the former one
     image, own = wanted.app.image, pod.first_image
     if own == image or not is_other_release(image, own):
         return ""

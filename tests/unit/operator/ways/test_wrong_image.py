@@ -3,10 +3,12 @@
 import pytest
 from msgspec.structs import replace
 
+from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.origin import is_other_release
+from hotupgrade_operator.ways import wrong_image
 from tests.worlds.examples import WORKLOAD, pod
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest, image_world
@@ -69,3 +71,10 @@ def test_it_stays_if_a_person_must_decide(make, more, why):
 )
 def test_what_a_webhook_does_to_a_name_is_no_other_release(name, own, is_other):
     assert is_other_release(name, own) is is_other
+
+
+@pytest.mark.parametrize(("container", "is_wrong"), [("web", True), ("proxy", False)])
+def test_image_of_the_former_app_container_is_not_compared(container, is_wrong):
+    w = image_world(FOLLOWS, container="web")
+    w.put(replace(pod("web-1", "other:7"), record=InjectionRecord(container=container)))
+    assert bool(wrong_image.pods(w.wanted)) == is_wrong
