@@ -72,6 +72,8 @@ class AdmissionObserver:
         pods = tuple(read_admitted(sent, pod, app) for sent, pod in pairs if pod)
         found = Admission(pods, unknown="" if pods else after.refusal or after.error)
         found = replace(found, may_change=before.has_failed or after.has_failed)
+        if after.admitted:
+            found = replace(found, image=image_of(after.admitted, app))
         if before.passes_policies and after.refusal:
             return replace(found, refused=after.refusal, may_change=True)
         if not (before.admitted and after.admitted):

@@ -34,6 +34,7 @@ class Admission:
     refused: str = ""  # why a policy refuses the new version's pod, and not the old one's
     unknown: str = ""  # why no pod is known
     may_change: bool = False  # a dry run has failed, or a signature may still be pushed
+    image: str = ""  # of the app in a fresh pod; empty without a dry run
 
 
 NOT_ASKED = Admission()

@@ -35,7 +35,7 @@ from hotupgrade_operator.status.pod_problems import first_of
 from hotupgrade_operator.status.preflight import most_serious
 from hotupgrade_operator.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.ways import wrong_image
-from hotupgrade_operator.ways.missed_injection import missed, why_kept
+from hotupgrade_operator.ways.missed_injection import missed, why_kept, why_wrong_image_stays
 from hotupgrade_operator.ways.rolling import BY_CONTROLLER, Replacement
 
 LAST_LINE = "its last line: "
@@ -143,7 +143,7 @@ def _waits_for_first_pod(wanted: Wanted) -> bool:
 
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
     if wrong := wrong_image.pods(wanted):
-        why = wrong_image.why_kept(wanted)
+        why = why_wrong_image_stays(wanted)
         kept = f"{why}, so it stays: delete it, or set its image in the template"
         advice = kept if why else "it is to be replaced"
         return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")

@@ -103,8 +103,20 @@ def why_kept(wanted: Wanted) -> str:
     is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _has_begun(last)
     if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
         return ""
+    return _why_given_up(wanted, last, None) or _why_none_is_next(wanted, pods)
+
+
+def why_wrong_image_stays(wanted: Wanted) -> str:
+    """Why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
+    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.status.rollout, None):
+        return why
+    pods = [pod for pod, _ in wrong_image.pods(wanted)]
+    return "" if can_roll_all(wanted, pods) else _why_none_is_next(wanted, pods)
+
+
+def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
     ready = {pod.uid for pod in wanted.pods if pod.ready and pod.is_at_hand}
-    step = _why_given_up(wanted, last, None) or next_pods(wanted, pods, ready, is_first=True)
+    step = next_pods(wanted, pods, ready, is_first=True)
     return step if isinstance(step, str) else ""
 
 

@@ -32,7 +32,7 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
     if pod.record.container not in ("", wanted.app.name):
         return ""  # spec.container has changed, and the first image is that of the former one
     image, own = wanted.app.image, pod.first_image
-    if own == image or not is_other_release(image, own):
+    if own == image or not is_other_release(image, own) or _may_be_renamed(wanted, own):
         return ""
     return f"it was created with {own}, but the pod template has {image}"
 
@@ -48,6 +48,15 @@ def may_replace(wanted: Wanted, now: datetime) -> bool:
     changes = (max(pod.created, pod.ready_since) for pod in wanted.pods)
     is_recent = any(time and seconds_since(time, now) < WATCH_SECONDS for time in changes)
     return not (is_recent or why_kept(wanted))
+
+
+def _may_be_renamed(wanted: Wanted, own: str) -> bool:
+    """Whether a webhook may change the template's tag to this one, so that a successor would get it
+    too. Without a dry run, only a pod with the template's image shows that none does."""
+    if fresh := wanted.seen.admission.image:
+        return not is_other_release(fresh, own)
+    images = (pod.first_image for pod in wanted.pods if pod.first_image)
+    return all(is_other_release(wanted.app.image, each) for each in images)
 
 
 def _runs_first_image(pod: AssessedPod) -> bool:

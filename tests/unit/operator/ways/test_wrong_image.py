@@ -1,11 +1,14 @@
 """A pod that its controller takes for current is no success while it has another image."""
 
+import dataclasses
+
 import pytest
 from msgspec.structs import replace
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.spec import MissedInjection
+from hotupgrade_operator.kube.admitted_pod import Admission
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.origin import is_other_release
 from hotupgrade_operator.ways import wrong_image
@@ -78,3 +81,30 @@ def test_image_of_the_former_app_container_is_not_compared(container, is_wrong):
     w = image_world(FOLLOWS, container="web")
     w.put(replace(pod("web-1", "other:7"), record=InjectionRecord(container=container)))
     assert bool(wrong_image.pods(w.wanted)) == is_wrong
+
+
+@pytest.mark.parametrize(
+    ("fresh", "own", "is_wrong"),
+    [
+        ("app:1-fips", "app:1-fips", False),
+        ("", "app:1-fips", False),
+        ("app:1-fips", "app:2-fips", True),
+        ("app:1", "app:2", True),
+    ],
+)
+def test_tag_that_a_new_pod_may_get_too_is_not_wrong(fresh, own, is_wrong):
+    w = image_world(FOLLOWS)
+    pods = tuple(pod(each.name, own) for each in w.seen.pods)
+    w.seen = dataclasses.replace(w.seen, pods=pods, admission=Admission(image=fresh))
+    assert bool(wrong_image.pods(w.wanted)) == is_wrong
+
+
+def test_ready_promises_no_second_replacement():
+    w = restored(image_world(FOLLOWS))
+    assert "it is to be replaced" in w.message("Ready")
+    w.wait(30)
+    w.reconcile()
+    w.change_workload(rolling=False)  # it has ended, and a pod still has the image
+    go_on(w)
+    assert len(w.rolls) == 1
+    assert "did not help, so it stays" in w.message("Ready")
