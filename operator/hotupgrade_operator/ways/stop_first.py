@@ -30,6 +30,7 @@ from hotupgrade_operator.model.actions import (
     StoreVersion,
 )
 from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.model.origin import is_other_release
 from hotupgrade_operator.model.revisions import Target, from_history
 from hotupgrade_operator.model.standing import Standing, Standings, runs_its_image
 from hotupgrade_operator.model.standings import find_rollback_standings, stable_target
@@ -173,7 +174,19 @@ def data_revision(wanted: Wanted, status: HotUpgradeStatus) -> str:
         return ""
     newest_first = status.fallback_revision, status.started.revision, status.stable_revision
     named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
-    return next((each for each in named if not from_history(status, each, "").image), "")
+    known = (from_history(status, each, "") for each in named)
+    return next((e.revision for e in known if not (e.image or _is_superseded(wanted, e))), "")
+
+
+def _is_superseded(wanted: Wanted, version: Target) -> bool:
+    """Whether new pods have another image than it was made for, so that none would get it. The
+    template alone cannot tell: a webhook may rename its image, and a rollout may be unfinished."""
+    base, image = version.base_image, wanted.app.image
+    if not base or image in ("", base) or any(p.first_image in ("", base) for p in wanted.pods):
+        return False
+    if wanted.pods and not wanted.seen.workload.rolling:
+        return True
+    return not wanted.seen.status.data_revision and is_other_release(image, base)
 
 
 def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:

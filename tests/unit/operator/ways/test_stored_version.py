@@ -1,5 +1,7 @@
 """The hold says which version may have changed a pod's data, because a restore drops the status."""
 
+import dataclasses
+
 import pytest
 from msgspec.structs import replace
 
@@ -92,3 +94,35 @@ def test_pods_of_other_workloads_need_no_operator(artifact, more):
     run(w, 20)
     assert w.seen.status.stable_revision != "image"
     assert not w.seen.status.data_revision
+
+
+def with_named_version():
+    w = stopping(GOOD, 2, top=CLAIMS)
+    run(w, 40)
+    return w
+
+
+def data_revision_without_pods(w):
+    w.seen = dataclasses.replace(w.seen, pods=())
+    run(w, 2)
+    return w.seen.status.data_revision
+
+
+def test_pods_need_no_operator_once_a_newer_image_has_superseded_the_version():
+    w = with_named_version()
+    w.roll_out("app:2")
+    w.roll_one()
+    run(w, 1)
+    assert w.seen.status.data_revision
+    while w.roll_one():
+        run(w, 1)
+    run(w, 1)
+    assert not w.seen.status.data_revision
+    assert not data_revision_without_pods(w)
+
+
+def test_image_that_a_webhook_renames_supersedes_no_version():
+    w = with_named_version()
+    w.change_app(image="app:1-before-the-webhook")
+    run(w, 2)
+    assert data_revision_without_pods(w) == w.seen.status.stable_revision
