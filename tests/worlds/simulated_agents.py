@@ -67,6 +67,8 @@ class SimulatedAgents(StoppingAgents):
                 found = self.find(action.pod.name)
                 if action.image is not None:
                     found = msgspec.structs.replace(found, running_image=action.image)
+                if action.named_version is not None:
+                    found = msgspec.structs.replace(found, named_version=action.named_version)
                 self.put(
                     msgspec.structs.replace(
                         found, revision_label=revision, version_annotation=version

@@ -125,6 +125,8 @@ class Executor:
         written = pod is not None and pod.published == planned
         if pod is not None and action.image not in (None, pod.metadata.annotations.image):
             written = False
+        if pod and action.named_version not in (None, pod.metadata.annotations.named_version):
+            written = False
         if written and not publishing:
             return  # since the observation
         before, self._revisions[uid] = self._revisions.get(uid), action

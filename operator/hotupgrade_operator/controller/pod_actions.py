@@ -163,9 +163,11 @@ class PodActions:
             raise
 
     async def _publish_revision(self, wanted: Wanted, action: PublishRevision) -> None:
-        namespace, image, notes = wanted.seen.namespace, action.image, {}
+        namespace, image, notes = wanted.seen.namespace, action.image, Object()
         if image is not None and (pod := self._pods.find(namespace, action.pod.name)):
             notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
+        if action.named_version is not None:
+            notes = {**notes, running_version.ANNOTATION: action.named_version or None}
         name, revision, version = action.pod.name, action.revision, action.version
         with self._pods.publishing(action.pod.uid, revision, version):
             self._pods.update(

@@ -147,6 +147,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         command_of_image=record.command_of_image,
         revision_label=pod.revision,
         running_image=pod.metadata.annotations.image,
+        named_version=pod.metadata.annotations.named_version,
         version_annotation=pod.metadata.annotations.version,
         init_images=tuple(
             (c.name, c.image) for c in pod.spec.init_containers if c.name in record.init_containers

@@ -86,13 +86,15 @@ class RollBack:
 
 @dataclass(frozen=True)
 class PublishRevision:
-    """Label and annotate the pod with what it runs. image: None if that annotation stays."""
+    """Label and annotate the pod with what it runs. image, named_version: None if that annotation
+    stays."""
 
     command: ClassVar[str] = "PublishRevision"
     pod: PodObservation
     revision: str
     version: str
     image: str | None = None
+    named_version: str | None = None
 
 
 @dataclass(frozen=True)

@@ -108,6 +108,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     revision_label: str = ""
     version_annotation: str = ""
     running_image: str = ""  # its annotation; see kube/running_image.py
+    named_version: str = ""  # its annotation; see kube/running_version.py
     agent: AgentStatus | None = None
     agent_error: str = ""  # why it did not respond; of a pod that has not started: why it cannot
     init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers

@@ -190,6 +190,7 @@ def _publish_revisions(
         last = agent.revision if agent.revision and not pod.is_down else agent.committed_revision
         image = None if pod.is_stopping_first else wanted.image_to_publish(pod, last)
         has = (pod.revision_label, pod.version_annotation)
-        if image is not None or (labels[pod.name], agent.version) != has:
-            actions.append(PublishRevision(pod, labels[pod.name], agent.version, image))
+        named = stop_first.version_to_publish(wanted, pod, last)
+        if (image, named) != (None, None) or (labels[pod.name], agent.version) != has:
+            actions.append(PublishRevision(pod, labels[pod.name], agent.version, image, named))
     return actions

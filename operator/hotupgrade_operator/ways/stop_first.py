@@ -20,6 +20,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GapStatus, Permit, StartedVersion, StopFirst
 from hotupgrade_operator.delivery.table import pod_obstacles
+from hotupgrade_operator.kube import running_version
 from hotupgrade_operator.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.model.actions import (
     Action,
@@ -192,12 +193,33 @@ def _is_superseded(wanted: Wanted, version: Target) -> bool:
 def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
     """What a pod from a backup must start with, once this revision may have changed its data. None:
     the pod's image decides. It waits for its artifact, whatever spec.newPods says."""
+    return _boot_config(_known(wanted, revision)) if wanted.delivery.keeps_data else None
+
+
+def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str | None:
+    """Corrects the annotation of kube/running_version.py after a rollback or an upgrade side by
+    side, which have no permit to stop. Empty: it is removed. None: it stays, also if the status
+    does not know the pod's revision."""
+    noted = running_version.read(pod.named_version) if pod.named_version else None
+    may_have_data = program_of(revision), program_of(wanted.status.started.revision)
+    if noted is None or pod.is_stopping_first or noted.revision in may_have_data:
+        return None
+    known = _known(wanted, revision)
+    if program_of(revision) == IMAGE_REVISION or known.image:
+        return ""
+    return running_version.encode(_boot_config(known)) or None
+
+
+def _known(wanted: Wanted, revision: str) -> Target:
     is_target = revision == wanted.target.revision
-    known = wanted.target if is_target else from_history(wanted.status, revision, "")
-    if known.artifact is None or known.image or not wanted.delivery.keeps_data:
+    return wanted.target if is_target else from_history(wanted.status, revision, "")
+
+
+def _boot_config(known: Target) -> BootConfig | None:
+    if known.artifact is None or known.image:
         return None
     return BootConfig(
-        revision=program_of(revision),
+        revision=program_of(known.revision),
         version=known.version,
         artifact=known.artifact,
         base=known.base or Base(),

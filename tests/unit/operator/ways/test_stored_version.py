@@ -5,12 +5,15 @@ import dataclasses
 import pytest
 from msgspec.structs import replace
 
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.handoff import GoBack
+from hotupgrade_api.revision import revision_of
 from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.kube import running_version
 from hotupgrade_operator.model.actions import SetPermit
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
-from tests.worlds.world import GOOD
+from tests.worlds.world import BAD, GOOD, world
 
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
@@ -126,3 +129,44 @@ def test_image_that_a_webhook_renames_supersedes_no_version():
     w.change_app(image="app:1-before-the-webhook")
     run(w, 2)
     assert data_revision_without_pods(w) == w.seen.status.stable_revision
+
+
+def note_on_pods(w, artifact):
+    """As a permit to stop does."""
+    note = running_version.encode(BootConfig(revision=revision_of(artifact), artifact=artifact))
+    for each in w.seen.pods:
+        w.put(replace(each, named_version=note))
+
+
+def noted_artifacts(w):
+    found = (running_version.read(each.named_version) for each in w.seen.pods)
+    return [each and each.artifact for each in found]
+
+
+@pytest.mark.parametrize("stable", [None, GOOD])
+def test_backup_does_not_name_a_version_that_was_rolled_back(stable):
+    w = stopping(stable, 2, top=CLAIMS)
+    run(w, 40)
+    note_on_pods(w, BAD)
+    run(w, 2)
+    assert noted_artifacts(w) == [stable, stable]
+
+
+def test_backup_names_the_version_of_a_later_upgrade_side_by_side():
+    w = world(GOOD, 2)
+    note_on_pods(w, BAD)
+    for each in w.seen.pods:
+        w.change(each, revision=revision_of(BAD), committed_revision=revision_of(BAD))
+    w.change(w.seen.pods[0], revision=revision_of(GOOD), committed_revision=revision_of(GOOD))
+    w.reconcile()
+    assert noted_artifacts(w) == [GOOD, BAD]
+
+
+def test_backup_keeps_the_next_version_while_the_pod_stops_for_it():
+    w = stopping(GOOD, 1, top=CLAIMS)
+    for _ in range(40):
+        permits = (each.permit for each in w.reconcile().actions if isinstance(each, SetPermit))
+        if any(each.includes(Permit.STOP) for each in permits):
+            note_on_pods(w, GOOD)
+        w.run_pods()
+    assert noted_artifacts(w) == [GOOD]
