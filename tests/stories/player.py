@@ -213,9 +213,11 @@ class Player:
             if status.get("observedGeneration") != found["metadata"]["generation"]:
                 return False
             is_held = LABEL_HELD in found["metadata"].get("labels", {})
+            # A named version has no hold, and fails without a restart of its container.
+            is_halted = self._names_versions and self._conditions().get("Halted")
             for raw in () if is_held else self.site.list("pod"):
                 pod, revision = Pod.of(raw), raw["metadata"]["labels"]["controller-revision-hash"]
-                is_stuck = pod.restarts and not (pod.ready or pod.terminating)
+                is_stuck = (pod.restarts or is_halted) and not (pod.ready or pod.terminating)
                 if is_stuck and revision != status["updateRevision"]:
                     self._note(f"a person deletes {pod.name}")
                     self.site.evict(pod.name)
