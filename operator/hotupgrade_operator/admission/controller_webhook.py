@@ -127,7 +127,10 @@ class ControllerWebhook:
         spec = spec_for_new_pod(found, status, read)
         read = await self._claims.added_to(read, meta["namespace"], spec)
         facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
-        return delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data
+        if not delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data:
+            return False
+        revisions = await self._rollouts[workload["kind"]].revisions(workload)
+        return not watched_set.has_status_of_before(workload, revisions)
 
 
 def _with_status(before: Object, made: Object) -> Object:

@@ -7,11 +7,14 @@ the counts of each later one. After a write that the webhook has missed, the con
 counts than the status. Or it is gone, because the controllers of older versions drop it.
 """
 
+from collections.abc import Iterable
 from datetime import datetime
 
-from hotupgrade_operator.kube.hold import Hold, HoldState, read_hold
+from hotupgrade_operator.kube.hold import Hold, HoldState, hold_record, read_hold
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.kube.revision_labels import has_old_pods, updated_pods
+from hotupgrade_operator.kube.template_edit import Revision
+from hotupgrade_operator.kube.template_image import image_of
 from hotupgrade_operator.kube.timestamps import format_time
 
 WATCHED = "hotupgrade.io/Watched"
@@ -40,6 +43,16 @@ def may_have_missed_pod(workload: Object) -> bool:
     if workload["kind"] != "StatefulSet" or not _update_revision(workload):
         return False
     return not (_condition(workload) or _goes_back(read_hold(workload)))
+
+
+def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
+    """Whether the controller has written no status during the hold, so that none can have the
+    condition. It creates a missing pod first, as when one edit changes the image and scales up."""
+    hold, name = hold_record(workload), _update_revision(workload)
+    template = next((each.template for each in revisions if each.label == name), None)
+    if hold is None or template is None or has_old_pods(workload):
+        return False
+    return image_of(template, hold.container) == hold.good_image
 
 
 def _goes_back(hold: Hold) -> bool:

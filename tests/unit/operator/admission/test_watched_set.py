@@ -5,9 +5,14 @@ from datetime import UTC, datetime
 import pytest
 
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.admission.watched_set import may_have_missed_pod, with_condition
+from hotupgrade_operator.admission.watched_set import (
+    has_status_of_before,
+    may_have_missed_pod,
+    with_condition,
+)
 from hotupgrade_operator.kube.hold import ANNOTATION_STATE, started_annotation
-from tests.worlds.held_workloads import HELD, changed
+from hotupgrade_operator.kube.template_edit import Revision
+from tests.worlds.held_workloads import HELD, changed, template
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RESTORED = {**HELD, "kind": "StatefulSet"}
@@ -52,3 +57,17 @@ def noted(workload, notes):
 )
 def test_doubt_lasts_from_the_first_write_that_the_webhook_has_missed(workload, in_doubt):
     assert may_have_missed_pod(workload) == in_doubt
+
+
+@pytest.mark.parametrize(
+    ("workload", "is_of_before"),
+    [
+        (BEGUN, True),
+        (missed(BEGUN, updatedReplicas=3), False),
+        (missed(BEGUN, updateRevision="1", updatedReplicas=2), False),
+        (missed(BEGUN, updateRevision="unknown", updatedReplicas=3), False),
+    ],
+)
+def test_pod_may_come_before_the_first_status_of_the_hold(workload, is_of_before):
+    revisions = [Revision(n, str(n), template(f"web:{n}")) for n in (1, 2)]
+    assert has_status_of_before(workload, revisions) == is_of_before
