@@ -79,7 +79,9 @@ class Admission:
         name = meta.get("labels", {}).get(LABEL_NAME, "")
         found = self._objects.get("hotupgrades", namespace, name) or {}
         record = meta.get("annotations", {}).get(ANNOTATION_INJECTED, "")
-        is_missed = not record or '"withoutSpec":true' in record or '"suspended":true' in record
+        # Each pod with the label belongs to the workload here, so each refusal counts.
+        marks = ('"withoutSpec":true', '"suspended":true', '"refused":"')
+        is_missed = not record or any(each in record for each in marks)
         if is_missed and found.get("status", {}).get("dataRevision"):
             raise Refusal(422, "the operator cannot give this pod its named version now")
 
