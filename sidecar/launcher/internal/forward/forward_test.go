@@ -3,6 +3,7 @@ package forward
 import (
 	"bytes"
 	"crypto/rand"
+	"errors"
 	"io"
 	"net"
 	"slices"
@@ -84,6 +85,16 @@ func TestCopiesAllBytesUnderBackpressure(t *testing.T) {
 	})
 	if got, err := io.ReadAll(client); err != nil || !bytes.Equal(got, sent) {
 		t.Errorf("got %d bytes back, want the %d that were sent (%v)", len(got), len(sent), err)
+	}
+}
+
+func TestClosedPairResetsItsClient(t *testing.T) {
+	client, live, pairs := acceptOrphan(t)
+	Start(pairs)
+	accept(t, live)
+	pairs[0].Close()
+	if _, err := client.Read(make([]byte, 1)); !errors.Is(err, unix.ECONNRESET) {
+		t.Errorf("got %v, want a reset", err)
 	}
 }
 

@@ -81,10 +81,15 @@ func (p *Pair) Settle(taken bool) {
 	}
 }
 
-// Close ends the connection.
+// Close resets the connection. After an orderly end, a client would take a download that was cut for a whole one.
 func (p *Pair) Close() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if !p.closed {
+		for _, fd := range []int{p.client, p.server} {
+			_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
+		}
+	}
 	p.close()
 }
 

@@ -58,7 +58,11 @@ func (l *Launcher) reexec(c protocol.Command, client *os.File) *protocol.Launche
 	if err != nil {
 		return protocol.Refusal(refusalCode(err), "cannot replace the launcher by %s: %s; it runs on", c.File, err.Error())
 	}
-	return protocol.Refusal(protocol.CodeConflict, "cannot replace the launcher: %s; it runs on", l.exec(file, client).Error())
+	code := protocol.CodeConflict
+	if err = l.exec(file, client); errors.Is(err, errBreakpoints) {
+		code = protocol.CodeBusy
+	}
+	return protocol.Refusal(code, "cannot replace the launcher: %s; it runs on", err.Error())
 }
 
 // refusalCode tells the client whether another try may succeed.
@@ -68,6 +72,8 @@ func refusalCode(err error) protocol.ErrorCode {
 	}
 	return protocol.CodeRefused
 }
+
+const errBreakpoints = savedstate.Busy("a thread of the app does not stop, so its breakpoints cannot be removed")
 
 // exec saves the state once more, and executes the file. It returns only with an error.
 func (l *Launcher) exec(file, client *os.File) error {
@@ -84,8 +90,10 @@ func (l *Launcher) exec(file, client *os.File) error {
 		return err
 	}
 	defer unix.Close(stateFD)
-	l.generations.StopFollowingLocked()
 	defer l.generations.FollowLocked()
+	if l.generations.StopFollowingLocked() {
+		return errBreakpoints
+	}
 	return reexec.Exec(file, stateFD, clientFD, kept)
 }
 

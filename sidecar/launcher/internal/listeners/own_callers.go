@@ -109,6 +109,9 @@ func (w *queueWatcher) passCallersLocked(g *group, s *slot, now time.Time) (pass
 	}
 	// A relay listens before it connects. So the search finds the relay of each connection that was counted before it.
 	queued := g.queueLength(s)
+	if queued == 0 && g.hasQueued(s) { // the kernel does not tell how many
+		queued = 1
+	}
 	if queued > 0 {
 		w.set.Events.CallerWaits()
 	}

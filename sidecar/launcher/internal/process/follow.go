@@ -93,12 +93,12 @@ func (t *Table) FollowBeforeExec(g *Generation) (err error) {
 	return err
 }
 
-// StopFollowingLocked lets every process go, until the next call of FollowLocked.
-func (t *Table) StopFollowingLocked() {
-	ptrace.LetAllGo(time.Second)
+// StopFollowingLocked lets every process go, until the next call of FollowLocked. See ptrace.LetAllGo for the result.
+func (t *Table) StopFollowingLocked() (breakpointsLeft bool) {
 	for _, g := range t.All {
 		g.following = following{}
 	}
+	return ptrace.LetAllGo(time.Second)
 }
 
 func (t *Table) followLocked(g *Generation, again bool) {

@@ -150,17 +150,22 @@ func (p *Party) LetGo() {
 }
 
 // LetAllGo returns when no thread is followed, or after the timeout. The kernel would detach them at an exec of the launcher,
-// but leave the marks in their registers.
-func LetAllGo(timeout time.Duration) {
+// but leave the marks in their registers. It would also leave their breakpoints, at which they would then die. So it reports
+// whether a thread still has some.
+func LetAllGo(timeout time.Duration) (breakpointsLeft bool) {
 	for until := time.Now().Add(timeout); time.Now().Before(until); time.Sleep(time.Millisecond) {
 		left := make(chan int, 1)
-		if !following.add(false, func() {
+		if breakpointsLeft = false; !following.add(false, func() {
 			following.letGo(func(*followedProcess) bool { return true })
+			for _, t := range following.threads {
+				breakpointsLeft = breakpointsLeft || t.breakpoints != nil
+			}
 			left <- len(following.threads)
 		}) || <-left == 0 {
-			return
+			break
 		}
 	}
+	return breakpointsLeft
 }
 
 // add has the follower's thread run a job. If there is no such thread and it may not start one, it returns false.

@@ -35,7 +35,7 @@ const (
 // runsFree sets the breakpoints of a stopped thread, and reports whether they are enough until its next stop.
 func (f *follower) runsFree(t *followedThread) bool {
 	p := t.process
-	if p == nil || t.inCall || t.awaits != nothingAwaited || t.lending != notLent {
+	if p == nil || t.inCall || t.beforeTrap || t.awaits != nothingAwaited || t.lending != notLent {
 		return false
 	}
 	if !p.examined && p.party.mayUseBreakpoints() {
