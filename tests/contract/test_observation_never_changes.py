@@ -25,7 +25,8 @@ def last_name(node):
 @pytest.mark.parametrize(
     ("names", "files"),
     [
-        ({"seen", "observed"}, {"controller/observer.py"}),
+        # find.py only adds what a lost status knew, before anything is decided.
+        ({"seen", "observed"}, {"controller/observer.py", "wanted/find.py"}),
         ({"agent"}, set()),
         ({"wanted"}, set()),
     ],

@@ -132,7 +132,7 @@ class Reconciler:
         plan = await self._network.prepare(wanted, planner.make(wanted, now))
         plan = with_held_autoscalers(wanted, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
-        if status != wanted.seen.status:
+        if status != observed.status:  # `wanted.seen` also has what a lost status knew
             await self._write(wanted.seen, plan, status, resource.metadata.resource_version, now)
         self._reporter.written(wanted, status)
         _update_metrics(wanted, plan, status)
