@@ -216,7 +216,8 @@ def test_session_that_cannot_be_handed_over_ends_after_the_drain_time(p: Pod) ->
     with call(p, OWN) as session:
         assert session.recv(1) == b"?"
         finish(p)
-        assert session.recv(1) == b""
+        with pytest.raises(ConnectionResetError):  # an orderly end would hide that it was cut
+            session.recv(1)
     assert "closes forwarded connections" in p.app.log.read_text()
     assert forwarded(p) == 0
 
