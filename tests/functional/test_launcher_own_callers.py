@@ -218,8 +218,8 @@ def test_session_that_cannot_be_handed_over_ends_after_the_drain_time(p: Pod) ->
         finish(p)
         with pytest.raises(ConnectionResetError):  # an orderly end would hide that it was cut
             session.recv(1)
-    assert "closes forwarded connections" in p.app.log.read_text()
-    assert forwarded(p) == 0
+    until("the log says so", lambda: "closes forwarded connections" in p.app.log.read_text())
+    until("nothing is forwarded", lambda: forwarded(p) == 0)
 
 
 def test_session_that_cannot_be_handed_over_has_the_drain_time(p: Pod) -> None:

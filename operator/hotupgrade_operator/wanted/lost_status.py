@@ -54,6 +54,16 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | No
     )
 
 
+def pods_got_hot(seen: Observation, image: str) -> bool:
+    """Whether all pods run the image, and some got it hot. A pod that was restored without the
+    webhook has it in its container, and its empty store has no committed revision to learn from."""
+    if seen.workload.held or seen.workload.rolling:
+        return False
+    pods = [pod for pod in seen.pods if not pod.terminating]
+    older = [pod for pod in pods if pod.first_image not in ("", image)]
+    return bool(older) and all(pod.running_image == image for pod in older)
+
+
 def _with_good_image(wanted: Wanted) -> list[AssessedPod]:
     """The pods that got the workload's last good image hot. One is enough: the others may be new,
     or have the next image already."""
