@@ -80,7 +80,7 @@ def is_guarded(journal: Journal) -> bool:
 
 
 def out_of_services_at(journal: Journal, startup: Startup) -> float:
-    """When no client of such a Service can arrive any more if the gap lasts, in Unix seconds."""
+    """The Unix time at which the pod has left its Services, if the gap lasts until then."""
     if journal.command.stop_first and journal.command.stop_first.stays_ready:
         return math.inf
     wait_ends = progress_of(journal).gap_since + journal.command.handoff.max_wait_seconds

@@ -10,7 +10,7 @@ from hotupgrade_api import clock
 from hotupgrade_demo.kinds import KINDS, Kind
 from hotupgrade_demo.object_store import Change, ObjectStore, merge
 from hotupgrade_operator.kube.timestamps import format_time
-from tests.simulation.kubernetes.admission import Admission, Refusal, Write
+from tests.simulation.kubernetes.admission import WORKLOADS, Admission, Refusal, Write
 from tests.simulation.timing import Delay
 
 MORE_KINDS = (
@@ -21,7 +21,6 @@ MORE_KINDS = (
 )
 BY_PLURAL = {kind.plural: kind for kind in (*KINDS, *MORE_KINDS)}
 PLURALS = {kind.kind.lower(): plural for plural, kind in BY_PLURAL.items()}
-WORKLOADS = ("deployments", "statefulsets", "daemonsets")
 DEFAULTS = {
     "deployments": {"strategy": {"type": "RollingUpdate"}},
     "statefulsets": {

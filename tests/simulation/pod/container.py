@@ -4,9 +4,8 @@ import asyncio
 from contextlib import ExitStack
 
 from hotupgrade_api import clock
+from hotupgrade_operator.kube.inspection import KILLED
 from tests.simulation.loop import Program
-
-KILLED = 137
 
 
 class Container:

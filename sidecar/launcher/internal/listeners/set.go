@@ -90,7 +90,7 @@ type Events struct {
 	Listens func(owner *Owner)
 	// CannotHandOver reports that the owner listens in a way that prevents a hot upgrade.
 	CannotHandOver func(owner *Owner, why string)
-	// CallerWaits reports that a connection waits among the pod's own callers. It must decide anew who is admitted.
+	// CallerWaits is called when a connection is queued for the pod's own callers. It must check again who is admitted.
 	CallerWaits func()
 	// RollBack ends the upgrade whose new process generation is the owner, if there is one.
 	RollBack func(owner *Owner, reason protocol.RollbackReason, message string)
