@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Generic, TypeVar
 
 import msgspec
@@ -48,6 +49,7 @@ PAGE = 500
 MOST_AT_ONCE = 10
 NOT_INSTALLED = "install the chart of hotupgrade first"
 MOST_PAGE_BYTES = 1 << 18
+_last_workload = lru_cache(maxsize=1)(read_workload)  # most polls of `status --wait` get the same
 
 
 class _ListMetadata(msgspec.Struct):
@@ -175,7 +177,7 @@ class Cluster:
 
     async def read_workload(self, ref: WorkloadRef) -> Workload:
         try:
-            return read_workload(await self.workload(ref), ref.kind)
+            return _last_workload(await self.workload(ref), ref.kind)
         except msgspec.DecodeError as error:
             raise Refused(f"cannot read {ref.kind} {ref.name}: {error}") from error
 

@@ -90,7 +90,7 @@ class Observer:
             unreadable=unreadable,
             templates=await self._cluster.templates.read(namespace, template_names(spec)),
             request=meta.annotations.request,
-            authors=resource.read_authors(),
+            authors=resource.authors,
             measurements=self._queries.take((namespace, name)),
             prometheus_allowed=self._queries.measurer.prometheus.allowed,
             webhook_allowed=self._queries.measurer.webhooks.allowed,

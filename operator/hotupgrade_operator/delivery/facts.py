@@ -44,6 +44,10 @@ class Facts:
     no_injection: str  # why new pods get no launcher
     begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
 
+    def __hash__(self) -> int:
+        """For the cache of `delivery`. Several facts contain a dict or a list, which has none."""
+        return hash((self.spec.workload_ref.name, self.workload.generation))
+
     @classmethod
     def of_manifest(
         cls, spec: HotUpgradeSpec, workload: Workload, *, can_change_images: bool, no_twin: str

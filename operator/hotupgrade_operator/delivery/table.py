@@ -20,6 +20,7 @@ tools/rolling_causes.py has the cause and the cure of each row, for the manual.
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
+from functools import lru_cache
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.image_copy import image_digest
@@ -140,6 +141,7 @@ POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], st
 }
 
 
+@lru_cache(maxsize=16)  # few reconciles of a release have other facts than the one before
 def delivery(facts: Facts) -> Delivery:
     """The one decision. A reconcile makes it in wanted/find.py, and reads `wanted.delivery`."""
     is_whole, of_overlap = facts.scope is OciScope.IMAGE, _found(facts, ALONE)

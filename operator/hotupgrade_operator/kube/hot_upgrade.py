@@ -5,6 +5,7 @@ status must say what is wrong.
 """
 
 from dataclasses import dataclass
+from functools import cached_property
 
 import msgspec
 
@@ -45,7 +46,9 @@ class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
     managed_fields: msgspec.Raw = msgspec.Raw(b"[]")
 
 
-class HotUpgradeObject(msgspec.Struct, frozen=True):
+class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
+    """Reconciles get the same one until it changes, so what takes long is decoded once."""
+
     metadata: _Metadata
     spec: msgspec.Raw = msgspec.Raw(b"{}")
     status: msgspec.Raw = msgspec.Raw(b"{}")
@@ -73,7 +76,8 @@ class HotUpgradeObject(msgspec.Struct, frozen=True):
         except msgspec.DecodeError:
             return None
 
-    def read_authors(self) -> Authors:
+    @cached_property
+    def authors(self) -> Authors:
         """Users can write managedFields, and a wrong one must not stop an upgrade."""
         try:
             return authors(decode(self.metadata.managed_fields, list[ManagedFields]))
@@ -82,6 +86,10 @@ class HotUpgradeObject(msgspec.Struct, frozen=True):
 
     def read_status(self) -> HotUpgradeStatus:
         """Raises msgspec.DecodeError."""
+        return self._status
+
+    @cached_property
+    def _status(self) -> HotUpgradeStatus:
         return decode(self.status, HotUpgradeStatus)
 
 

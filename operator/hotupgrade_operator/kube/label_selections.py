@@ -207,7 +207,7 @@ def reading(keys: Collection[str], pod: Object) -> str:
 
 def downward_labels(keys: Collection[str], pod_spec: Object) -> set[str]:
     """Those of the keys that a variable or a volume reads."""
-    text = json.dumps(pod_spec)
+    text = json.dumps(pod_spec) if keys else ""
     reads_all = '"fieldPath": "metadata.labels"' in text
     return {key for key in keys if reads_all or f"metadata.labels['{key}']" in text}
 
