@@ -125,11 +125,12 @@ class AgentPoller:
 
     async def run(self) -> None:
         """Calls idle agents until cancelled."""
+        clock = asyncio.get_running_loop().time
         async with asyncio.TaskGroup() as group:
             while True:
-                await asyncio.sleep(1 / MAX_IDLE_CALLS)
-                due = asyncio.get_running_loop().time() - self._rest_seconds
-                if (known := self._last.take_oldest(due)) is not None:
+                left = self._rest_seconds - self._last.oldest_age(clock())
+                await asyncio.sleep(max(left, 1 / MAX_IDLE_CALLS))
+                if (known := self._last.take_oldest(clock() - self._rest_seconds)) is not None:
                     group.create_task(self._refresh(known))
 
     async def _refresh(self, known: LastStatus) -> None:

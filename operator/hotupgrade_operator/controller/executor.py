@@ -97,6 +97,8 @@ class Executor:
                 self._publish(action, wanted, addresses[action.pod.name])
                 continue
             by_pod.setdefault(action.pod.name, []).append(action)
+        if not by_pod:
+            return {}
 
         answers: dict[str, AgentStatus] = {}
 

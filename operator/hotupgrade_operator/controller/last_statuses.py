@@ -51,6 +51,10 @@ class LastStatuses:
     def forget(self, pod_uid: str) -> None:
         self._statuses.pop(pod_uid, None)
 
+    def oldest_age(self, now: float) -> float:
+        """In seconds; 0 if there is no status. now: of the event loop's clock."""
+        return next((now - each.read_at for each in self._statuses.values()), 0.0)
+
     def take_oldest(self, read_by: float) -> LastStatus | None:
         """Forgets and returns it, unless it was read after that time."""
         oldest = next(iter(self._statuses.values()), None)
