@@ -1,6 +1,7 @@
 """The simulation itself: it repeats a story exactly, and it causes and notices what it claims."""
 
 import asyncio
+import hashlib
 import os
 import subprocess
 import sys
@@ -37,6 +38,18 @@ def test_story_has_the_same_timeline_in_another_process_with_other_hashes():
     other = subprocess.run(command, cwd=ROOT, env=env, capture_output=True, text=True, check=True)
     assert "operator 2: " in other.stdout
     assert simulate(Story.parse(BUSY)).played.log == other.stdout
+
+
+def test_digests_are_those_of_the_timelines_in_the_order_of_the_stories(tmp_path):
+    stories = (Story.parse(BUSY), SMALL)
+    file = tmp_path / "digests"
+    env = {**os.environ, "STORY": "|".join(map(str, stories)), "DIGESTS": str(file), "JOBS": "2"}
+    subprocess.run([sys.executable, "-m", "tests.simulation"], cwd=ROOT, env=env, check=True)
+    logs = (simulate(each).played.log.encode() for each in stories)
+    assert file.read_text().splitlines() == [
+        f"story-{place} {hashlib.sha256(log).hexdigest()[:16]} {Verdict.PASSED}"
+        for place, log in enumerate(logs, 1)
+    ]
 
 
 def test_timing_changes_the_timeline():

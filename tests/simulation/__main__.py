@@ -1,6 +1,7 @@
 """`make simulate`: plays stories on all cores. README.md explains its variables."""
 
 import gc
+import hashlib
 import os
 import random
 import sys
@@ -32,18 +33,19 @@ def chosen():
 
 
 def play(named):
-    """Returns the verdict, and what to print."""
+    """Returns the name, the verdict, the digest of the timeline, and what to print."""
     name, story = named
     result = judged(story)
+    digest = hashlib.sha256(result.played.log.encode()).hexdigest()[:16]
     has_failed, is_given = result.verdict is Verdict.FAILED, name.startswith("story")
     text = f"{name} {result}" if has_failed else ""
     if has_failed and number("SHRINK", not is_given):
         result = shrunk(result)
         text += f"\n  shrunk to {result}"
-    if has_failed or is_given:
+    if has_failed or is_given or number("TIMELINES", 0):
         (file := LOGS / f"{name}.log").write_text(f"{result}\n\n{result.played.log}\n")
         text += f"\n  timeline: {file}" * has_failed
-    return result.verdict, text
+    return name, result.verdict, digest, text
 
 
 def main():
@@ -54,13 +56,16 @@ def main():
     LOGS.mkdir(parents=True, exist_ok=True)
     verdicts, began, jobs = Counter(), time.monotonic(), number("JOBS", os.cpu_count())
     print(f"plays {len(stories)} stories, from {next(iter(stories))}", flush=True)
+    lines = dict.fromkeys(stories, "")  # in the order of the stories, whichever ends first
     gc.freeze()  # otherwise each collection would look at all imported modules
     gc.set_threshold(20_000)
-    with Pool(jobs) as pool:
-        for verdict, text in pool.imap_unordered(play, stories.items()):
+    with Path(os.environ.get("DIGESTS") or os.devnull).open("w") as digests, Pool(jobs) as pool:
+        for name, verdict, digest, text in pool.imap_unordered(play, stories.items()):
             verdicts[verdict] += 1
+            lines[name] = f"{name} {digest} {verdict}\n"
             if text:
                 print(text, flush=True)
+        digests.writelines(lines.values())
     rate = f"{len(stories) * 60 / (time.monotonic() - began) / jobs:.0f} a minute on each core"
     print(*(f"{each}: {verdicts[each]}" for each in Verdict), rate, f"timelines: {LOGS}", sep="; ")
     sys.exit(bool(verdicts[Verdict.FAILED]))

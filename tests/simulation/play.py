@@ -8,7 +8,7 @@ import random
 import tempfile
 import traceback
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 from hotupgrade_api import clock
@@ -55,7 +55,9 @@ def _simulate(story, enabled, root):
             error = str(busy)
         for raised in loop.errors:
             world.rules.report(Rule.NO_BUG, _traceback(raised))
-        return Simulated(player.result(error, world.rules.found), world.mishaps.writes)
+        played = player.result(error, world.rules.found)
+        log = played.log.replace(str(root), "")  # each run has another folder
+        return Simulated(replace(played, log=log), world.mishaps.writes)
 
 
 def _await_rest(world, player):
@@ -124,8 +126,7 @@ class _Timeline(logging.Handler):
     def emit(self, record):
         program = RUNNING.get()
         if program is None or not program.is_dead:
-            text = record.getMessage().replace(str(self._world.root), "")
-            self._world.note(f"{program.name if program else record.name}: {text}")
+            self._world.note(f"{program.name if program else 'log'}: {record.getMessage()}")
             if record.exc_info:
                 self._world.rules.report(Rule.NO_BUG, _traceback(record.exc_info[1]))
 
@@ -144,4 +145,5 @@ def _logging_to(world):
 
 
 def _traceback(error):
-    return "".join(traceback.format_exception(error, limit=-4))
+    """Its first line, which goes into the timeline, names no module and no source file."""
+    return f"{error!r}\n" + "".join(traceback.format_exception(error, limit=-4))

@@ -26,7 +26,7 @@ class Rules:
 
     def report(self, rule, evidence):
         if rule not in self.found:
-            self._world.note(f"FAULT: {rule}: {evidence}")
+            self._world.note(f"FAULT: {rule}: {evidence.splitlines()[0]}")
             self.found[rule] = evidence
 
     def note_loss(self):
