@@ -16,6 +16,10 @@ FOUND = (
         "StatefulSet 1 database Path: good set +0 kill-operator +5 evict / 1",
     ),
     found("restore-of-a-named-version", "StatefulSet 1 database Path named: good done +0 restore"),
+    found(
+        "canary-waits-for-a-pod-without-a-place",
+        "StatefulSet 3 migration Image quota steps digests: slow starting +0.3 release / 9117",
+    ),
     found("fix-of-a-named-version", "Deployment 1 database Path named: unconfigured / 1"),
     found(
         "restored-pod-keeps-the-undone-image",

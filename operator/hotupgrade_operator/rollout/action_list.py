@@ -160,8 +160,10 @@ def _permits(
     ):
         goes_on = False  # the version is tried again there
     wave = wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
-    so_far = PlanSoFar(state.status, decision.target, state.standings, ())
-    return stop_first.permits(wanted, so_far, wave, now)
+    status, target, standings = state.status, decision.target, state.standings
+    if goes_on and decision.goal is Goal.UPGRADE:
+        standings = pod_commands.that_can_go_on(wanted, status, target, standings)
+    return stop_first.permits(wanted, PlanSoFar(status, target, standings, ()), wave, now)
 
 
 def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:

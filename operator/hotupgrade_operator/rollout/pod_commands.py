@@ -1,6 +1,7 @@
 """The commands to the agents that upgrade pods, or roll them back."""
 
 from datetime import datetime
+from itertools import takewhile
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus
@@ -13,7 +14,7 @@ from hotupgrade_operator.model.standing import Standing, Standings, holds
 from hotupgrade_operator.model.standings import stable_target
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.rollout import surge, users, waves
-from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, weight_of
+from hotupgrade_operator.rollout.pod_counts import counted, lost_in_flight, upgradable, weight_of
 from hotupgrade_operator.rollout.resizes import start_with_room
 from hotupgrade_operator.rollout.stage import Stage, current_stage, wave_size
 from hotupgrade_operator.rollout.start_upgrade import may_start
@@ -31,14 +32,13 @@ def upgrade(
     wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
-    with earlyStart how many flip. Going back has no limit."""
+    with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
+    its place until it can start, because they could not go on without it."""
     stage = current_stage(wanted, status, target, standings)
     promotes = window_is_over(wanted, status, now) or not stage.held
     obstacles = pod_obstacles(wanted, standings)
     pods = counted(standings) - len(obstacles)
-    at_once = status.going_back or wanted.spec.strategy.early_start is not None
-    at_once = at_once or stop_first.stop_together(wanted)
-    free = _free_places(status, stage, standings, pods if at_once else wave_size(wanted.spec, pods))
+    free, reserved = _free_places(wanted, status, stage, standings, pods), 0
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
     wave = dark if promotes else waves.next_flips(wanted, status, standings, dark, now)
     flips = {pod.name for pod in wave}
@@ -53,14 +53,30 @@ def upgrade(
                 else _set_weight(wanted, status, pod, target, stage)
             )
         elif not may_start(wanted, status, pod, standing, target, now):
-            continue
+            is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
+            reserved += is_late and _stop_in_order(wanted)
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap or pod.name not in obstacles:
                 actions += start_with_room(wanted, status, pod, target, stage.held)
-        elif free > 0 and pod.name not in obstacles:
+        elif free > (reserved if pod.ready else 0) and pod.name not in obstacles:
             free -= 1
             actions += start_with_room(wanted, status, pod, target, stage.held)
     return actions
+
+
+def that_can_go_on(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> Standings:
+    """Without the pods whose turn has come, but whose place a later pod has taken. That happens if
+    they were created after it had started. It must not wait for them, because they wait for it."""
+    if not _stop_in_order(wanted):
+        return standings
+    stage = current_stage(wanted, status, target, standings)
+    if _free_places(wanted, status, stage, standings, upgradable(wanted, standings)) > 0:
+        return standings
+    first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
+    without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
+    return tuple(each for each in standings if each[0].name not in without_place)
 
 
 def roll_back(
@@ -105,9 +121,17 @@ def stop_other_upgrades(
     return actions
 
 
-def _free_places(status: HotUpgradeStatus, stage: Stage, standings: Standings, most: int) -> int:
+def _stop_in_order(wanted: Wanted) -> bool:
+    return wanted.stops_first and wanted.delivery.rules.is_ordered
+
+
+def _free_places(
+    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings, pods: int
+) -> int:
     """How many more pods may start now. One that stopped responding during its upgrade counts as
-    started: the upgrade may still go on. most: at the same time."""
+    started: the upgrade may still go on. pods: how many can be upgraded hot."""
+    at_once = status.going_back or wanted.spec.strategy.early_start is not None
+    most = pods if at_once or stop_first.stop_together(wanted) else wave_size(wanted.spec, pods)
     lost = sum(lost_in_flight(status, pod, standing) for pod, standing in standings)
     started = sum(standing in STARTED for _, standing in standings) + lost
     busy = sum(standing in BUSY for _, standing in standings) + lost

@@ -83,6 +83,27 @@ def test_no_pod_stops_while_another_member_is_missing():
     assert (w.stopped, [pod.ready for pod in w.seen.pods]) == ([], [True, True])
 
 
+@pytest.mark.parametrize("steps", [[], [Step(set_pods=1)]])
+def test_pod_with_the_only_place_does_not_wait_for_a_newer_pod(steps):
+    w = stopping(GOOD, strategy=Strategy(max_concurrent=1, steps=steps))
+    *others, last = w.seen.pods
+    w.seen = replace(w.seen, pods=tuple(others))
+    w.reconcile()
+    w.seen = replace(w.seen, pods=(*w.seen.pods, last))
+    assert run(w) == 1
+    assert (w.stopped, w.condition("Ready")[0]) == (["web-1", "web-2", "web-0"], "True")
+
+
+def test_highest_ordinal_keeps_its_place_while_it_does_not_respond():
+    w = stopping(GOOD, strategy=Strategy(steps=[Step(set_pods=1), Step(pause=Pause())]))
+    last = w.find("web-2")
+    w.stop_agent("web-2")
+    run(w, 2)
+    w.put(last)
+    run(w, 20)
+    assert (w.stopped, w.condition("Paused")[0]) == (["web-2"], "True")
+
+
 def test_next_pod_waits_for_min_ready_seconds():
     w = stopping(GOOD, top={"minReadySeconds": 60})
     run(w, 25)  # 50 seconds
