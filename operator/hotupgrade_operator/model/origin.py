@@ -1,4 +1,4 @@
-"""Which of the workload's images a pod was created with.
+"""Which of the workload's images a pod was created with, and which one it certainly was not.
 
 Other webhooks may change the name in a pod: they choose a mirror, add a digest, or replace the tag
 with one. So the name alone does not always tell. But two releases may also differ only in their
@@ -8,6 +8,7 @@ end a halt, and stop the last healthy replica.
 A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in standing.py.
 """
 
+from collections.abc import Collection, Iterable, Mapping
 from itertools import takewhile
 
 from hotupgrade_api.image_copy import image_digest
@@ -15,6 +16,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.model.image_source import TAG, tag_of
 from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.resolution import digests_are_of_one_platform
 from hotupgrade_operator.model.revisions import STABLE
 
 
@@ -39,6 +41,35 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     return max(choice, key=lambda name: _likeness(name, own), default=own)
 
 
+def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -> frozenset[str]:
+    """The first images of these pods that are certainly not the one that a template with this name
+    gives. A webhook may change the name, so that a new pod would get the same image again. Without
+    a dry run, only a pod with the template's image shows that none does."""
+    digests = {pod.first_image: pod.image_digest for pod in pods if pod.first_image}
+    if digests.keys() <= {name}:
+        return frozenset()
+    if digests_are_of_one_platform(seen):
+        digests = dict.fromkeys(digests, "")
+    releases = {each.image for each in seen.status.upgrades if each.image}
+    others = frozenset(own for own in digests if _is_other(name, own, digests, releases))
+    if fresh := seen.admission.image:
+        return frozenset(own for own in others if _is_other(fresh, own, digests, releases))
+    return others if len(others) < len(digests) else frozenset()
+
+
+def _is_other(name: str, own: str, digests: Mapping[str, str], releases: Collection[str]) -> bool:
+    """Another repository alone is no proof. It needs the digests that the nodes report, or a
+    release from that repository."""
+    if is_other_release(name, own):
+        return True
+    if _path(name) == _path(own) or "" != image_digest(name) == image_digest(own):
+        return False
+    if digests.get(name) and digests[own]:
+        return digests[name] != digests[own]
+    similar = (each for each in releases if _may_become(each, own))
+    return any(_equal_parts(each, own) > _equal_parts(name, own) for each in similar)
+
+
 def is_other_release(name: str, own: str) -> bool:
     """Whether the digests or the tags prove it. A mirror may have any repository."""
     if image_digest(name) and image_digest(own):
@@ -56,10 +87,14 @@ def _may_become(name: str, own: str) -> bool:
 
 
 def _likeness(name: str, own: str) -> tuple[bool, int]:
-    """Whether it names the digest, and how many parts at the end of the repositories are equal."""
+    """To name the digest counts more than any part of the repository."""
+    return "" != image_digest(name) == image_digest(own), _equal_parts(name, own)
+
+
+def _equal_parts(name: str, own: str) -> int:
+    """At the end of the two repositories."""
     pairs = zip(reversed(_path(name)), reversed(_path(own)), strict=False)
-    equal = list(takewhile(lambda pair: pair[0] == pair[1], pairs))
-    return "" != image_digest(name) == image_digest(own), len(equal)
+    return len(list(takewhile(lambda pair: pair[0] == pair[1], pairs)))
 
 
 def _path(ref: str) -> list[str]:

@@ -15,6 +15,7 @@ from hotupgrade_operator.model.image_process import ImageFacts
 from hotupgrade_operator.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.model.memory_headroom import Headroom, headroom_of
 from hotupgrade_operator.model.observation import Observation, PodObservation
+from hotupgrade_operator.model.origin import other_images
 from hotupgrade_operator.model.resolution import Refusal, Resolution
 from hotupgrade_operator.model.revisions import Target, entry, is_rejected
 
@@ -135,6 +136,11 @@ class Wanted:
     def app(self) -> Container:
         """The app's container in the pod template."""
         return self.seen.workload.app(self.spec.container)
+
+    @cached_property
+    def other_images(self) -> frozenset[str]:
+        """The first images of pods that were certainly not created with the template's image."""
+        return other_images(self.seen, self.pods, self.app.image)
 
     @cached_property
     def image_facts(self) -> ImageFacts:

@@ -11,7 +11,6 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.delivery.table import may_roll
 from hotupgrade_operator.kube.timestamps import seconds_since
-from hotupgrade_operator.model.origin import is_other_release
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the other
@@ -31,10 +30,9 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
         return ""
     if pod.record.container not in ("", wanted.app.name):
         return ""  # spec.container has changed, and the first image is that of the former one
-    image, own = wanted.app.image, pod.first_image
-    if own == image or not is_other_release(image, own) or _may_be_renamed(wanted, own):
+    if pod.first_image not in wanted.other_images:
         return ""
-    return f"it was created with {own}, but the pod template has {image}"
+    return f"it was created with {pod.first_image}, but the pod template has {wanted.app.image}"
 
 
 def why_kept(wanted: Wanted) -> str:
@@ -48,15 +46,6 @@ def may_replace(wanted: Wanted, now: datetime) -> bool:
     changes = (max(pod.created, pod.ready_since) for pod in wanted.pods)
     is_recent = any(time and seconds_since(time, now) < WATCH_SECONDS for time in changes)
     return not (is_recent or why_kept(wanted))
-
-
-def _may_be_renamed(wanted: Wanted, own: str) -> bool:
-    """Whether a webhook may change the template's tag to this one, so that a successor would get it
-    too. Without a dry run, only a pod with the template's image shows that none does."""
-    if fresh := wanted.seen.admission.image:
-        return not is_other_release(fresh, own)
-    images = (pod.first_image for pod in wanted.pods if pod.first_image)
-    return all(is_other_release(wanted.app.image, each) for each in images)
 
 
 def _runs_first_image(pod: AssessedPod) -> bool:

@@ -8,6 +8,7 @@ from msgspec.structs import replace
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.spec import MissedInjection
+from hotupgrade_api.upgrade_record import UpgradeRecord
 from hotupgrade_operator.kube.admitted_pod import Admission
 from hotupgrade_operator.kube.timestamps import format_time
 from hotupgrade_operator.model.origin import is_other_release
@@ -96,6 +97,38 @@ def test_tag_that_a_new_pod_may_get_too_is_not_wrong(fresh, own, is_wrong):
     w = image_world(FOLLOWS)
     pods = tuple(pod(each.name, own) for each in w.seen.pods)
     w.seen = dataclasses.replace(w.seen, pods=pods, admission=Admission(image=fresh))
+    assert bool(wrong_image.pods(w.wanted)) == is_wrong
+
+
+@pytest.mark.parametrize(("own", "reason"), [(1, "Upgraded"), (2, "PodsNotReplaced")])
+def test_digests_of_the_nodes_tell_another_repository_from_a_mirror(own, reason):
+    w = image_world(FOLLOWS)
+    w.put(replace(pod("web-0"), image_digest=digest(1)))
+    w.put(replace(pod("web-1", "other/app:1"), image_digest=digest(own)))
+    w.put(replace(pod("web-2"), image_digest=digest(1), created=format_time(w.now)))
+    w.settle(rounds=3)
+    assert w.condition("Ready")[1] == reason
+
+
+@pytest.mark.parametrize(
+    ("released", "fresh", "own", "is_wrong"),
+    [
+        ("other/app:1", "app:1", "other/app:1", True),
+        ("other/app:1", "mirror/app:1", "mirror/other/app:1", True),
+        ("other/app:1", "mirror/app:1", "mirror/app:1", False),
+        ("other/app:1", "other/app:1", "other/app:1", False),
+        ("other/app:1", "", "other/app:1", False),
+        ("other/app:2", "app:1", "other/app:1", False),
+        (f"app:1@{digest(1)}", "app:1", f"app:1@{digest(1)}", False),
+    ],
+)
+def test_repository_of_another_release_is_wrong(released, fresh, own, is_wrong):
+    w = image_world(FOLLOWS)
+    status = replace(
+        w.seen.status, upgrades=[UpgradeRecord(number=1, revision="a", image=released)]
+    )
+    pods, admission = (pod("web-0", own),), Admission(image=fresh)
+    w.seen = dataclasses.replace(w.seen, pods=pods, status=status, admission=admission)
     assert bool(wrong_image.pods(w.wanted)) == is_wrong
 
 
