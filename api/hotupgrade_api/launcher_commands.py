@@ -105,6 +105,9 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     reported `stopsFirst`. open_ports: TCP ports on which new connections from outside of the pod
     reach the new process before the release, once its postStart hook has succeeded. An older
     launcher ignores them.
+
+    unless_serving: the sender has seen no process with weight 100 that starts or serves. If there
+    is one now, the answer is `Busy`. An older launcher ignores it.
     """
 
     upgrade: Id
@@ -121,6 +124,7 @@ class StartCommand(Wire, frozen=True, kw_only=True, tag_field="command", tag="st
     pause: bool = False
     pre_stop: list[str] = []
     open_ports: list[int] = []
+    unless_serving: bool = False
     v: int = VERSION
 
 

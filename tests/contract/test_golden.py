@@ -86,6 +86,7 @@ MESSAGES: dict[str, msgspec.Struct] = {
         pause=True,
         pre_stop=["save", "now"],
         open_ports=[6222],
+        unless_serving=True,
     ),
     "command-give": GiveCommand(),
     "command-keep": m.KeepCommand(upgrade="u1", handoff=m.LauncherHandoff(max_wait_seconds=5.5)),

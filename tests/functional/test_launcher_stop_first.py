@@ -88,6 +88,19 @@ def test_waiting_clients_reach_only_the_proven_process_with_their_address(
         assert answer(db.ask()) == f"v3 {CLIENT}"
 
 
+def test_start_for_an_app_without_a_process_stops_none(folder: Path) -> None:
+    with database(folder) as (_, agent, db):
+        assert agent.refusal("start", upgrade="v2", stopFirst=True, unlessServing=True) == "Busy"
+        assert (answer(db.ask()), db.steps()) == (f"v1 {CLIENT}", ["v1 starts"])
+        agent.start("v2", pause=True)
+        agent.reaches("stopped")
+        agent.say("rollback", upgrade="v2")
+        db.load("v3")
+        agent.start("v3", unlessServing=True)
+        agent.finish("v3")
+        assert answer(db.ask()) == f"v3 {CLIENT}"
+
+
 @pytest.mark.parametrize("user", [[], pytest.param(AS_NOBODY, marks=ROOT_ONLY)])
 def test_own_calls_reach_the_caller_during_its_stop_and_start(
     folder: Path, user: list[str]

@@ -14,7 +14,7 @@ from hotupgrade_agent.upgrade import events, stop_first
 from hotupgrade_agent.upgrade.events import Event, Fact
 from hotupgrade_agent.upgrade.failure import Failed, check_base, conflict
 from hotupgrade_agent.upgrade.journal import Journal
-from hotupgrade_agent.upgrade.next_action import next_action, unfinished_upgrade
+from hotupgrade_agent.upgrade.next_action import next_action, serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.health import Startup
@@ -65,7 +65,11 @@ class ProcessSteps:
         has_record = command.artifact is not None or self._configuration.of(journal) is not None
         if record is None and has_record:  # it was damaged
             return Fact.RECORD_LOST
-        status = await self._launcher.call(self.start_command(journal, record))
+        start = self.start_command(journal, record)
+        if journal.failure and serving_process(status) is None:
+            # If the container has restarted since, the start would stop the same version.
+            start = msgspec.structs.replace(start, unless_serving=True)
+        status = await self._launcher.call(start)
         if record is not None and record.program.file:
             self._store.write_revision(msgspec.structs.replace(record, base=status.base))
         # Only now does the launcher know which file is replaced, and its digest.

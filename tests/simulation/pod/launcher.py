@@ -4,7 +4,7 @@ It follows package `launcher` in sidecar/launcher/internal. pairing.py adds the 
 """
 
 import asyncio
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from pathlib import Path
 
 import msgspec
@@ -19,69 +19,16 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GAP_FILE, Gap
 from hotupgrade_api.store_records import CURRENT, RevisionRecord
 from hotupgrade_api.twin import ContainerVersion, Role
-from tests.e2e.manifests import PORT
 from tests.simulation.loop import later
+from tests.simulation.pod.launcher_state import Process, Upgrade, Version, Wait
 from tests.simulation.pod.ledger import Ledger
 
 FINAL = (UpgradeState.PROMOTED, UpgradeState.ROLLED_BACK)
 LISTENS = (UpgradeState.LISTENING, UpgradeState.SHIFTED, UpgradeState.FLIPPED)
-SOCKETS = [m.SocketStatus(address=f"0.0.0.0:{PORT}", slots=[0])]
+HAS_CLIENTS = (ProcessState.STARTING, ProcessState.SERVING)
 QUIET_SECONDS = 0.1  # from a process' last client until its stop signal
 BACK_OFF_SECONDS = 10  # before the second restart of a process
 KEPT_EXITED = 2
-
-
-@dataclass(frozen=True)
-class Version:
-    """program: the content of its file. variables: in place of the container's."""
-
-    program: str
-    revision: str
-    version: str = ""
-    variables: dict = field(default_factory=dict)
-
-
-@dataclass(eq=False)
-class Process:
-    """launcher: of its container. ledger: None if it stands for that of an earlier container."""
-
-    launcher: "Launcher"
-    number: int
-    version: Version
-    weight: int
-    state: ProcessState = ProcessState.STARTING
-    started_at: float = field(default_factory=clock.unix_seconds)
-    ledger: Ledger | None = None
-    exit_code: int = 0
-    is_retired: bool = False
-
-    @property
-    def runs(self):
-        return self.state is not ProcessState.EXITED
-
-
-@dataclass
-class Wait:
-    """The gap, in which clients wait. ends_container: the launcher exits after its processes."""
-
-    began_at: float = field(default_factory=clock.monotonic)
-    ended_at: float = 0.0
-    stopped_old: bool = False
-    ends_container: bool = False
-
-
-@dataclass(eq=False)
-class Upgrade:
-    command: m.StartCommand
-    version: Version
-    state: UpgradeState
-    old: Process
-    new: Process | None = None
-    gap: Wait | None = None
-    is_paused: bool = False
-    is_used: bool = False
-    reason: m.TakenBack | None = None
-    message: str = ""
 
 
 class Launcher:
@@ -321,6 +268,8 @@ class Launcher:
         self.launch_due()  # the command waits for it
         self.check_start(command.stop_first)
         version, old = self._version_of(command), self.serving
+        if command.unless_serving and old.weight == 100 and old.state in HAS_CLIENTS:
+            raise LauncherUnreachable("cannot start: a process has started since the status")
         if command.stop_first:
             begins = self.gap is None
             self.park(old)
@@ -465,23 +414,8 @@ class Launcher:
             superseded=self.superseded,
             stopping=self.is_stopping,
             restarts=self.restarts,
-            generations=[self._described(each) for each in self.processes],
-            upgrade=self.upgrade and _upgrade_status(self.upgrade),
-        )
-
-    def _described(self, process):
-        is_own = process.launcher is self
-        return m.ProcessGeneration(
-            number=process.number,
-            state=process.state,
-            pid=process.number + 10 if is_own else 0,
-            revision=process.version.revision,
-            version=process.version.version,
-            weight=process.weight,
-            started_at=process.started_at,
-            sockets=SOCKETS if process.runs and process.ledger.listens else [],
-            exit="" if process.runs else f"exit status {process.exit_code}",
-            remote=not is_own,
+            generations=[each.status(self) for each in self.processes],
+            upgrade=self.upgrade and self.upgrade.status(),
         )
 
 
@@ -491,19 +425,3 @@ def gap_file(sandbox):
         return msgspec.json.decode((sandbox.store / GAP_FILE).read_bytes(), type=Gap)
     except FileNotFoundError:
         return None
-
-
-def _upgrade_status(upgrade):
-    gap = upgrade.gap
-    return m.UpgradeStatus(
-        id=upgrade.command.upgrade,
-        state=upgrade.state,
-        revision=upgrade.version.revision,
-        generation=upgrade.new.number if upgrade.new else 0,
-        reason=upgrade.reason,
-        message=upgrade.message,
-        replaces=upgrade.old.number,
-        stop_first=upgrade.command.stop_first,
-        stopped_old=bool(gap and gap.stopped_old),
-        gap_ms=((gap.ended_at or clock.monotonic()) - gap.began_at) * 1000 if gap else 0.0,
-    )

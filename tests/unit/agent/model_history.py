@@ -107,6 +107,9 @@ class History:
         if event in COMMANDS:
             self.spawn(self.command(event))
             return
+        if event == "restart at once":  # while a command is on the way
+            self.pod.restart_container(0.01)
+            return
         if event == "lose sandbox":
             self.pod.lose_sandbox()
         elif event != "kill agent":

@@ -172,32 +172,30 @@ class Socket(Launcher):
 
     def __init__(self, pod, role):
         self._pod, self._role, self._socket = pod, role, agent.Socket(pod.sandbox, role)
-        self._answered = None  # the launcher that gave the last answer
 
     async def call(self, command, link=None):
         pod, name = self._pod, f"{type(command).__name__} to {self._role}"
         pod.step(f"before {name}")
         await asyncio.sleep(LATENCY / 2)
-        if isinstance(command, m.StartCommand):
-            self._check_repetition(command)
+        repeats = isinstance(command, m.StartCommand) and self._would_repeat(command)
         status = await self._socket.deliver(command, link)
-        self._answered = pod.sandbox.launchers[self._role]
+        if repeats:
+            pod.violations.append("a recovery stops the process that it is to start")
         if status.probed and not status.probed.failure:
-            pod.has_passed |= self._answered.probed(command).version.revision == NEW
+            probed = pod.sandbox.launchers[self._role].probed(command)
+            pod.has_passed |= probed.version.revision == NEW
         pod.step(f"after {name}")
         await asyncio.sleep(LATENCY / 2)
         return status
 
-    def _check_repetition(self, command):
-        """The agent cannot know of a container that started while its command was on the way."""
+    def _would_repeat(self, command):
         app, store = self._pod.app, self._pod.store
-        if app is None or app is not self._answered or app.upgrade or app.gap:
-            return
+        if app is None or app.upgrade or app.gap:
+            return False
         first = app.due or (app.serving and app.serving.runs and app.serving.version)
         wanted = store.journal().command.revision
         is_same = first and first.revision == wanted and store.prepared() in (None, wanted)
-        if is_same and command.upgrade.startswith("recovery"):
-            self._pod.violations.append("a recovery stops the process that it is to start")
+        return is_same and command.upgrade.startswith("recovery")
 
 
 def _image(revision, behaviour):

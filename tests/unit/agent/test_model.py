@@ -80,6 +80,15 @@ def test_container_that_restarts_in_the_window_starts_the_version_once(way, even
     assert play(Release(way), tmp_path, {step: event}).pod.app.last_number == 1
 
 
+def test_container_that_restarts_just_before_the_start_of_a_recovery_is_not_stopped(tmp_path):
+    release = Release("stop", version="exits once")
+    lines = play(release, tmp_path, {}).lines
+    starts = (at for at, line in enumerate(lines) if "before StartCommand" in line)
+    step = next(at for at in starts if "recovery" in lines[at])
+    app = play(release, tmp_path, {step: "restart at once"}).pod.app
+    assert [each.runs for each in app.processes if each.ledger] == [True]
+
+
 @pytest.mark.parametrize(
     "seed", [0, *(pytest.param(n, marks=pytest.mark.long) for n in range(1, 20))]
 )

@@ -101,6 +101,10 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 
 // checkStartLocked returns the reason why an upgrade cannot begin now, or nil.
 func (l *Launcher) checkStartLocked(c protocol.Command) *protocol.LauncherError {
+	if g := l.generations.Serving; c.UnlessServing && g != nil && g.Weight == 100 &&
+		(g.State == protocol.ProcessStarting || g.State == protocol.ProcessServing) {
+		return protocol.Refusal(protocol.CodeBusy, "cannot start %q: a process has started since the sender read the status", c.Upgrade)
+	}
 	if c.StopFirst {
 		if refused := l.checkParkingLocked(); refused != nil {
 			return refused

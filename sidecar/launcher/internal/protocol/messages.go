@@ -171,6 +171,8 @@ type Command struct {
 	PreStop   []string `json:"preStop,omitempty"`
 	OpenPorts []uint16 `json:"openPorts,omitempty"`
 
+	UnlessServing bool `json:"unlessServing,omitempty"`
+
 	Configuration *Configuration `json:"configuration,omitempty"`
 
 	File   string `json:"file,omitempty"`
