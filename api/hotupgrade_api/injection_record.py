@@ -27,6 +27,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     command_of_image: the command was left to the image.
 
     without_spec: the webhook found no HotUpgrade. suspended: status.injection had a problem.
+    not_member: the pod was refused, and is certainly none of the workload's serving pods.
 
     secrets: the names of the mounted Secrets of artifacts.
 
@@ -73,4 +74,5 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     without_spec: bool = False
     suspended: bool = False
     has_peers: bool = False
+    not_member: bool = False
     v: int = 1

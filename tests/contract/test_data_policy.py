@@ -19,15 +19,11 @@ GUARDED = {
 }
 
 
-def is_refused(record=None, by=CONTROLLER, owner="", restarts="Always", **of_hot_upgrade):
-    metadata = {"labels": {LABEL_NAME: "db", "pod-template-hash": "5f"}}
-    if owner:
-        kind, name = owner.split()
-        metadata["ownerReferences"] = [{"kind": kind, "name": name, "controller": True}]
+def is_refused(record=None, by=CONTROLLER, **of_hot_upgrade):
+    metadata = {"labels": {LABEL_NAME: "db"}}
     if record is not None:
         metadata["annotations"] = {ANNOTATION_INJECTED: msgspec.json.encode(record).decode()}
     pod = {"apiVersion": "v1", "kind": "Pod", "metadata": metadata}
-    pod["spec"] = {"restartPolicy": restarts}
     request = Request(by, "default", pod, None, params=GUARDED | of_hot_upgrade)
     return bool(policy("-data").refusals(request))
 
@@ -38,6 +34,9 @@ def is_refused(record=None, by=CONTROLLER, owner="", restarts="Always", **of_hot
         (None, True),
         (InjectionRecord(container="db", without_spec=True), True),
         (InjectionRecord(refused="a policy", suspended=True), True),
+        (InjectionRecord(refused="a LimitRange is too low"), True),
+        (InjectionRecord(refused='"notMember":true'), True),
+        (InjectionRecord(refused="a Job created this pod", not_member=True), False),
         (InjectionRecord(container="db", revision="r2"), False),
     ],
 )
@@ -57,22 +56,3 @@ def test_pod_waits_until_the_webhook_can_give_it_the_version(record, refused):
 )
 def test_other_pods_start_without_the_operator(case):
     assert not is_refused(**case)
-
-
-@pytest.mark.parametrize(
-    ("ref", "owner", "restarts", "refused"),
-    [
-        ({}, "StatefulSet db", "Always", True),
-        ({}, "", "Always", True),
-        ({"kind": "Deployment"}, "ReplicaSet db-5f", "Always", True),
-        ({"apiVersion": "example.com/v1", "kind": "Set"}, "Part db-a", "Always", True),
-        ({}, "Job migrate", "Never", False),
-        ({}, "", "Never", False),
-        ({}, "StatefulSet cache", "Always", False),
-        ({"kind": "Deployment"}, "ReplicaSet db-admin-5f", "Always", False),
-    ],
-)
-def test_only_the_workloads_own_pod_needs_its_injection(ref, owner, restarts, refused):
-    record = InjectionRecord(refused="cannot inject: a LimitRange is too low")
-    spec = GUARDED["spec"] | {"workloadRef": REF | ref}
-    assert is_refused(record, owner=owner, restarts=restarts, spec=spec) == refused

@@ -57,6 +57,37 @@ async def test_pod_without_a_command_is_admitted_and_noted_and_nothing_is_writte
         assert asked.server.all("events") == []  # whoever reaches the port may ask
 
 
+def controller(kind: str, name: str) -> list[dict[str, Any]]:
+    return [{"apiVersion": "apps/v1", "kind": kind, "name": name, "controller": True}]
+
+
+@pytest.mark.parametrize(
+    ("owners", "restarts", "is_member"),
+    [
+        (controller("ReplicaSet", "web-5f"), "Always", True),
+        (controller("ReplicaSet", "adopted"), "Always", True),
+        ([], "Always", True),
+        (controller("ReplicaSet", "web-admin-5f"), "Always", False),
+        (controller("StatefulSet", "web"), "Always", False),
+        (controller("Job", "migrate"), "Never", False),
+        ([], "Never", False),
+    ],
+)
+async def test_record_of_a_refused_pod_tells_the_data_policy_whose_pod_it_is(
+    owners: list[dict[str, Any]], restarts: str, is_member: bool
+) -> None:
+    async with webhook() as asked:
+        await put_hot_upgrade(asked.server)
+        adopted = {"name": "adopted", "ownerReferences": controller("Deployment", "web")}
+        await asked.server.put(kind_of("replicasets"), "default", {"metadata": adopted})
+        made = pod()
+        made["metadata"]["labels"]["pod-template-hash"] = "5f"
+        made["metadata"]["ownerReferences"] = owners
+        made["spec"] |= {"restartPolicy": restarts, "hostNetwork": True}
+        record = values(await asked.review(made))["/metadata/annotations"][ANNOTATION_INJECTED]
+        assert ('"refused":"' in record, '"notMember":true' not in record) == (True, is_member)
+
+
 def listening(address: str) -> dict[str, Any]:
     sockets = [{"name": "http", "address": address}]
     return {"mode": "Activation", "activation": {"listen": sockets}}

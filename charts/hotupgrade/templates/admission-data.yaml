@@ -36,16 +36,6 @@ spec:
   variables:
   - name: record
     expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
-  # As is_member in the operator's kube/ownership.py. Other pods with the label rightly get no version.
-  - name: member
-    expression: >-
-      object.spec.?restartPolicy.orValue('Always') == 'Always' &&
-      (params.spec.workloadRef.apiVersion != 'apps/v1' ||
-      dyn(object.metadata).?ownerReferences.orValue([]).all(owner, !owner.?controller.orValue(false) ||
-      (params.spec.workloadRef.kind == 'Deployment' ?
-      owner.kind == 'ReplicaSet' &&
-      owner.name == params.spec.workloadRef.name + '-' + object.metadata.labels[?'pod-template-hash'].orValue('') :
-      owner.kind == params.spec.workloadRef.kind && owner.name == params.spec.workloadRef.name)))
   validations:
   - expression: >-
       variables.record != '' && !variables.record.contains('"withoutSpec":true') &&
@@ -54,8 +44,10 @@ spec:
       the operator of hotupgrade cannot give this pod its named version now, and the program of its image
       could damage the newer data; if that program can read the data, set spec.handoff.goBack to Always
       in the HotUpgrade
+  # Pods of Jobs and of other workloads rightly get no version. Only the webhook can tell them from
+  # those of a ReplicaSet that the Deployment has adopted.
   - expression: >-
-      !variables.record.contains('"refused":"') || !variables.member
+      !variables.record.contains('"refused":"') || variables.record.contains('"notMember":true')
     message: this pod cannot get its named version, and the program of its image could damage the newer data
     messageExpression: >-
       'this pod cannot get its named version, and the program of its image could damage the newer data; ' +

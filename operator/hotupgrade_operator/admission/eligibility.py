@@ -60,6 +60,12 @@ def check_workload(pod: Object, ref: WorkloadRef, adopted: frozenset[str]) -> No
         )
 
 
+def is_member(pod: Object, ref: WorkloadRef, adopted: frozenset[str]) -> bool:
+    """See ownership.is_member."""
+    policy = pod["spec"].get("restartPolicy") or "Always"
+    return ownership.is_member(*_origin(pod), policy, ref, adopted)
+
+
 def find_app(spec: Object, wanted: HotUpgradeSpec) -> Object:
     """The app's container. Raises NotInjected if the HotUpgrade must name one."""
     names = [container["name"] for container in spec["containers"]]

@@ -30,6 +30,7 @@ class Injection:
     resources: AgentResources = DEFAULT
     limit_ranges: tuple[Range, ...] = ()  # of the pod's namespace
     adopted: frozenset[str] = frozenset()  # see ownership.other_workload
+    not_member: bool = False  # the pod is certainly none of the workload's serving pods
     proxies: Proxies = NO_PROXIES
     artifact_ca: str = ""  # PEM
     log_format: str = "text"

@@ -11,7 +11,7 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_operator.admission.boot_config import boot_config, started_in
-from hotupgrade_operator.admission.eligibility import app_image, replica_set_to_look_up
+from hotupgrade_operator.admission.eligibility import app_image, is_member, replica_set_to_look_up
 from hotupgrade_operator.admission.injection import NO_RESTART, Injection
 from hotupgrade_operator.admission.twin import RESIZES_WHOLE_PODS, TwinSupport, Version
 from hotupgrade_operator.clients.api_call import api_call
@@ -67,16 +67,21 @@ class InjectionReader:
             self._delivery(key, found, pod),
         )
         return replace(
-            found, adopted=adopted, stop_first=not planned.may_overlap, has_peers=planned.has_peers
+            found,
+            adopted=adopted or frozenset(),
+            not_member=adopted is not None and not is_member(pod, found.spec.workload_ref, adopted),
+            stop_first=not planned.may_overlap,
+            has_peers=planned.has_peers,
         )
 
     async def _adopted(
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]
-    ) -> frozenset[str]:
+    ) -> frozenset[str] | None:
+        """None if the API server fails."""
         if not (replica_set := replica_set_to_look_up(pod, ref)):
             return frozenset()
         call = partial(self._cluster.adopted_replica_sets, namespace, ref, [replica_set])
-        return await self._read(("ReplicaSet", namespace, replica_set), call) or frozenset()
+        return await self._read(("ReplicaSet", namespace, replica_set), call)
 
     async def _delivery(self, key: ObjectKey, known: Injection, pod: dict[str, Any]) -> Delivery:
         """The pod stands in for a workload that is not known, or cannot be read."""

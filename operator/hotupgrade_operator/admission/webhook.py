@@ -147,7 +147,7 @@ class Webhook:
         """
         pod = restored_pod.as_new(request.object)
         name = pod["metadata"]["labels"][LABEL_NAME]
-        without_spec = False
+        without_spec = not_member = False
         try:
             is_whole = inject.is_injected(pod) and twin.has_first_image(pod)
             if is_whole and inject.trusts(pod, self._ca_bundle):
@@ -158,7 +158,7 @@ class Webhook:
             injection = await self._reader.read(request.namespace, name, pod, self._ca_bundle)
             if _is_trial(request):
                 return inject.inject(pod, replace(injection, suspended="")), ""
-            without_spec = not injection.uid
+            without_spec, not_member = not injection.uid, injection.not_member
             is_restored = is_whole and bool(record_of(saved).container)
             if without_spec and is_restored and inject.fits(saved, injection.limit_ranges):
                 saved = restored_pod.trusting(saved, self._ca_bundle)
@@ -170,7 +170,9 @@ class Webhook:
         except NotInjected as error:
             if isinstance(error, CommandUnknown) and self._waits(request, name, error):
                 raise
-            record = msgspec.structs.replace(error.record, without_spec=without_spec)
+            record = msgspec.structs.replace(
+                error.record, without_spec=without_spec, not_member=not_member
+            )
         except msgspec.DecodeError as error:
             record = InjectionRecord(refused=str(error))
         else:
