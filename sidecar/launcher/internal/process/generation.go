@@ -19,6 +19,7 @@ import (
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/program"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/sdnotify"
 )
@@ -160,7 +161,7 @@ func (g *Generation) Signal(s unix.Signal) {
 	case g.Lineage.Handle != nil:
 		g.Lineage.Handle.Signal(s)
 	default:
-		_ = unix.Kill(g.SignalTarget(), s)
+		ptrace.Signal(g.SignalTarget(), s)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/sockdiag"
 )
@@ -170,7 +171,7 @@ func (w *leftoverWatcher) check() (done bool) {
 		switch state, signalled := w.inspect(p.PID), w.signalled[p.PID]; {
 		case !signalled && (overdue || state.needsSignal(w.mainHandled, time.Since(w.mainExitedAt))):
 			w.signalled[p.PID], w.layouts[procfs.LayoutOf(p.PID)] = true, true
-			_ = unix.Kill(p.PID, w.signal)
+			ptrace.Signal(p.PID, w.signal)
 			_ = unix.Kill(p.PID, unix.SIGCONT)
 		case signalled && overdue && !state.hasClients:
 			_ = unix.Kill(p.PID, unix.SIGKILL) // without a launcher it would have ended with the main process

@@ -19,6 +19,22 @@ const (
 	sentByTgkill = -6
 )
 
+// Signal is kill(2) for a process that may be traced. route is not enough for that: threads are attached and detached one by one,
+// so one that is no longer traced may take the signal, while the main thread is still stopped.
+func Signal(pid int, s unix.Signal) {
+	following.mu.Lock()
+	mayBeTraced := following.running || IsBusy()
+	following.mu.Unlock()
+	if !mayBeTraced || !signalMainThread(pid, s) {
+		_ = unix.Kill(pid, s)
+	}
+}
+
+// signalMainThread sends the signal if the main thread would run its handler in a process without a tracer.
+func signalMainThread(pid int, s unix.Signal) (sent bool) {
+	return procfs.Catches(pid, s) && !procfs.Blocks(pid, s) && !procfs.ThreadEnded(pid) && unix.Tgkill(pid, pid, s) == nil
+}
+
 // route returns the signal that a stopped thread receives in the place of s: the same one, or 0.
 func (f *follower) route(t *followedThread, s unix.Signal) unix.Signal {
 	var info unix.Siginfo
@@ -34,7 +50,7 @@ func (f *follower) route(t *followedThread, s unix.Signal) unix.Signal {
 		return s
 	}
 	pid := procfs.ProcessOf(uint32(t.tid))
-	if pid == t.tid || !procfs.Catches(pid, s) || procfs.Blocks(pid, s) || procfs.ThreadEnded(pid) || unix.Tgkill(pid, pid, s) != nil {
+	if pid == t.tid || !signalMainThread(pid, s) {
 		return s
 	}
 	if main := f.threads[pid]; main != nil {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"runtime"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -169,6 +170,30 @@ func TestFollowedAppObeysJobControl(t *testing.T) {
 	a.until("it stays stopped", func() bool { return statusLine(procfs.Threads(a.pid)[0], "State:") == "T (stopped)" })
 	must(0, unix.Kill(a.pid, unix.SIGCONT))
 	a.mustAnswer()
+}
+
+// That is the state while the threads of an app are detached, one after the other.
+func TestSignalWaitsForAMainThreadThatIsStoppedAlone(t *testing.T) {
+	a := startApp(t, "read")
+	isPending := func(field string) bool {
+		return must(strconv.ParseUint(statusLine(a.pid, field), 16, 64))&(1<<(unix.SIGUSR1-1)) != 0
+	}
+	a.mustAnswer()
+	Do(func() {
+		main := must(Seize(a.pid))
+		defer main.Release()
+		must(0, main.awaitSeized())
+		none, all := uint64(0), allSignals
+		must(0, main.signalMask(unix.PTRACE_SETSIGMASK, &all))
+		if Signal(a.pid, unix.SIGUSR1); isPending("SigPnd:") {
+			t.Error("a signal waits for a main thread that blocks it")
+		}
+		must(0, main.signalMask(unix.PTRACE_SETSIGMASK, &none))
+		if Signal(a.pid, unix.SIGUSR1); !isPending("SigPnd:") {
+			t.Error("the signal goes to another thread")
+		}
+	})
+	a.until("the main thread has received it", func() bool { return !isPending("SigPnd:") })
 }
 
 func TestWaitForALentMainThreadEndsWhenTheAppIsKilled(t *testing.T) {
