@@ -91,16 +91,12 @@ class AgentJournals(SimulatedPods):
 
     def progress(self, of, state: PodState | None = None, **figures) -> None:
         """The agent notes these fields of its progress. With the state FAILED, its upgrade fails.
-        Any other state is reported as it is given."""
-        if state is PodState.FAILED:
-            cause = {
-                k: figures.pop(k) for k in ("reason", "message", "interrupted") if k in figures
-            }
-            self.happen(of, events.Noted(figures))
+        Only events lead to other states."""
+        assert state in (None, PodState.FAILED)
+        cause = {k: figures.pop(k) for k in ("reason", "message", "interrupted") if k in figures}
+        self.happen(of, events.Noted(figures))
+        if state:
             self.fail(of, **cause)
-            return
-        reported = self.find(of.name).progress
-        self.change(of, progress=replace(reported, state=state or reported.state, **figures))
 
     def keep(self, pod, journal: Journal) -> None:
         """Reports the journal, with the revisions that the store and the launcher have then."""

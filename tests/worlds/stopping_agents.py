@@ -13,6 +13,7 @@ from tests.worlds.examples import is_bad
 @dataclass
 class StoppingAgents(AgentJournals):
     stopped: list[str] = field(default_factory=list)  # names of pods, at each stop
+    unrecovered: set[str] = field(default_factory=set)  # UIDs of pods whose next try is still due
 
     def allow_stop_first(self):
         """The pods become those that the webhook creates for such a workload."""
@@ -20,6 +21,15 @@ class StoppingAgents(AgentJournals):
             record = replace(pod.record, stop_first=True)
             self.put(replace(pod, record=record, has_readiness_gate=True))
             self.change(pod, stops_first=True, launcher=replace(pod.launcher, stops_first=True))
+
+    def exit_after_stop(self, pod, times=1):
+        """The new process exits, and then those of the agent's tries. Its next one does not begin
+        until the test lets it go on."""
+        for _ in range(times):
+            self.go_on(pod, PodState.PROBING)
+            self.fail(pod, FailureReason.PROCESS_EXITED, "exit 1")
+        self.unrecovered.add(pod.uid)
+        self.change(pod, clock=self.now.timestamp())
 
     def step_stops(self):
         for pod in self.seen.pods:
@@ -38,8 +48,11 @@ class StoppingAgents(AgentJournals):
         journal = self.journal(pod)
         own = journal.progress
         if journal.failure:
-            # A test that reports another recovery decides how that goes on.
-            if pod.recovery == own and self.now.timestamp() >= journal.not_before:
+            if (
+                pod.recovery
+                and pod.uid not in self.unrecovered
+                and self.now.timestamp() >= journal.not_before
+            ):
                 self.go_on(pod, PodState.PROBING)
                 self._prove(pod, until=PodState.COMMITTED)
         elif own.state is PodState.STAGED:

@@ -50,3 +50,12 @@ def run(w, rounds=60):
         w.settle(rounds=1)
         most = max(most, sum(pod.is_down or not pod.ready for pod in w.seen.pods))
     return most
+
+
+def until_last_pod_starts(w):
+    """Returns that pod, whose new process has not proven itself yet."""
+    for _ in range(20):
+        run(w, 1)
+        if (pod := w.seen.pods[-1]).stop and pod.stop.started:
+            return pod
+    raise AssertionError("the last pod does not start the version")

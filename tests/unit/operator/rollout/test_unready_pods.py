@@ -5,18 +5,27 @@ import pytest
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
 from hotupgrade_operator.kube.pod_status import PodCondition, unready_since
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.worlds.world import GOOD, NOW, world
 
 
-def flipped(seconds_ago, **progress):
-    w = world(GOOD, pods=1)
+def held():
+    """The new process is healthy, and has no weight yet."""
+    w = world(GOOD, pods=1, strategy=Strategy(steps=[Step(set_weight=10), Step(pause=Pause())]))
     w.reconcile()
-    if progress.get("state") is PodState.COMMITTED:
+    return w
+
+
+def flipped(seconds_ago, state=PodState.WATCHING):
+    w = held() if state is PodState.HOLDING else world(GOOD, pods=1)
+    w.reconcile()
+    if state is PodState.COMMITTED:
         w.finish()
-    time = "weighted_at" if "weight" in progress else "flipped_at"
-    w.progress(w.find("web-0"), **{time: NOW.timestamp() - seconds_ago}, **progress)
+    time = "weighted_at" if state is PodState.HOLDING else "flipped_at"
+    w.progress(w.find("web-0"), **{time: NOW.timestamp() - seconds_ago})
+    assert w.find("web-0").progress.state is state
     return w
 
 
@@ -26,18 +35,20 @@ def set_ready(w, ready):
     return w.decide()
 
 
-@pytest.mark.parametrize(
-    "progress", [{}, {"state": PodState.HOLDING, "weight": 10}, {"state": PodState.COMMITTED}]
-)
-def test_pod_that_turns_unready_causes_a_rollback(progress):
-    w = flipped(5, **progress)
+@pytest.mark.parametrize("state", [PodState.WATCHING, PodState.HOLDING, PodState.COMMITTED])
+def test_pod_that_turns_unready_causes_a_rollback(state):
+    w = flipped(5, state)
     assert set_ready(w, False).rejection.pod == "web-0"
     assert w.condition("Ready") == ("False", "ProbeFailed")
-    assert set_ready(flipped(-5, **progress), False).rejection is None  # it was unready before
+    assert set_ready(flipped(-5, state), False).rejection is None  # it was unready before
 
 
 def test_dark_process_is_not_blamed():
-    assert set_ready(flipped(5, state=PodState.HOLDING, weight=0), False).rejection is None
+    w = held()
+    w.progress(w.find("web-0"), weighted_at=NOW.timestamp() - 5)
+    progress = w.find("web-0").progress
+    assert (progress.state, progress.weight) == (PodState.HOLDING, 0)
+    assert set_ready(w, False).rejection is None
 
 
 def test_version_is_neither_stable_nor_ready_without_a_ready_pod():

@@ -6,6 +6,7 @@ import msgspec
 import pytest
 from msgspec.structs import astuple, replace
 
+from hotupgrade_agent.upgrade.events import PromoteRequested
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import (
     LauncherStatus,
@@ -96,7 +97,9 @@ def test_probation_is_not_overdue():
     w.run(2)
     for pod in w.world.seen.pods:
         if pod.agent.progress:
-            w.world.progress(pod, state=PodState.WATCHING, probation=True)
+            w.world.happen(pod, PromoteRequested(prove=True))
+            w.world.go_on(pod, PodState.WATCHING)
+            w.world.progress(pod, probation=True)
     w.world.reconcile()
     w.world.now += timedelta(hours=1)
     assert not w.world.reconcile().overdue

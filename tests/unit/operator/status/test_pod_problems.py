@@ -6,6 +6,7 @@ from datetime import timedelta
 import msgspec
 import pytest
 
+from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
 from hotupgrade_api.resource import Strategy
@@ -113,13 +114,15 @@ def test_starting_and_ending_pods_do_not_delay_completion() -> None:
     assert w.revisions() == {revision_of(GOOD)}
 
 
-@pytest.mark.parametrize("reason", [FailureReason.PROBE_FAILED, None])
-def test_pod_stopped_by_its_node_does_not_reject_the_version(reason: FailureReason | None) -> None:
+@pytest.mark.parametrize("has_ended", [True, False])
+def test_pod_stopped_by_its_node_does_not_reject_the_version(has_ended: bool) -> None:
     """The API server has it as one that runs; its program closes its listeners, as it should."""
     w = world(GOOD, pods=4, strategy=Strategy(max_concurrent="100%"))
     w.reconcile()
-    state = PodState.FAILED if reason else PodState.ROLLING_BACK
-    w.progress(w.find("web-0"), state=state, reason=reason, message="no answer")
+    if has_ended:
+        w.fail(w.find("web-0"), message="no answer")
+    else:
+        w.happen(w.find("web-0"), Failed(FailureReason.PROBE_FAILED, "no answer"))
     w.change(w.find("web-0"), launcher=STOPPING)
     for _ in range(3):
         acted = w.reconcile().actions

@@ -5,14 +5,13 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.kube.template_edit import TemplateEdit
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.worlds.followed_image import FOLLOWS, until_started, upgraded
 from tests.worlds.image_world import image_world
 from tests.worlds.stepwise import FOREVER, Step, set_pods
-from tests.worlds.stopping_world import CLAIMS, run, stopping
+from tests.worlds.stopping_world import CLAIMS, run, stopping, until_last_pod_starts
 from tests.worlds.world import pod
 
 FIELD = "spec.template.spec.serviceAccountName"
@@ -140,13 +139,7 @@ def test_a_pod_that_the_operator_replaces_has_not_stayed():
     w = stopping(FOLLOWS, 2, top=CLAIMS)
     run(w, 2)
     w.set_image("app:2")
-    for _ in range(20):
-        run(w, 1)
-        if (last := w.seen.pods[-1]).stop and last.stop.started:
-            break
-    w.progress(last, state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED, message="exit 1")
-    again = Progress(id="again", revision=last.progress.revision, state=PodState.STAGED, failures=2)
-    w.change(last, recovery=again, clock=w.now.timestamp())
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
     run(w, 40)
     assert (w.created_pods, summary(w)) == (1, [("2", "Stable", "Rolled")])
     record = w.seen.status.upgrades[-1]
@@ -158,10 +151,7 @@ def test_a_pod_that_the_webhook_deletes_for_an_undo_has_not_stayed(is_deleted):
     w = stopping(FOLLOWS, 1, top=CLAIMS)
     run(w, 2)
     w.set_image("app:2")
-    for _ in range(20):
-        run(w, 1)
-        if (last := w.seen.pods[-1]).stop and last.stop.started:
-            break
+    last = until_last_pod_starts(w)
     w.wait(5)
     w.put(msgspec.structs.replace(last, terminating=is_deleted))
     w.set_image("app:1")

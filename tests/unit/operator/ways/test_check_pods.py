@@ -6,9 +6,11 @@ from datetime import timedelta
 import msgspec
 import pytest
 
+from hotupgrade_agent.upgrade.events import NeedsImage
+from hotupgrade_agent.upgrade.journal import begun
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.stop_first import StopProgress
+from hotupgrade_api.stop_first import Permit, StopFirst
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.controller.observer import with_pods
 from hotupgrade_operator.kube.image_container import ImageContainer
@@ -117,8 +119,12 @@ def test_check_that_has_just_resolved_the_tag_is_not_repeated(age, changes, serv
     w.until(lambda: w.seen.pods[0].progress)
     ended = format_time(w.now - timedelta(seconds=age))
     check = replace(ImageContainer(NAME, f"app@{digest(4)}", finished_at=ended), **changes)
-    staged = {"state": PodState.STAGED, "stop_first": StopProgress(), "awaits": Role.APP}
-    w.progress(w.seen.pods[0], **staged, started_at=w.now.timestamp())
+    first = w.seen.pods[0]
+    command = changed(w.journal(first).command, stop_first=StopFirst())
+    w.keep(first, begun(command, "image", "image", w.now.timestamp()))
+    w.happen(first, Permit.START)
+    w.go_on(first, PodState.STARTING)
+    w.happen(first, NeedsImage(Role.APP, asks=True))
     pod = changed(w.wanted.pods[0], image_containers=(check,))
     so_far = PlanSoFar(w.seen.status, w.wanted.target, ((pod, Standing.RUNNING),), ())
     assert keeper.is_checked(pod, so_far) == serves

@@ -5,34 +5,42 @@ import dataclasses
 import pytest
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.resource_status import DeliveryStatus
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.kube.timestamps import format_time
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest
-from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
+from tests.worlds.stopping_world import (
+    CLAIMS,
+    NEVER,
+    RECREATE,
+    run,
+    stopping,
+    until_last_pod_starts,
+)
 from tests.worlds.world import GOOD, world
 
 CRASHES = {"ready": False, "restarts": 3, "start_problem": "container web does not run: Error"}
 
 
-def failing(failures, pods=2, top=CLAIMS, back=False, image="app:2", **more):
-    """Its last pod has started the image, which has exited."""
+def starting(pods=2, top=CLAIMS, image="app:2", **more):
+    """Its last pod has started the image."""
     w = stopping(FOLLOWS, pods, top=top, **more)
     w.registry["app:3"] = digest(5)
     w.registry[image] = w.registry["app:2"]
     run(w, 2)
     w.set_image(image)
-    for _ in range(20):
-        run(w, 1)
-        if (pod := w.seen.pods[-1]).stop and pod.stop.started:
-            break
-    w.progress(pod, state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED, message="exit 1")
-    revision = "image" if back else pod.progress.revision
-    again = Progress(id="again", revision=revision, state=PodState.STAGED, failures=failures)
-    w.change(pod, recovery=again, clock=w.now.timestamp())
+    until_last_pod_starts(w)
+    w.reconcile()
+    return w
+
+
+def failing(exits, pods=2, **more):
+    """The same, and so many of that pod's processes have exited."""
+    w = starting(pods, **more)
+    w.exit_after_stop(w.seen.pods[-1], exits)
     w.reconcile()
     return w
 
@@ -65,7 +73,10 @@ def test_fresh_pod_ends_the_release_without_a_failure():
 
 
 def test_pod_of_an_agent_that_counts_no_failures_is_replaced_when_clients_no_longer_wait():
-    w = failing(0)
+    w = starting()
+    w.exit_after_stop(w.find("web-1"))
+    w.progress(w.find("web-1"), failures=0)
+    w.reconcile()
     assert w.created_pods == 0
     w.change(w.find("web-1"), clock=w.now.timestamp() + 60)
     w.reconcile()
@@ -154,15 +165,13 @@ def test_hot_only_keeps_the_pod_and_goes_on_when_a_try_succeeds():
 
 
 def test_release_rolls_if_the_previous_version_does_not_start_either():
-    w = failing(1, top=None, back=True)
+    w = failing(2, top=None)  # the new version, and then the previous one
     assert (len(w.rolls), w.seen.status.rejected_revision) == (1, "")
     assert "the previous version does not start" in w.message("Fallback")
 
 
 def test_start_that_never_ends_fails_at_the_progress_deadline():
-    w = failing(0, top=None, back=True)
-    w.change(w.find("web-1"), recovery=None)
-    w.progress(w.find("web-1"), state=PodState.PROBING, reason=None)
+    w = starting(top=None)
     for seconds, stalled in ((500, "NotStalled"), (200, "ProgressDeadlineExceeded")):
         w.wait(seconds)
         w.reconcile()
@@ -183,8 +192,7 @@ def test_upgrade_whose_container_restarts_gets_one_more_try():
     for stalled in ("False", "True"):
         w.wait(10)
         w.reconcile()
-        failure = {"reason": FailureReason.PROCESS_EXITED, "interrupted": True}
-        w.progress(w.find("web-0"), state=PodState.FAILED, finished_at=w.now.timestamp(), **failure)
+        w.fail(w.find("web-0"), FailureReason.PROCESS_EXITED, interrupted=True)
         w.reconcile()
         assert w.condition("Stalled")[0] == stalled
     assert len(w.started) == 2
@@ -237,9 +245,7 @@ def test_fresh_pod_whose_image_has_another_name_is_not_replaced_again(image):
 
 
 def test_halt_at_the_deadline_does_not_interrupt_a_slow_start():
-    w = failing(0)
-    w.change(w.find("web-1"), recovery=None)
-    w.progress(w.find("web-1"), state=PodState.PROBING, reason=None)
+    w = starting()
     w.wait(700)
     w.reconcile()
     assert (w.condition("Halted")[0], w.find("web-1").progress.state) == ("True", PodState.PROBING)
@@ -258,8 +264,8 @@ def test_failed_version_does_not_become_stable_when_its_agent_is_killed():
 def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
     w = failing(1, pods=1)
     pod = w.find("web-0")
-    w.change(pod, revision=pod.progress.revision)
-    w.put(replace(w.find("web-0"), ready=True))
+    assert pod.agent.revision == pod.progress.revision
+    w.put(replace(pod, ready=True))
     w.seen = dataclasses.replace(w.seen, generation=w.seen.generation + 1)
     run(w, 5)
     assert (w.seen.status.stable_revision, w.releases) == ("image", [])
@@ -276,13 +282,7 @@ def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
 def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(kind, change, halts):
     top = RECREATE if kind == "Deployment" else CLAIMS
     w = stopping(GOOD, 1, kind, top, handoff=replace(NEVER, go_back=GoBack.NEVER))
-    for _ in range(20):
-        run(w, 1)
-        if (pod := w.seen.pods[-1]).stop and pod.stop.started:
-            break
-    w.progress(pod, state=PodState.FAILED, reason=FailureReason.PROCESS_EXITED, message="exit 1")
-    again = Progress(id="again", revision=pod.progress.revision, state=PodState.STAGED, failures=2)
-    w.change(pod, recovery=again, clock=w.now.timestamp())
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
     w.reconcile()
     assert w.condition("Halted")[0] == "True"
     w.change_workload(generation=w.seen.workload.generation + 1, **change)

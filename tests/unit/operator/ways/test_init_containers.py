@@ -6,7 +6,7 @@ from dataclasses import dataclass, field, replace
 import msgspec
 import pytest
 
-from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.init_run import InitVolume, container_name
 from hotupgrade_api.injection_record import InjectionRecord
@@ -201,10 +201,14 @@ class InitWorld(ImageWorld):
     def _run(self, container, pod):
         return container if "-init-" in container.name else super()._run(container, pod)
 
-    def end(self, state=PodState.WATCHING, **progress):
+    def end(self, failure=""):
         for pod in self.seen.pods:
-            if pod.progress and pod.progress.awaits_init:
-                self.progress(pod, awaits_init=[], state=state, **progress)
+            if not (pod.progress and pod.progress.awaits_init):
+                continue
+            if failure:
+                self.fail(pod, FailureReason.START_FAILED, failure)
+            else:
+                self.fetched(pod)
         self.settle(8)
 
     def images(self):
@@ -246,7 +250,7 @@ def test_a_failure_rejects_the_release_and_no_earlier_migration_runs():
     w.end()
     w.request("promote/1")
     w.settle(5)
-    w.end(PodState.FAILED, reason=FailureReason.START_FAILED, message="init container migrate")
+    w.end(failure="init container migrate")
     w.settle()
     assert w.seen.workload.hold.state is HoldState.FAILED
     assert "init container migrate" in w.seen.workload.hold.failure
