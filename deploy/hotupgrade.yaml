@@ -4002,6 +4002,11 @@ spec:
         key in variables.oldAnnotations && variables.annotations[key] == variables.oldAnnotations[key]) &&
       variables.oldAnnotations.all(key, key in variables.annotations)
     message: the operator may change only the annotation hotupgrade.io/rolled-for of the pod template
+  # The webhook gives the version in this annotation to new pods.
+  - expression: >-
+      variables.enabled || !('hotupgrade.io/data-version' in object.metadata.?annotations.orValue({})) ||
+      object.metadata.annotations[?'hotupgrade.io/data-version'] == oldObject.metadata.?annotations[?'hotupgrade.io/data-version']
+    message: the operator may name the version of the data only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
       object.spec.?replicas == oldObject.spec.?replicas &&
@@ -4025,7 +4030,8 @@ spec:
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
-        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         !key.startsWith('hotupgrade.io/') && key in object.metadata.?annotations.orValue({}) &&
@@ -4033,7 +4039,8 @@ spec:
         !dyn(object.metadata).managedFields.exists(entry, entry.?fieldsV1[?'f:metadata'][?'f:annotations'][?('f:' + key)].hasValue()) &&
         (variables.enabled || dyn(object.metadata).managedFields != dyn(oldObject.metadata).?managedFields.orValue([]))) &&
       oldObject.metadata.?annotations.orValue({}).all(key,
-        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
+        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
         key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers
@@ -4173,6 +4180,207 @@ spec:
         old.?resources.?requests.?cpu == container.?resources.?requests.?cpu &&
         old.?resources.?limits.?cpu == container.?resources.?limits.?cpu))
     message: the operator may change only the memory of a container
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
+# has written it again, only the annotation of this Deployment says that a named version has the data.
+# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-deployment-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: Deployment}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.kind == 'ReplicaSet' &&
+      owner.name == params.metadata.name + '-' + object.metadata.labels[?'pod-template-hash'].orValue(''))
+  - name: restored-with-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
+  # Its dry runs only show what admission makes of a pod.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  validations:
+  # The record has a revision only if the pod starts with a named version.
+  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+    message: >-
+      this Deployment was restored, and the program of its image could damage the data of a named version;
+      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      read the data, remove the annotation hotupgrade.io/data-version from the Deployment
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
+# has written it again, only the annotation of this StatefulSet says that a named version has the data.
+# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-statefulset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: StatefulSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: restored-with-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
+  # Its dry runs only show what admission makes of a pod.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  validations:
+  # The record has a revision only if the pod starts with a named version.
+  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+    message: >-
+      this StatefulSet was restored, and the program of its image could damage the data of a named version;
+      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      read the data, remove the annotation hotupgrade.io/data-version from the StatefulSet
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
+# has written it again, only the annotation of this DaemonSet says that a named version has the data.
+# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-daemonset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: DaemonSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: restored-with-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
+  # Its dry runs only show what admission makes of a pod.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  validations:
+  # The record has a revision only if the pod starts with a named version.
+  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+    message: >-
+      this DaemonSet was restored, and the program of its image could damage the data of a named version;
+      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      read the data, remove the annotation hotupgrade.io/data-version from the DaemonSet
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
+# has written it again, only the annotation of this ReplicaSet says that a named version has the data.
+# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-replicaset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: restored-with-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      params.metadata.?ownerReferences.orValue([]).size() == 0
+  # Its dry runs only show what admission makes of a pod.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  validations:
+  # The record has a revision only if the pod starts with a named version.
+  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+    message: >-
+      this ReplicaSet was restored, and the program of its image could damage the data of a named version;
+      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      read the data, remove the annotation hotupgrade.io/data-version from the ReplicaSet
 
 ---
 # Source: hotupgrade/templates/admission-routes.yaml
@@ -4766,6 +4974,92 @@ metadata:
 spec:
   policyName: hotupgrade-operator-resize
   validationActions: [Deny, Audit]
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-deployment-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-deployment-restored
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every Deployment of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-statefulset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-statefulset-restored
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every StatefulSet of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-daemonset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-daemonset-restored
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector: {}  # every DaemonSet of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-replicaset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-replicaset-restored
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    parameterNotFoundAction: Allow
 
 ---
 # Source: hotupgrade/templates/admission-routes.yaml

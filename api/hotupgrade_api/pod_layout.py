@@ -113,4 +113,5 @@ ENV_LATE_PROXY = "HOTUPGRADE_LATE_PROXY"  # boot's; set if a mesh's proxy starts
 ENV_LOG_FORMAT = "HOTUPGRADE_LOG_FORMAT"  # text or json
 ENV_WATCHED = "HOTUPGRADE_WATCHED"  # the agent's; JSON: a list of WatchedObject
 ENV_BOOT = "HOTUPGRADE_BOOT"  # JSON BootConfig
+ENV_RUNNING_VERSION = "HOTUPGRADE_RUNNING_VERSION"  # the same, from the pod's annotation
 ENV_DEFAULT_HEALTH = "HOTUPGRADE_DEFAULT_HEALTH"  # JSON HealthDefault: the template's own probes

@@ -4,7 +4,7 @@ import asyncio
 import logging
 
 from hotupgrade_agent.fetch.retry import BOOT_RETRIES, RetryPolicy
-from hotupgrade_agent.install import install, programs, report
+from hotupgrade_agent.install import RESTORED, install, programs, report
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed
@@ -68,7 +68,7 @@ async def finish_boot(store: Store, settings: Settings) -> None:
 
 async def _stage_first(store: Store, settings: Settings) -> tuple[BootConfig, Failed] | None:
     """Commits what the app is to start with. Returns what could not be staged, and why."""
-    wanted = settings.boot if store.committed() is None else lost_revision(store, settings.boot)
+    wanted = _first(settings) if store.committed() is None else lost_revision(store, settings.boot)
     if wanted is None or wanted.artifact is None:
         return None
     try:
@@ -78,6 +78,21 @@ async def _stage_first(store: Store, settings: Settings) -> tuple[BootConfig, Fa
     store.commit(wanted.revision)
     store.remove_copies()
     return None
+
+
+def _first(settings: Settings) -> BootConfig:
+    """What a pod with an empty store starts. One that was restored without the webhook still has
+    the variable from its creation, which may name a version that is older than the data.
+
+    Raises BootFailed for a version in an image: only the webhook adds the container that copies it.
+    """
+    last = settings.running_version
+    if last is None or last.revision == settings.boot.revision:
+        return settings.boot
+    if last.artifact and last.artifact.source and last.artifact.source.oci:
+        report(settings.termination_log, RESTORED)
+        raise BootFailed(RESTORED)
+    return last
 
 
 def _why(wanted: BootConfig, error: Failed) -> str:

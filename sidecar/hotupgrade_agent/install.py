@@ -13,6 +13,10 @@ from pathlib import Path
 from hotupgrade_api import pod_layout as layout
 
 MOST_MESSAGE_BYTES = 4096  # a kubelet reads no more
+RESTORED = (
+    "cannot boot: this pod was restored without the webhook of hotupgrade, and an older program "
+    "could damage its data; delete the pod when the operator runs"
+)
 
 
 def program(name: str) -> Path | None:

@@ -3,10 +3,11 @@
 import os
 import sys
 import time
+from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from hotupgrade_agent.install import boot_as_hook
+from hotupgrade_agent.install import RESTORED, boot_as_hook, report
 from hotupgrade_api import pod_layout as layout
 
 if TYPE_CHECKING:
@@ -36,9 +37,22 @@ def _early_listener(port: str) -> "socket | None":
         return None
 
 
+def lacks_named_version(env: Mapping[str, str]) -> bool:
+    """Whether a pod that fetches nothing has the data of a named version, and an empty store."""
+    if not (env.get(layout.ENV_BOOT_IS_HOOK) and env.get(layout.ENV_RUNNING_VERSION)):
+        return False
+    from hotupgrade_agent.store import Store  # noqa: PLC0415  (a new pod does not wait for it)
+
+    root = Path(env.get(layout.ENV_STORE) or layout.STORE_PATH)
+    return Store(root, layout.STORE_LIMIT_BYTES, []).committed() is None
+
+
 def main() -> None:
     env = os.environ
     verb = sys.argv[1:] if env.get(layout.ENV_BOOT_IS_HOOK) else []
+    if verb and lacks_named_version(env):  # without the launcher, the app cannot start
+        report(Path(env.get(layout.ENV_TERMINATION_LOG) or layout.TERMINATION_LOG), RESTORED)
+        sys.exit(RESTORED)
     if verb == ["boot"]:
         sys.exit(boot_as_hook(env))
     is_called = env.get(layout.ENV_KUBELET_CALLS) and not env.get(layout.ENV_BIND_ADDRESS)

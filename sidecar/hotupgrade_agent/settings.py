@@ -51,6 +51,7 @@ class Settings:
     late_proxy: bool
     boot: BootConfig
     default_health: HealthDefault
+    running_version: BootConfig | None = None  # the named version that may have changed the data
 
     @classmethod
     def from_environment(cls, env: Mapping[str, str] = os.environ) -> "Settings":
@@ -104,6 +105,7 @@ class Settings:
             late_proxy=bool(env.get(layout.ENV_LATE_PROXY)),
             boot=parsed(layout.ENV_BOOT, BootConfig),
             default_health=_default_health(env.get(layout.ENV_DEFAULT_HEALTH) or "{}"),
+            running_version=_running_version(env.get(layout.ENV_RUNNING_VERSION) or "{}"),
         )
 
 
@@ -114,6 +116,16 @@ def start_logging(env: Mapping[str, str] = os.environ) -> None:
         raise SettingsError(f"cannot start: {name} is {wanted!r}: must be text or json")
     namespace, pod = env.get(layout.ENV_POD_NAMESPACE, ""), env.get(layout.ENV_POD_NAME, "")
     log_to_stderr(wanted, "agent", namespace=namespace, pod=pod)
+
+
+def _running_version(raw: str) -> BootConfig | None:
+    """A user can damage the annotation, and the agent must still start."""
+    try:
+        found = msgspec.json.decode(raw, type=BootConfig)
+    except msgspec.DecodeError as error:
+        log.error("cannot read %s: %s", layout.ENV_RUNNING_VERSION, error)
+        return None
+    return found if found.artifact else None
 
 
 def _default_health(raw: str) -> HealthDefault:

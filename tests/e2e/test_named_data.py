@@ -1,27 +1,51 @@
 """Without the operator, no pod starts its image's older program on the data of a named version."""
 
+import json
+
 import pytest
 
 from tests.e2e.manifests import GO, Options
 from tests.e2e.release import stopped_operator
 from tests.e2e.workload import Workload, response
+from tests.worlds.velero import from_backup
 
 pytestmark = pytest.mark.long
+KEEPS_DATA = {"overlap": "Never", "goBack": "Never", "rollbackWindowSeconds": 1}
+
+
+def until_refused(namespace, text):
+    def is_refused():
+        return text in namespace.kubectl("get", "events", "--field-selector=reason=FailedCreate")
+
+    namespace.until("the policy refuses the pod", is_refused)
 
 
 def test_successor_of_a_pod_waits_for_the_operator(namespace, artifacts, operator):
-    keeps_data = {"overlap": "Never", "goBack": "Never", "rollbackWindowSeconds": 1}
-    workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=keeps_data))
+    workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
     workload.upgrade(artifacts.spec("v2", "v2"))
     (first,) = workload.pods()
-
-    def is_refused():
-        events = namespace.kubectl("get", "events", "--field-selector=reason=FailedCreate")
-        return "cannot give this pod its named version" in events
-
     with stopped_operator(operator, namespace):
         namespace.kubectl("delete", "pod", first.name)
-        namespace.until("the policy refuses the successor", is_refused)
+        until_refused(namespace, "cannot give this pod its named version")
         assert not workload.pods()
     namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
     assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+
+
+def test_pod_that_the_backup_lacks_waits_for_the_operator(namespace, artifacts, operator):
+    workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
+    workload.upgrade(artifacts.spec("v2", "v2"))
+    saved = json.loads(namespace.kubectl("get", "replicaset,deployment,hotupgrade", "-ojson"))
+    *replica_sets, deployment, wanted = map(from_backup, saved["items"])
+    namespace.kubectl(
+        "delete", "deployment,replicaset,hotupgrade,pod", "--all", "--ignore-not-found"
+    )
+    with stopped_operator(operator, namespace):
+        namespace.create(*replica_sets)
+        until_refused(namespace, "this ReplicaSet was restored")
+        namespace.create(deployment, wanted)
+        namespace.kubectl("scale", "deployment/web", "--replicas=2")
+        until_refused(namespace, "this Deployment was restored")
+        assert not workload.pods()
+    namespace.kubectl("scale", "deployment/web", "--replicas=1")  # ends the controller's pause
+    assert [response(pod) for pod in workload.until_pods_are_ready(1)] == ["v2"]

@@ -4,12 +4,14 @@ import json
 
 import pytest
 
-from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME
+from hotupgrade_operator.kube.hold import ANNOTATION_GUARDED
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import program
 from tests.e2e.app import FIRST, SECOND, App, pushed
 from tests.e2e.followed_image import raw
 from tests.e2e.registry import pull_secret
+from tests.e2e.release import stopped_operator
 from tests.e2e.whole_image import deployed, release, set_image, until_upgraded
 from tests.e2e.workload import response
 from tests.worlds.velero import from_backup, modified
@@ -109,3 +111,36 @@ def test_held_deployment_goes_on_if_its_replica_set_is_from_before_a_scaling(nam
     namespace.create(*replica_sets, held, wanted)
     app.until_rolled_out()
     app.until_serves(SECOND, SECOND, SECOND)
+
+
+@pytest.mark.long
+def test_rejected_image_does_not_reach_the_data_without_the_operator(namespace, images, operator):
+    before = deployed(
+        namespace, release(images, "0", "v2"), SET, handoff=ALONE | {"goBack": "Never"}
+    )
+    namespace.kubectl("patch", "hotupgrade/web", "--type=merge", '-p={"spec": {"paused": true}}')
+    set_image(namespace, release(images, "1", "v4"), SET)
+
+    def is_waiting():
+        status = namespace.status("web")
+        return status.update_revision != status.stable_revision
+
+    def is_refused():
+        return "was rolled back" in namespace.kubectl(
+            "get", "events", "--field-selector=reason=FailedCreate"
+        )
+
+    namespace.until("the release waits", is_waiting)
+    namespace.kubectl("annotate", "hotupgrade/web", f"{ANNOTATION_REQUEST}=abort/1")
+    namespace.until(
+        "the guard", lambda: ANNOTATION_GUARDED in namespace.kubectl("get", f"{SET}/web", "-ojson")
+    )
+    with stopped_operator(operator, namespace):
+        user = "--as=system:serviceaccount:kube-system:statefulset-controller"
+        with pytest.raises(AssertionError, match="was rolled back"):
+            namespace.kubectl("delete", "pod/web-0", "--dry-run=server", user)
+        assert namespace.ready_pod("web").uid == before.uid
+        namespace.kubectl("delete", "pod/web-0")
+        namespace.until("the policy refuses the successor", is_refused)
+    namespace.kubectl("annotate", f"{SET}/web", "example.com/wake=1")  # ends the controller's pause
+    assert response(namespace.ready_pod("web")) == "v2"

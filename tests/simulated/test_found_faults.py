@@ -20,6 +20,22 @@ FOUND = (
         "canary-waits-for-a-pod-without-a-place",
         "StatefulSet 3 migration Image quota steps digests: slow starting +0.3 release / 9117",
     ),
+    found(
+        "restore-of-a-named-version-without-the-pod",
+        "StatefulSet 1 database Path named: good done +0 scale-to-zero +0 restore",
+    ),
+    found(
+        "restored-replica-set-without-the-operator",
+        "Deployment 1 database Path named: good done +0 kill-operator +0 scale-to-zero +0 restore",
+    ),
+    found(
+        "restored-pod-without-the-webhook",
+        "StatefulSet 1 database Path named: good done +0 kill-operator +0 restore",
+    ),
+    found(
+        "deployment-loses-a-pod-that-nobody-has-seen",
+        "Deployment 1 database Path: good set +0 kill-operator +4 scale-to-zero / 2",
+    ),
     found("fix-of-a-named-version", "Deployment 1 database Path named: unconfigured / 1"),
     found(
         "restored-pod-keeps-the-undone-image",

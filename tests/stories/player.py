@@ -7,6 +7,8 @@ from typing import TypeVar
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
+from hotupgrade_operator.admission.record import record_of
+from hotupgrade_operator.admission.restored_pod import named_version
 from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
 from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload
@@ -239,6 +241,22 @@ class Player:
                 if "deletionTimestamp" not in each["metadata"]
             ]
             self.site.create(*backup)
+        for pod in self.site.list("pod"):
+            named = named_version(pod)
+            if named and named.revision != record_of(pod).revision:
+                self._replace_unprepared(pod["metadata"]["name"])
+
+    def _replace_unprepared(self, name: str) -> None:
+        """The pod was restored while no webhook answered. Its boot asks a person to delete it."""
+
+        def has_failed() -> bool:
+            pods = (pod for pod in self.site.list("pod") if pod["metadata"]["name"] == name)
+            every = (e for pod in pods for e in pod["status"].get("initContainerStatuses", ()))
+            return any(each["restartCount"] for each in every)
+
+        if self._wait(has_failed, WAIT_SECONDS):
+            self._note(f"a person deletes {name}")
+            self.site.evict(name)
 
     # Events.
 

@@ -87,10 +87,10 @@ class World(SimulatedAgents, SimulatedWorkload):
                     state=action.hold.state,
                     failure=action.hold.failure,
                     replaced=action.hold.replaced,
+                    is_guarded=action.hold.is_guarded,
                 )
             case StoreVersion():
-                self.stored_for |= {*action.pods}
-                self.change_hold(started=action.started)
+                self.store(action)
             case ReplacePods() if not self.seen.workload.held:
                 pass  # the same plan has ended the hold
             case ReplacePods() if (
@@ -111,6 +111,13 @@ class World(SimulatedAgents, SimulatedWorkload):
                 self.start_rolling_update(action.token)
             case _:
                 self.command(action)
+
+    def store(self, action: StoreVersion) -> None:
+        self.stored_for |= {*action.pods}
+        if action.of_hold:
+            self.change_hold(started=action.started)
+        else:
+            self.change_workload(data_version=action.named)
 
     def recreate(self, pods) -> None:
         """As a StatefulSet does, from its template."""

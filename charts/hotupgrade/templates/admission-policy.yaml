@@ -177,6 +177,11 @@ spec:
         key in variables.oldAnnotations && variables.annotations[key] == variables.oldAnnotations[key]) &&
       variables.oldAnnotations.all(key, key in variables.annotations)
     message: the operator may change only the annotation hotupgrade.io/rolled-for of the pod template
+  # The webhook gives the version in this annotation to new pods.
+  - expression: >-
+      variables.enabled || !('hotupgrade.io/data-version' in object.metadata.?annotations.orValue({})) ||
+      object.metadata.annotations[?'hotupgrade.io/data-version'] == oldObject.metadata.?annotations[?'hotupgrade.io/data-version']
+    message: the operator may name the version of the data only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
       object.spec.?replicas == oldObject.spec.?replicas &&
@@ -200,12 +205,14 @@ spec:
       oldObject.metadata.?labels.orValue({}).all(key, key == 'hotupgrade.io/held' ||
         key in object.metadata.?labels.orValue({})) &&
       object.metadata.?annotations.orValue({}).all(key,
-        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
+        key in ['deprecated.daemonset.template.generation', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
         key in oldObject.metadata.?annotations.orValue({}) &&
         object.metadata.annotations[key] == oldObject.metadata.annotations[key] ||
         {{- include "hotupgrade.ofAWebhook" "variables.enabled" | nindent 8 }}) &&
       oldObject.metadata.?annotations.orValue({}).all(key,
-        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started'] ||
+        key in ['hotupgrade.io/hold', 'hotupgrade.io/hold-state', 'hotupgrade.io/hold-replaced', 'hotupgrade.io/hold-started',
+          'hotupgrade.io/hold-guarded', 'hotupgrade.io/data-version'] ||
         key in object.metadata.?annotations.orValue({})) &&
       object.metadata.?ownerReferences == oldObject.metadata.?ownerReferences &&
       object.metadata.?finalizers == oldObject.metadata.?finalizers

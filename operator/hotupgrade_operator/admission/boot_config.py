@@ -9,6 +9,7 @@ from hotupgrade_api.resource import Artifact, HotUpgradeSpec, NewPodsRevision, O
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.kube.data_version import DataVersion
 from hotupgrade_operator.kube.hold import NOT_STARTED
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.model.image_source import (
@@ -65,6 +66,17 @@ def boot_config(
     return msgspec.structs.replace(
         only_image, revision=program_of(revision), version=version, artifact=artifact, base=base
     )
+
+
+def unknown_to_status(
+    noted: DataVersion | None, status: HotUpgradeStatus, pod: Object, image: str
+) -> BootConfig | None:
+    """The named version that has the pod's data, if only the workload knows it, as after a restore.
+    image: of the app's container; empty if that is not known."""
+    found = noted.of_pod(pod["metadata"].get("name", "")) if noted else None
+    if found is None or found.artifact is None or entry(status, found.revision):
+        return None
+    return found if not image or found.base.image in ("", image) else None
 
 
 def _starts_with_its_image(

@@ -49,6 +49,7 @@ def with_image(
         **variables_set_by_pod(app),
     }
     install = {**with_boot_config(boot, BootConfig()), "name": layout.INSTALL_CONTAINER}
+    install["env"] = [each for each in install["env"] if each["name"] != layout.ENV_RUNNING_VERSION]
     return [install, image, boot]
 
 

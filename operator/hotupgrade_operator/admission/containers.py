@@ -16,7 +16,7 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.admission import agent_user
 from hotupgrade_operator.admission.container_resources import CAP_OPTION, Allocation
 from hotupgrade_operator.admission.injection import Injection
-from hotupgrade_operator.kube import service_mesh
+from hotupgrade_operator.kube import running_version, service_mesh
 from hotupgrade_operator.kube.env_expansion import literal
 from hotupgrade_operator.kube.resource import Object
 from hotupgrade_operator.validation.artifact import is_object_name
@@ -164,6 +164,10 @@ def _common(spec: Object, injection: Injection, allocation: Allocation) -> Objec
             {"name": layout.ENV_STORE_LIMIT, "value": str(allocation.store_limit_bytes)},
             {"name": layout.ENV_CA_BUNDLE, "value": injection.ca_bundle},
             {"name": layout.ENV_BOOT, "value": _json(injection.boot)},
+            # For a pod that is restored while no webhook answers.
+            _field(
+                layout.ENV_RUNNING_VERSION, f"metadata.annotations['{running_version.ANNOTATION}']"
+            ),
             # Boot needs it too: a Service named hotupgrade-agent would set this variable to a URL.
             {"name": layout.ENV_AGENT_PORT, "value": str(injection.agent_port)},
             {"name": layout.ENV_METRICS_PORT, "value": str(injection.metrics_port)},

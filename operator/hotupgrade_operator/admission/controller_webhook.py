@@ -111,7 +111,8 @@ class ControllerWebhook:
     async def _has_started(self, workload: Object, pod: str) -> bool:
         """Whether a later version than the good one may have changed the new pod's data. A hold
         of release 0.3.0 or earlier has that only in the status."""
-        if read_hold(workload).started.includes(pod):
+        hold = read_hold(workload)
+        if hold.started.includes(pod):
             return True
         meta = workload["metadata"]
         found = await self._hot_upgrades.read((meta["namespace"], meta["labels"][LABEL_HELD]))
@@ -120,7 +121,10 @@ class ControllerWebhook:
         status = found.read_status()
         if status.started.includes(pod):
             return True
-        if not watched_set.may_have_missed_pod(workload):
+        # A Deployment is asked only when it has no pods. Nothing shows which ones it has had while
+        # the webhook did not answer, and the operator ends such a hold anyway.
+        is_empty = workload["kind"] == "Deployment" and not watched_set.goes_back(hold)
+        if not (is_empty or watched_set.may_have_missed_pod(workload)):
             return False
         # In doubt, an app with data gets the template's image, as it would without hotupgrade.
         read = read_workload(msgspec.json.encode(workload), workload["kind"])
@@ -129,6 +133,8 @@ class ControllerWebhook:
         facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
         if not delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data:
             return False
+        if is_empty:
+            return True
         revisions = await self._rollouts[workload["kind"]].revisions(workload)
         return not watched_set.has_status_of_before(workload, revisions)
 

@@ -95,7 +95,14 @@ def hold(
         record = msgspec.structs.replace(record, image=image, user=user)
     state = next_state(held.state, event)
     replaced = 0 if event is HoldEvent.HOT_CHANGE else held.replaced
-    kept = Hold(state, record, held.failure, replaced=replaced, started=held.started)
+    kept = Hold(
+        state,
+        record,
+        held.failure,
+        replaced=replaced,
+        started=held.started,
+        is_guarded=held.is_guarded,
+    )
     return _marked(after, hot_upgrade, kept if state.is_held else FREE)
 
 

@@ -54,7 +54,7 @@ from hotupgrade_operator.admission.startup_gate import with_startup_in_gates
 from hotupgrade_operator.admission.twin import TwinSupport
 from hotupgrade_operator.admission.unused_probes import with_unused_probes, without_unused_probes
 from hotupgrade_operator.admission.watched_objects import watches
-from hotupgrade_operator.kube import default_probes, service_mesh
+from hotupgrade_operator.kube import default_probes, running_version, service_mesh
 from hotupgrade_operator.kube.image_container import runner_in_image
 from hotupgrade_operator.kube.init_containers import memory_needs
 from hotupgrade_operator.kube.limit_range import Range, fit_resources
@@ -184,10 +184,19 @@ def inject(pod: Object, injection: Injection) -> Object:
         restart_on=watched_kinds(injection.spec.restart_on),
         objects_of_others=[each.name for each in watched.objects if each.of_others],
     )
-    annotations = service_mesh.exclude_ports(annotations_of(after), ports)
+    annotations = service_mesh.exclude_ports(_without_other_version(after, injection.boot), ports)
     after = with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
     support = injection.twin_support
     return _completed(after, support, is_whole_image(injection.spec.artifact), injection.stop_first)
+
+
+def _without_other_version(pod: Object, config: BootConfig) -> dict[str, str]:
+    """The pod's annotations. Boot would prefer the version that a restored pod names there."""
+    notes = annotations_of(pod)
+    named = running_version.read(notes.get(running_version.ANNOTATION, ""))
+    if named and named.revision == config.revision:
+        return notes
+    return {name: text for name, text in notes.items() if name != running_version.ANNOTATION}
 
 
 def _trusted_probes(app: Object, pod: Object, injection: Injection) -> dict[str, SharedState]:
@@ -234,10 +243,13 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
 
 
 def with_version(pod: Object, config: BootConfig) -> Object:
-    """An injected pod that starts with this named version. One with a twin stays as it is."""
-    init, record = pod["spec"]["initContainers"], record_of(pod)
-    if record.twin or record.revision == config.revision:
+    """An injected pod that starts with this named version. Like a new one, it has no twin."""
+    record = record_of(pod)
+    if record.revision == config.revision:
         return pod
+    if record.twin:
+        pod = _completed(_plain(pod), SUPPORTED, False, record.stop_first)
+    init, record = pod["spec"]["initContainers"], record_of(pod)
     found = [each for each in init if each["name"] == layout.BOOT_CONTAINER]
     boot, agent = [*found, _agent(pod)] if found else with_boot_apart(_agent(pod))
     plain = without_injection(pod)

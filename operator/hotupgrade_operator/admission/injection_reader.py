@@ -8,9 +8,10 @@ from functools import partial
 from typing import Any, TypeVar
 
 from hotupgrade_api.agent_messages import BootConfig
-from hotupgrade_api.handoff import Overlap
+from hotupgrade_api.handoff import GoBack, Overlap
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.admission.boot_config import boot_config, started_in
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.admission.boot_config import boot_config, started_in, unknown_to_status
 from hotupgrade_operator.admission.eligibility import app_image, is_member, replica_set_to_look_up
 from hotupgrade_operator.admission.injection import NO_RESTART, Injection
 from hotupgrade_operator.admission.twin import RESIZES_WHOLE_PODS, TwinSupport, Version
@@ -22,10 +23,12 @@ from hotupgrade_operator.delivery.facts import Facts
 from hotupgrade_operator.delivery.table import delivery
 from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.kube.limit_range import Range
+from hotupgrade_operator.kube.ownership import workloads_of
 from hotupgrade_operator.kube.resource import ObjectKey
 from hotupgrade_operator.kube.workload import Workload
 from hotupgrade_operator.kube.workload_reader import read_spec
 from hotupgrade_operator.model.delivery import Delivery
+from hotupgrade_operator.model.image_source import follows_workload
 from hotupgrade_operator.model.image_view import ImageView
 from hotupgrade_operator.model.observation import UNREAD
 from hotupgrade_operator.settings import Settings
@@ -62,10 +65,12 @@ class InjectionReader:
             whole_images=support.enabled,
             kubernetes=support.kubernetes,
         )
-        adopted, planned = await asyncio.gather(
+        adopted, planned, restored = await asyncio.gather(
             self._adopted(namespace, found.spec.workload_ref, pod),
             self._delivery(key, found, pod),
+            self._restored(namespace, resource, found, pod),
         )
+        found = replace(found, boot=restored) if restored else found
         return replace(
             found,
             adopted=adopted or frozenset(),
@@ -73,6 +78,30 @@ class InjectionReader:
             stop_first=not planned.may_overlap,
             has_peers=planned.has_peers,
         )
+
+    async def _restored(
+        self,
+        namespace: str,
+        resource: HotUpgradeObject | None,
+        known: Injection,
+        pod: dict[str, Any],
+    ) -> BootConfig | None:
+        """Asks the pod's owners, because a restored HotUpgrade has no status, or comes later."""
+        spec = known.spec
+        if follows_workload(spec.artifact) or spec.handoff.go_back is GoBack.ALWAYS:
+            return None
+        status = resource.read_status() if resource else HotUpgradeStatus()
+        if status.data_revision:
+            return None
+        read = partial(self._cluster.workloads.read_uncached, namespace)
+        owners = await asyncio.gather(
+            *(
+                self._read(("owner", namespace, ref.kind, ref.name), partial(read, ref))
+                for ref in workloads_of(pod["metadata"])
+            )
+        )
+        noted = next((each.data_version for each in owners if each and each.found), None)
+        return unknown_to_status(noted, status, pod, app_image(pod, spec))
 
     async def _adopted(
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]

@@ -25,15 +25,20 @@ def as_new(pod: Object) -> Object:
     if added := pod["spec"].get(EPHEMERAL):
         others = [each for each in added if not each["name"].startswith(PREFIX)]
         pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
+    named, image = named_version(pod), annotations_of(pod).get(running_image.IMAGE, "")
+    if named and not (image or twin.has_first_image(pod)):
+        image = named.base.image  # the app's container got it hot, and the version was made for it
+    pod = _with_image(pod, image) if image else pod
+    return inject.with_version(pod, named) if named else pod
+
+
+def _with_image(pod: Object, image: str) -> Object:
     notes = annotations_of(pod)
-    if not notes.get(running_image.IMAGE):
-        named = named_version(pod)
-        return inject.with_version(pod, named) if named else pod
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
     app = next((each for each in spec["containers"] if each["name"] == record.container), None)
     if app is None:
         return pod
-    image, names = notes[running_image.IMAGE], notes.get(running_image.INIT, "").split(",")
+    names = notes.get(running_image.INIT, "").split(",")
     for each in (app, *(c for c in spec.get("initContainers") or [] if c["name"] in names)):
         each["image"] = _from_same_place(image, record.image, each["image"])
     _set_variable(app, layout.ENV_IMAGE, image)

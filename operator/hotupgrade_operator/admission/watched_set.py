@@ -42,7 +42,7 @@ def may_have_missed_pod(workload: Object) -> bool:
     StatefulSet has no status, and has not created a pod yet."""
     if workload["kind"] != "StatefulSet" or not _update_revision(workload):
         return False
-    return not (_condition(workload) or _goes_back(read_hold(workload)))
+    return not (_condition(workload) or goes_back(read_hold(workload)))
 
 
 def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
@@ -55,8 +55,9 @@ def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> boo
     return image_of(template, hold.container) == hold.good_image
 
 
-def _goes_back(hold: Hold) -> bool:
-    """A rollback would replace a pod with the held image again and again."""
+def goes_back(hold: Hold) -> bool:
+    """Whether no doubt gives a pod the held image. After a rollback, the chart's
+    admission-rejected.yaml refuses such a pod, so none can be missed."""
     return hold.has_good_image or (hold.state is HoldState.FAILED and not hold.started.revision)
 
 

@@ -101,6 +101,8 @@ class WorkloadActions:
             case AttachPods():
                 for pod in action.pods:
                     await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
+            case StoreVersion(of_hold=False):
+                await self._cluster.store_data_version(seen.namespace, ref, action.named)
             case StoreVersion():
                 await self._store_version(action, wanted)
             case ReleaseWorkload():

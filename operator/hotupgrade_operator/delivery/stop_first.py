@@ -89,8 +89,8 @@ def named_version(facts: Facts) -> Iterator[Finding]:
         and not goes_back(facts)
     ):
         why = (
-            "while no operator answers, no new pod starts; a restore from a backup without the "
-            "pods starts the image's older program on the data"
+            "while no operator answers, no new pod starts; in a cluster without hotupgrade, a "
+            "restored workload creates pods that start the image's older program on the data"
         )
         yield Finding("", why, "follow the workload's image in spec.artifact", warning=True)
 

@@ -46,6 +46,7 @@ ANNOTATION_HOLD = "hotupgrade.io/hold"
 ANNOTATION_STATE = "hotupgrade.io/hold-state"
 ANNOTATION_REPLACED = "hotupgrade.io/hold-replaced"
 ANNOTATION_STARTED = "hotupgrade.io/hold-started"
+ANNOTATION_GUARDED = "hotupgrade.io/hold-guarded"
 NOT_STARTED = StartedVersion()
 
 
@@ -157,6 +158,9 @@ class Hold:
     # A copy of status.started. A restore drops the status, and the hold would then give the good
     # image to a pod whose data a later version has changed.
     started: StartedVersion = NOT_STARTED
+    # An app with data was rolled back. The chart's admission-rejected.yaml then lets no pod get the
+    # held image, because its successor would start the good one on newer data.
+    is_guarded: bool = False
 
     @property
     def has_good_image(self) -> bool:
@@ -183,7 +187,8 @@ def read_hold(workload: Object) -> Hold:
     count = _annotations(workload).get(ANNOTATION_REPLACED, "")
     replaced = int(count[:9]) if count.isdecimal() else 0
     is_edited, new_settings = record.is_edited(template), record.new_settings(template)
-    return Hold(state, record, failure, is_edited, new_settings, replaced, _started(workload))
+    started, is_guarded = _started(workload), ANNOTATION_GUARDED in _annotations(workload)
+    return Hold(state, record, failure, is_edited, new_settings, replaced, started, is_guarded)
 
 
 def _started(workload: Object) -> StartedVersion:
@@ -215,6 +220,7 @@ def state_annotation(hold: Hold) -> dict[str, str | None]:
     return {
         ANNOTATION_STATE: text if hold.state in REPORTED.values() else None,
         ANNOTATION_REPLACED: str(hold.replaced) if hold.replaced else None,
+        ANNOTATION_GUARDED: "true" if hold.is_guarded and hold.state is HoldState.FAILED else None,
     }
 
 

@@ -9,6 +9,7 @@ from collections.abc import Collection, Iterable
 import msgspec
 
 from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.kube.resource import Object
 
 TEMPLATE_HASH = "pod-template-hash"  # a label that a Deployment sets on its ReplicaSets
 
@@ -58,6 +59,18 @@ def replica_set_to_look_up(owners: Iterable[Owner], template_hash: str, ref: Wor
     ):
         return ""
     return owner.name
+
+
+def workloads_of(metadata: Object) -> list[WorkloadRef]:
+    """The workload that created a pod, after the Deployment that this one may belong to."""
+    owner = _controller(msgspec.convert(metadata.get("ownerReferences") or [], list[Owner]))
+    if owner is None or owner.api_version != "apps/v1":
+        return []
+    names = [(owner.kind, owner.name)]
+    suffix = f"-{(metadata.get('labels') or {}).get(TEMPLATE_HASH, '')}"
+    if owner.kind == "ReplicaSet" and owner.name.endswith(suffix):
+        names.insert(0, ("Deployment", owner.name.removesuffix(suffix)))
+    return [WorkloadRef(api_version="apps/v1", kind=kind, name=name) for kind, name in names]
 
 
 def owns(ref: WorkloadRef, owners: Iterable[Owner]) -> bool:

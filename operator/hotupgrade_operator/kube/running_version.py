@@ -1,7 +1,7 @@
 """The annotation that says which named version has a pod's data, so that a backup has that too.
 
 The pod's spec keeps the version that it was created with, and a restore drops the status of the
-HotUpgrade. admission/restored_pod.py reads it.
+HotUpgrade. admission/restored_pod.py reads it, and so does boot if no webhook has answered.
 """
 
 import msgspec

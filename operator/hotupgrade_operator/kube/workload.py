@@ -7,6 +7,7 @@ import msgspec
 
 from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.upgrade_record import Author
+from hotupgrade_operator.kube.data_version import DataVersion
 from hotupgrade_operator.kube.hold import FREE, Hold
 from hotupgrade_operator.kube.pod_template import Container, WorkloadSpec
 
@@ -33,7 +34,9 @@ class Workload:
     """
 
     found: bool = True
+    uid: str = ""
     hold: Hold = FREE
+    data_version: DataVersion | None = None
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
     template_digest: str = ""

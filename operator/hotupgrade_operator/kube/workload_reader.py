@@ -6,7 +6,7 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
-from hotupgrade_operator.kube import default_probes
+from hotupgrade_operator.kube import data_version, default_probes
 from hotupgrade_operator.kube.field_names import present_fields
 from hotupgrade_operator.kube.hold import read_hold
 from hotupgrade_operator.kube.managed_fields import ManagedFields, image_author, template_writers
@@ -25,8 +25,10 @@ WRONG_TYPE = (LookupError, TypeError, AttributeError, ValueError)
 
 
 class _Meta(msgspec.Struct, rename="camel"):
+    uid: str = ""
     generation: int = 0
     labels: dict[str, str] = {}
+    annotations: dict[str, str] | None = None
     owner_references: tuple[Owner, ...] = ()
     managed_fields: tuple[ManagedFields, ...] = ()
 
@@ -74,8 +76,11 @@ def read_workload(raw: bytes, kind: str) -> Workload:
     read, held = read_spec(found.spec), hold.state.is_held
     spec, managed = read.spec, found.metadata.managed_fields
     named = spec.template.metadata.labels.get(LABEL_NAME, "")
+    notes = found.metadata.annotations or {}
     return replace(
         read,
+        uid=found.metadata.uid,
+        data_version=data_version.read(notes.get(data_version.ANNOTATION, "")),
         hot_upgrade=found.metadata.labels[LABEL_HELD] if held else named,
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,

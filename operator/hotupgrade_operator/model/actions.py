@@ -13,6 +13,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
 from hotupgrade_operator.kube.autoscaler import Autoscaler
+from hotupgrade_operator.kube.data_version import DataVersion
 from hotupgrade_operator.kube.hold import NOT_STARTED, Hold
 from hotupgrade_operator.kube.json_patch import Patch
 from hotupgrade_operator.kube.resource import Object
@@ -254,12 +255,15 @@ class AttachPods:
 @dataclass(frozen=True)
 class StoreVersion:
     """Makes the objects from which a held workload would create these pods again lead to the held
-    version, or to the good one. started: for the hold, as the same plan writes it to the status."""
+    version, or to the good one. started: for the hold, as the same plan writes it to the status.
+    Named versions have no hold: then it only writes `named`, and None removes that."""
 
     command: ClassVar[str] = "StoreVersion"
     pods: tuple[str, ...]
     goes_back: bool
     started: StartedVersion = NOT_STARTED
+    of_hold: bool = True
+    named: DataVersion | None = None
 
 
 @dataclass(frozen=True)

@@ -39,11 +39,15 @@ def actions(
     after = next_state(hold.state, event)
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
-    is_same = (after, failure, replaced) == (hold.state, hold.failure, hold.replaced)
+    goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK and not hold.rolls
+    is_guarded = goes_back and wanted.delivery.keeps_data
+    report = Hold(after, failure=failure, replaced=replaced, is_guarded=is_guarded)
+    before = hold.state, hold.failure, hold.replaced, hold.is_guarded
+    is_same = (after, failure, replaced, is_guarded) == before
     is_news = event is not HoldEvent.NO_CHANGE and not is_same
     if hold.record is None or not is_news:
         return []
-    return [ReportHold(hold.record.image, Hold(after, failure=failure, replaced=replaced))]
+    return [ReportHold(hold.record.image, report)]
 
 
 def _event(

@@ -10,13 +10,13 @@ from functools import cached_property
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.analysis.queries import MetricQuery
-from hotupgrade_operator.model.actions import Action
+from hotupgrade_operator.model.actions import Action, PlanSoFar
 from hotupgrade_operator.model.condition import NetworkCondition
 from hotupgrade_operator.model.revisions import Target
 from hotupgrade_operator.model.standing import Standing, Standings
 from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout import analysis_step, requests
+from hotupgrade_operator.rollout import analysis_step, data_version, requests
 from hotupgrade_operator.rollout.action_list import list_actions
 from hotupgrade_operator.rollout.decision import (
     MOVES_PODS,
@@ -80,6 +80,9 @@ def make(wanted: Wanted, now: datetime) -> Plan:
     state = advance_upgrade(wanted, status, decision, now)
     # 6. The actions.
     actions = list_actions(wanted, decision, state, now)
+    # 7. What a backup must say about named versions.
+    so_far = PlanSoFar(state.status, decision.target, state.standings, actions)
+    actions = data_version.stored_first(wanted, decision.goal, so_far)
     return Plan(
         goal=decision.goal,
         target=decision.target,

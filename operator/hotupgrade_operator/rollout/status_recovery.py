@@ -19,7 +19,7 @@ from hotupgrade_operator.model.standings import find_standings
 from hotupgrade_operator.model.wanted import Wanted
 from hotupgrade_operator.ways.failed_start import resumed
 from hotupgrade_operator.ways.rolling_in_steps import unproven
-from hotupgrade_operator.ways.stop_first import misses_pods
+from hotupgrade_operator.ways.stop_first import misses_pods, with_unnoted_start
 
 
 def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
@@ -27,6 +27,7 @@ def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     if wanted.refusal is not None:
         return status
     status = _forget_other_image(wanted, status, wanted.target)
+    status = with_unnoted_start(wanted, status)
     status = resumed(wanted, status, now)
     status = _recover_attempt(wanted, status)
     status = _complete_previous_upgrade(wanted, status, wanted.target, now)

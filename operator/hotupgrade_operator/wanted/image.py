@@ -38,7 +38,7 @@ from hotupgrade_operator.model.revisions import is_rejected, stable, wanted_revi
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.model.upgrade_records import open_record
 from hotupgrade_operator.validation.workload import replaced_path
-from hotupgrade_operator.wanted.lost_status import pods_got_hot
+from hotupgrade_operator.wanted.lost_status import pods_with_good_image
 from hotupgrade_operator.ways import rolling
 from hotupgrade_operator.ways.hot import HOT_WAYS
 
@@ -64,7 +64,11 @@ def followed_image(seen: Observation) -> str:
     """The template's image, if it is held or has come hot. Else pods run their own image."""
     image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
-    came_hot = stable(seen.status).image == image or pods_got_hot(seen, image)
+    # Pods that a partition or OnDelete leaves behind must not follow the others.
+    is_free = not (seen.workload.held or seen.workload.left_behind)
+    got_hot = pods_with_good_image(seen, image) if is_free else []
+    in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
+    came_hot = stable(seen.status).image == image or in_pods
     return image if came_hot or (seen.workload.held and not only_restarts) else ""
 
 

@@ -9,22 +9,51 @@ from datetime import datetime
 
 from msgspec.structs import replace
 
+from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of
+from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.model.image_source import follows_workload
+from hotupgrade_operator.model.observation import Observation, PodObservation
 from hotupgrade_operator.model.revisions import STABLE, entry
 from hotupgrade_operator.model.wanted import AssessedPod, Wanted
 
 
 def with_started(seen: Observation) -> HotUpgradeStatus:
-    """Takes the version that may have changed data from the hold. A status that knows this version
-    is newer than the hold: a user may just have allowed the pods to go back."""
-    status, started = seen.status, seen.workload.hold.started
+    """Takes the versions that may have changed data from the workload's annotations. A status that
+    knows a version is newer than these: a user may just have allowed the pods to go back."""
+    status, started, added = seen.status, seen.workload.hold.started, list[HistoryEntry]()
+    named = seen.workload.data_version
+    # `kubectl rollout undo` brings back earlier annotations of the same HotUpgrade.
+    if named and named.hot_upgrade != seen.uid and not follows_workload(seen.spec.artifact):
+        status = _with_named_stable(status, named.stable)
+        if named.started:
+            started = StartedVersion(revision=named.started.revision, pods=named.pods)
+            added = [_entry_of(named.started)]
     if not started.revision or status.started.revision or entry(status, started.revision):
         return status
-    return replace(status, started=started)
+    return replace(status, started=started, history=[*status.history, *added])
+
+
+def _with_named_stable(status: HotUpgradeStatus, stable: BootConfig | None) -> HotUpgradeStatus:
+    if not stable or status.stable_revision != IMAGE_REVISION or entry(status, stable.revision):
+        return status
+    return _with_stable(status, _entry_of(stable))
+
+
+def _entry_of(config: BootConfig) -> HistoryEntry:
+    return HistoryEntry(
+        revision=config.revision, version=config.version, artifact=config.artifact, base=config.base
+    )
+
+
+def _with_stable(status: HotUpgradeStatus, found: HistoryEntry) -> HotUpgradeStatus:
+    history = [replace(found, result=STABLE), *status.history]
+    return replace(
+        status, stable_revision=found.revision, stable_version=found.version, history=history
+    )
 
 
 def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | None:
@@ -37,7 +66,7 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | No
     if status.stable_revision != IMAGE_REVISION:
         return None
     known = {IMAGE_REVISION, status.started.revision, *(each.revision for each in status.history)}
-    pods = _with_good_image(wanted) or _majority(wanted)
+    pods = _with_stable_program(wanted) or _majority(wanted)
     pod = next((each for each in pods if each.committed_revision not in known), None)
     if pod is None:
         return None
@@ -45,39 +74,36 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | No
         revision=pod.committed_revision,
         version=pod.agent.version if pod.agent else pod.version_annotation,
         image=pod.running_image,
-        result=STABLE,
         time=format_time(now),
     )
-    history = [found, *status.history]
-    return replace(
-        status, stable_revision=found.revision, stable_version=found.version, history=history
-    )
+    return _with_stable(status, found)
 
 
-def pods_got_hot(seen: Observation, image: str) -> bool:
-    """Whether all pods run the image, and some got it hot. A pod that was restored without the
-    webhook has it in its container, and its empty store has no committed revision to learn from."""
-    if seen.workload.held or seen.workload.rolling:
-        return False
-    pods = [pod for pod in seen.pods if not pod.terminating]
-    older = [pod for pod in pods if pod.first_image not in ("", image)]
-    return bool(older) and all(pod.running_image == image for pod in older)
+def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:
+    """Those that got the workload's last good image hot. One is enough: the others may be new, or
+    have the next image already. image: of the template.
 
-
-def _with_good_image(wanted: Wanted) -> list[AssessedPod]:
-    """The pods that got the workload's last good image hot. One is enough: the others may be new,
-    or have the next image already."""
-    workload, hold = wanted.seen.workload, wanted.seen.workload.hold.record
-    if not wanted.follows_workload or (hold is None and (workload.held or workload.rolling)):
+    Only their annotation tells. A pod that was restored without the webhook has an empty store, and
+    so no committed revision.
+    """
+    workload, hold = seen.workload, seen.workload.hold.record
+    if hold is None and (workload.held or workload.rolling):
         return []
-    image = hold.good_image if hold else wanted.app.image
+    good = hold.good_image if hold else image
+    return [pod for pod in seen.pods if pod.running_image == good and not pod.terminating]
+
+
+def _with_stable_program(wanted: Wanted) -> list[AssessedPod]:
+    """The pods with the good image that also know its revision."""
+    if not wanted.follows_workload:
+        return []
+    names = {pod.name for pod in pods_with_good_image(wanted.seen, wanted.app.image)}
     return [
         pod
         for pod in wanted.pods
-        if pod.running_image == image and not pod.terminating
-        if program_of(pod.committed_revision) != IMAGE_REVISION
+        if pod.name in names and program_of(pod.committed_revision) != IMAGE_REVISION
         # In a release, a pod's annotation changes before its revision, or after it.
-        if hold is None or _is_settled(pod)
+        if wanted.seen.workload.hold.record is None or _is_settled(pod)
     ]
 
 

@@ -155,9 +155,41 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     names = _leaving(
         a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
     )
+    return _with_pods(wanted, before, target, names | _having(wanted, status, target))
+
+
+def with_unnoted_start(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """A pod may get the wanted version without a permit: by a restore, a rolling update or a missed
+    webhook. That must count before a failure is judged, or the old version would follow."""
+    target = wanted.target
+    if status.started.revision or program_of(target.revision) == program_of(status.stable_revision):
+        return status
+    if not target.image and wanted.is_rejected(status):
+        return status  # a user may have allowed these pods to go back
+    found = _with_pods(wanted, status.started, target, _having(wanted, status, target))
+    return replace(status, started=found) if found.revision else status
+
+
+def _having(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> set[str]:
+    """The names of the pods that start this version by themselves."""
+    hold, pods = wanted.seen.workload.hold, wanted.pods
+    if not wanted.delivery.keeps_data:
+        return set()
     if hold.record and target.image == hold.record.image and not hold.has_good_image:
-        names |= {pod.name for pod in wanted.pods if runs_its_image(pod, target.image)}
-        names |= {p.name for p in wanted.pods if not p.injected and p.origin == target.image}
+        without_agent = {p.name for p in pods if not p.injected and p.origin == target.image}
+        return without_agent | {pod.name for pod in pods if runs_its_image(pod, target.image)}
+    is_restart = program_of(target.revision) == program_of(status.stable_revision)
+    if target.image or target.artifact is None or is_restart:
+        return set()
+    # A restored pod keeps its former label until its agent answers.
+    silent = {p.name for p in pods if p.agent is None and p.first_revision == target.revision}
+    return silent | {pod.name for pod in pods if pod.committed_revision == target.revision}
+
+
+def _with_pods(
+    wanted: Wanted, before: StartedVersion, target: Target, names: set[str]
+) -> StartedVersion:
+    hold = wanted.seen.workload.hold
     if not names or not wanted.delivery.keeps_data:
         return before
     return StartedVersion(
@@ -198,12 +230,15 @@ def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
 
 def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str | None:
     """Corrects the annotation of kube/running_version.py after a rollback or an upgrade side by
-    side, which have no permit to stop. Empty: it is removed. None: it stays, also if the status
+    side, which have no permit to stop. Adds it to a pod with data that has got its version at its
+    creation, or from an earlier release. Empty: it is removed. None: it stays, also if the status
     does not know the pod's revision."""
     noted = running_version.read(pod.named_version) if pod.named_version else None
     may_have_data = program_of(revision), program_of(wanted.status.started.revision)
-    if noted is None or pod.is_stopping_first or noted.revision in may_have_data:
+    if pod.is_stopping_first or (noted and noted.revision in may_have_data):
         return None
+    if noted is None:
+        return running_version.encode(version_to_restore(wanted, revision)) or None
     known = _known(wanted, revision)
     if program_of(revision) == IMAGE_REVISION or known.image:
         return ""

@@ -1,5 +1,6 @@
 """`hotupgrade-agent boot`: what a new pod runs, and what a kubelet is told where it cannot."""
 
+import asyncio
 import hashlib
 import os
 import subprocess
@@ -11,6 +12,8 @@ from typing import Any
 
 import msgspec
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.agent_messages import BootConfig
@@ -88,6 +91,36 @@ def sha256(file: Path) -> str:
     return hashlib.sha256(file.read_bytes()).hexdigest()
 
 
+def restored(directory: Path, last: BootConfig) -> Booting:
+    """A pod that was created with its image's program, and restored without the webhook."""
+    booting = Booting(directory, BootConfig())
+    booting.store.mkdir()
+    booting.env[layout.ENV_RUNNING_VERSION] = msgspec.json.encode(last).decode()
+    return booting
+
+
+def test_restored_pod_does_not_start_without_the_version_that_its_image_lacks(
+    tmp_path: Path,
+) -> None:
+    source = {"oci": {"ref": f"app@sha256:{'2' * 64}", "path": "/app/server"}}
+    artifact = msgspec.convert({"source": source}, Artifact)
+    booting = restored(tmp_path, BootConfig(revision="r2", artifact=artifact))
+    assert booting.run() == 1
+    assert "delete the pod when the operator runs" in booting.told.read_text()
+
+
+async def test_restored_pod_fetches_the_version_that_had_its_data(tmp_path: Path) -> None:
+    async def file(_: web.Request) -> web.FileResponse:
+        return web.FileResponse(FILE)
+
+    app = web.Application()
+    app.router.add_get("/v2", file)
+    async with TestServer(app, host="127.0.0.1") as server:
+        booting = restored(tmp_path, last := config(str(server.make_url("/v2"))))
+        assert await asyncio.to_thread(booting.run) == 0
+    assert booting.current().revision == last.revision
+
+
 def as_hook(directory: Path) -> Booting:
     booting = Booting(directory, BootConfig())
     booting.store.mkdir()
@@ -97,6 +130,14 @@ def as_hook(directory: Path) -> Booting:
         layout.ENV_STORE_LIMIT: "1000",
     }
     return booting
+
+
+def test_hook_installs_no_launcher_in_a_restored_pod_that_lacks_its_version(tmp_path: Path) -> None:
+    booting = as_hook(tmp_path)
+    booting.env[layout.ENV_RUNNING_VERSION] = msgspec.json.encode(config("http://a/v2")).decode()
+    assert (booting.run(), (booting.store / LAUNCHER).exists()) == (1, False)
+    (booting.store / "journal.json").write_text("{}")  # it has got that version hot
+    assert booting.run() == 0
 
 
 def test_hook_prepares_the_store_for_other_containers(tmp_path: Path) -> None:

@@ -1,5 +1,5 @@
-"""Calls the webhooks as the chart's webhook.yaml asks for, and enforces its admission-data.yaml and
-a quota of pods."""
+"""Calls the webhooks as the chart's webhook.yaml asks for, and enforces a quota of pods and the
+policies in its admission-data.yaml, admission-restored.yaml and admission-rejected.yaml."""
 
 import asyncio
 import base64
@@ -9,6 +9,10 @@ import jsonpatch
 import msgspec
 
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD, LABEL_NAME
+from hotupgrade_operator.admission.held_controllers import may_delete
+from hotupgrade_operator.kube import data_version
+from hotupgrade_operator.kube.hold import read_hold
+from hotupgrade_operator.kube.template_image import image_of
 from tests.e2e import neighbours
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
@@ -49,6 +53,9 @@ class Admission:
         after = await self._mutated(write, before, after)
         if (write.plural, write.operation) == ("pods", "CREATE") and write.user != OPERATOR:
             self._check_data(write.namespace, after)
+            self._check_restored(write.namespace, after)
+        if write.user == CONTROLLER and write.plural in ("pods", "replicasets") and not write.part:
+            self._check_rejected(write, before, after)
         return after
 
     async def _mutated(self, write, before, after):
@@ -84,6 +91,42 @@ class Admission:
         is_missed = not record or any(each in record for each in marks)
         if is_missed and found.get("status", {}).get("dataRevision"):
             raise Refusal(422, "the operator cannot give this pod its named version now")
+
+    def _owner(self, namespace, found):
+        owner = next(iter(found["metadata"].get("ownerReferences", ())), None)
+        return owner and self._objects.get(f"{owner['kind'].lower()}s", namespace, owner["name"])
+
+    def _check_restored(self, namespace, pod):
+        record = pod["metadata"].get("annotations", {}).get(ANNOTATION_INJECTED, "")
+        owner = self._owner(namespace, pod)
+        if not owner or '"revision":"' in record or LABEL_NAME not in pod["metadata"]["labels"]:
+            return
+        params = [owner]
+        if owner["kind"] == "ReplicaSet":
+            name = owner["metadata"]["name"].rpartition("-")[0]
+            params = [] if owner["metadata"].get("ownerReferences") else [owner]
+            params += filter(None, [self._objects.get("deployments", namespace, name)])
+        for each in params:
+            note = each["metadata"].get("annotations", {}).get(data_version.ANNOTATION)
+            if note and each["metadata"]["uid"] not in note:
+                raise Refusal(422, f"this {each['kind']} was restored")
+
+    def _check_rejected(self, write, before, after):
+        owner = self._owner(write.namespace, after or before)
+        hold = read_hold(owner) if owner else None
+        if not (hold and hold.record and hold.is_guarded) or hold.has_good_image:
+            return
+        container, image = hold.record.container, hold.record.image
+        if write.plural == "replicasets" and after:
+            had, size = before["spec"]["replicas"] if before else 0, after["spec"]["replicas"]
+            grows = size > had and image_of(after["spec"]["template"], container) == image
+            is_refused = grows or had >= owner["spec"]["replicas"] > size
+        elif write.operation == "DELETE":
+            is_refused = owner["kind"] == "StatefulSet" and not may_delete(before, owner, None)
+        else:
+            is_refused = write.operation == "CREATE" and image_of(after, container) == image
+        if is_refused:
+            raise Refusal(422, "the image was rolled back, and the operator does not answer")
 
     async def _review(self, path, write, before, after):
         if self.call is None:

@@ -7,11 +7,15 @@ import pytest
 
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.twin import ANNOTATION_APP
+from hotupgrade_operator.admission.boot_config import unknown_to_status
 from hotupgrade_operator.admission.inject import inject, inject_again, pod_patch
 from hotupgrade_operator.admission.restored_pod import as_new, trusting
 from hotupgrade_operator.kube import running_image, running_version
-from tests.worlds.admitted_pods import init_names, pod, what
+from hotupgrade_operator.kube.data_version import DataVersion
+from tests.worlds.admitted_pods import init_names, pod, record, what
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.twin_world import WHOLE
 from tests.worlds.velero import modified
@@ -95,10 +99,47 @@ def test_it_equals_a_new_pod_with_the_named_version_that_had_its_data(first, las
     assert inject_again(as_new(saved)) == new
 
 
-@pytest.mark.parametrize(
-    ("injection", "note"), [(what(), "{"), (what(), "{}"), (TWIN, running_version.encode(FILE))]
-)
-def test_named_version_that_it_cannot_start_changes_nothing(injection, note):
-    saved = created("app:1", injection)
+@pytest.mark.parametrize("first", [TWIN, KEEPER])
+@pytest.mark.parametrize("image", ["app:1", "app:2"])
+def test_pod_with_a_twin_gets_its_named_version_and_the_image_that_this_was_made_for(first, image):
+    last = msgspec.structs.replace(COPY, base=Base(image=image))
+    saved = created("app:1", first)
+    if image != "app:1":
+        saved["metadata"]["annotations"][ANNOTATION_APP] = '{"revision": "abc"}'
+        saved["spec"]["containers"][0]["image"] = f"app@sha256:{'2' * 64}"
+    new = created("app:1", replace(what(), boot=last, stop_first=first.stop_first))
+    saved["metadata"]["annotations"][running_version.ANNOTATION] = running_version.encode(last)
+    after = inject_again(as_new(saved))
+    assert [each["image"] for each in after["spec"]["containers"]] == [image]
+    assert (record(after).revision, init_names(after)) == (last.revision, init_names(new))
+
+
+def test_new_injection_removes_the_note_of_another_version():
+    saved = pod()
+    saved["metadata"]["annotations"] = {running_version.ANNOTATION: running_version.encode(FILE)}
+    after = inject(saved, replace(what(), boot=COPY))
+    assert running_version.ANNOTATION not in after["metadata"]["annotations"]
+
+
+@pytest.mark.parametrize("note", ["{", "{}"])
+def test_damaged_note_changes_nothing(note):
+    saved = created("app:1", what())
     saved["metadata"]["annotations"][running_version.ANNOTATION] = note
     assert as_new(saved) == saved
+
+
+@pytest.mark.parametrize(
+    ("pods", "known", "image", "revision"),
+    [
+        (["web-1"], [], "app:1", "r3"),
+        ([], [], "app:1", "r3"),
+        (["web-2"], [], "app:1", "r2"),
+        (["web-1"], [HistoryEntry(revision="r3")], "app:1", None),
+        (["web-1"], [], "app:2", None),
+    ],
+)
+def test_pod_that_the_backup_lacks_gets_the_version_from_its_workload(pods, known, image, revision):
+    started = msgspec.structs.replace(COPY, base=Base(image="app:1"))
+    noted = DataVersion("h", "w", FILE, started, pods)
+    found = unknown_to_status(noted, HotUpgradeStatus(history=known), pod(), image)
+    assert (found and found.revision) == revision

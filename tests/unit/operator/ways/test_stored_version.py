@@ -1,4 +1,4 @@
-"""The hold says which version may have changed a pod's data, because a restore drops the status."""
+"""The workload says which version may have changed a pod's data: a restore drops the status."""
 
 import dataclasses
 
@@ -11,9 +11,10 @@ from hotupgrade_api.revision import revision_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.kube import running_version
 from hotupgrade_operator.model.actions import SetPermit
+from hotupgrade_operator.rollout.decision import Goal
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
-from tests.worlds.world import BAD, GOOD, world
+from tests.worlds.world import BAD, GOOD, pod, world
 
 CLAIM = {"name": "data", "persistentVolumeClaim": {"claimName": "data"}}
 APP = {"name": "web", "image": "app:1", "command": ["/app/server"]}
@@ -170,3 +171,92 @@ def test_backup_keeps_the_next_version_while_the_pod_stops_for_it():
             note_on_pods(w, GOOD)
         w.run_pods()
     assert noted_artifacts(w) == [GOOD]
+
+
+def enabled(artifact, pods=2):
+    w = stopping(artifact, pods, top=CLAIMS)
+    w.change_workload(hot_upgrade="web")
+    return w
+
+
+def test_workload_names_a_named_version_before_a_pod_may_stop_for_it():
+    w, permitted = enabled(GOOD), set()
+    for _ in range(40):
+        for action in w.decide().actions:
+            if isinstance(action, SetPermit) and action.permit.includes(Permit.STOP):
+                permitted.add(action.pod.name)
+            w.carry_out(action)
+            noted = w.seen.workload.data_version
+            assert all(noted.of_pod(name).artifact == GOOD for name in permitted)
+        w.run_pods()
+    assert (len(permitted), noted.stable.artifact, noted.started) == (2, GOOD, None)
+
+
+def named_version_has_started():
+    w = enabled(GOOD)
+    for _ in range(20):
+        run(w, 1)
+        if w.stopped:
+            return w
+    raise AssertionError(w.message("Ready"))
+
+
+@pytest.mark.parametrize("rounds", [0, 40], ids=["started", "stable"])
+def test_restored_status_learns_a_named_version_without_any_pod(rounds):
+    w = named_version_has_started()
+    run(w, rounds)
+    before = w.seen.status
+    w.lose_status(uid="restored", pods=())
+    run(w, 2)
+    after = w.seen.status
+    assert (after.started, after.stable_revision) == (before.started, before.stable_revision)
+    assert after.data_revision == before.data_revision != ""
+    assert w.seen.workload.data_version.hot_upgrade == "restored"
+
+
+def test_workload_forgets_a_named_version_that_a_user_has_aborted():
+    w = named_version_has_started()
+    w.request("abort/1")
+    run(w, 20)
+    assert (w.seen.workload.data_version, w.seen.status.started.revision) == (None, "")
+
+
+def test_restored_pod_keeps_a_named_version_that_fails():
+    """The workload has no annotation, as in the backup of an earlier release."""
+    w, revision = stopping(GOOD, 1, top=CLAIMS), revision_of(GOOD)
+    w.put(replace(w.seen.pods[0], ready=False, boot_revision=revision))
+    w.change(w.seen.pods[0], revision=revision, committed_revision=revision)
+    run(w, 2)
+    w.wait(700)
+    run(w, 2)
+    assert (w.reconcile().goal, w.stopped) == (Goal.HALT, [])
+
+
+def test_pod_that_has_its_named_version_without_a_note_gets_one():
+    w = with_named_version()
+    for each in w.seen.pods:
+        w.put(replace(each, named_version=""))
+    w.reconcile()
+    assert noted_artifacts(w) == [GOOD, GOOD]
+
+
+def aborted_before_any_start(**more):
+    w = releasing(2, paused=True, **more)
+    run(w, 5)
+    w.request("abort/1")
+    run(w, 2)
+    return w
+
+
+@pytest.mark.parametrize("go_back", [GoBack.AUTO, GoBack.ALWAYS])
+def test_hold_of_an_app_with_data_is_guarded_after_a_rollback(go_back):
+    hold = aborted_before_any_start(handoff=replace(NEVER, go_back=go_back)).seen.workload.hold
+    assert (bool(hold.failure), hold.is_guarded) == (True, go_back is GoBack.AUTO)
+
+
+def test_pod_that_has_got_the_rejected_image_ends_the_rollback():
+    w = aborted_before_any_start()
+    w.put(replace(pod("web-1", "app:2"), injected=False, agent=None, revision_label=""))
+    assert w.reconcile().goal is Goal.HALT
+    hold = w.seen.workload.hold
+    assert (hold.started.pods, hold.is_guarded) == (["web-1"], False)

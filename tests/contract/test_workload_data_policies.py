@@ -1,0 +1,116 @@
+"""The policies that read a workload, so that no old version opens newer data while the webhook does
+not answer."""
+
+import msgspec
+import pytest
+
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
+from hotupgrade_operator.kube import data_version
+from hotupgrade_operator.kube.hold import ANNOTATION_GUARDED
+from tests.admission import Request
+from tests.contract.rendered_chart import OPERATOR, policy
+from tests.worlds.held_workloads import changed, deployment, replica_set, template
+
+pytestmark = pytest.mark.needs("Helm")
+CONTROLLER = "system:kube-controller-manager"
+KINDS = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"]
+
+
+def pod(kind, image="web:1", name="web-0"):
+    owner = {"kind": kind, "name": "web", "uid": "u"}
+    if kind == "Deployment":
+        owner = {"kind": "ReplicaSet", "name": "web-5f", "uid": "r"}
+    made = template(image, **{LABEL_NAME: "web", "pod-template-hash": "5f"})
+    return changed(made, name=name, ownerReferences=[owner])
+
+
+def is_refused_after_restore(kind, record=None, written_for="former", by=CONTROLLER, **metadata):
+    note = data_version.encode(data_version.DataVersion("h", written_for, BootConfig()))
+    own = {"name": "web", "uid": "u", "annotations": {data_version.ANNOTATION: note}}
+    made = pod(kind)
+    if record:
+        text = msgspec.json.encode(record).decode()
+        made = changed(made, annotations={ANNOTATION_INJECTED: text})
+    if metadata.get("uid"):
+        made["metadata"]["ownerReferences"][0]["uid"] = metadata["uid"]
+    request = Request(by, "default", made, None, {"metadata": own | metadata})
+    return bool(policy(f"{kind.lower()}-restored").refusals(request))
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_pod_of_a_restored_workload_needs_a_named_version(kind):
+    assert is_refused_after_restore(kind)
+    assert is_refused_after_restore(kind, InjectionRecord(container="web"))
+    assert not is_refused_after_restore(kind, InjectionRecord(container="web", revision="r2"))
+    assert not is_refused_after_restore(kind, annotations={})
+    assert not is_refused_after_restore(kind, by=OPERATOR)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_refusal_ends_when_the_workload_is_taken_over(kind):
+    if kind == "ReplicaSet":
+        assert not is_refused_after_restore(kind, ownerReferences=[{"kind": "Deployment"}])
+    else:
+        assert not is_refused_after_restore(kind, written_for="uid-2", uid="uid-2")
+
+
+def rolled_back(image="web:2", guarded=True, **spec):
+    """image: that a user may have set since, while the webhook did not answer."""
+    found = changed(deployment("web:2", held=True), uid="u")
+    found["metadata"]["annotations"] |= {ANNOTATION_GUARDED: "true"} if guarded else {}
+    return changed(found, "spec", template=template(image), **spec)
+
+
+def refuses(kind, workload, new, old=None, by=CONTROLLER):
+    request = Request(by, "default", new, old, workload)
+    return bool(policy(f"{kind.lower()}-rejected").refusals(request))
+
+
+@pytest.mark.parametrize("kind", ["StatefulSet", "DaemonSet"])
+def test_no_pod_gets_the_rejected_image(kind):
+    assert refuses(kind, rolled_back(), pod(kind, "web:2"))
+    assert not refuses(kind, rolled_back(), pod(kind, "web:1"))
+    assert not refuses(kind, rolled_back("web:20"), pod(kind, "web:20"))
+    assert not refuses(kind, rolled_back(guarded=False), pod(kind, "web:2"))
+    assert not refuses(kind, changed(rolled_back(), uid="other"), pod(kind, "web:2"))
+
+
+RUNNING = pod("StatefulSet", name="web-2")
+EVICTED = [{"type": "DisruptionTarget", "status": "True"}]
+
+
+@pytest.mark.parametrize(
+    ("workload", "old", "by", "refused"),
+    [
+        (rolled_back(), RUNNING, CONTROLLER, True),
+        (rolled_back(), RUNNING, "alice", False),
+        (rolled_back("web:3"), RUNNING, CONTROLLER, False),
+        (rolled_back(replicas=2), RUNNING, CONTROLLER, False),
+        (rolled_back(ordinals={"start": 3}), RUNNING, CONTROLLER, False),
+        (rolled_back(), changed(RUNNING, "status", phase="Failed"), CONTROLLER, False),
+        (rolled_back(), changed(RUNNING, "status", conditions=EVICTED), CONTROLLER, False),
+        (rolled_back(), changed(RUNNING, deletionTimestamp="now"), CONTROLLER, False),
+    ],
+)
+def test_stateful_set_keeps_its_running_pods(workload, old, by, refused):
+    assert refuses("StatefulSet", workload, {}, old, by) == refused
+
+
+@pytest.mark.parametrize(
+    ("workload", "image", "before", "after", "refused"),
+    [
+        (rolled_back(), "web:2", None, 3, True),
+        (rolled_back(), "web:2", 0, 3, True),
+        (rolled_back(), "web:1", 3, 0, True),
+        (rolled_back(), "web:2", None, 0, False),
+        (rolled_back(), "web:1", 0, 3, False),
+        (rolled_back(replicas=0), "web:1", 3, 0, False),
+        (rolled_back("web:3"), "web:1", 3, 0, False),
+        (rolled_back(guarded=False), "web:1", 3, 0, False),
+    ],
+)
+def test_deployment_only_scales(workload, image, before, after, refused):
+    old = None if before is None else replica_set("b", image, before)
+    assert refuses("Deployment", workload, replica_set("b", image, after), old) == refused
