@@ -14,6 +14,7 @@ import (
 	"hotupgrade.io/launcher/internal/seccomp"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockaddr/sockaddrtest"
+	"hotupgrade.io/launcher/internal/sockopt"
 )
 
 func TestOtherSocketsAreLeftToTheKernel(t *testing.T) {
@@ -54,7 +55,7 @@ func (b *bindRecorder) Manages(a sockaddr.Address, at procfs.Descriptor) bool {
 	return b.manager.Manages(a, at)
 }
 
-func (b *bindRecorder) Bind(sockaddr.Address, listeners.Options, procfs.Descriptor) (int, error) {
+func (b *bindRecorder) Bind(sockaddr.Address, sockopt.Values, procfs.Descriptor) (int, error) {
 	b.asked = true
 	return netfd.None, errUnmanaged
 }

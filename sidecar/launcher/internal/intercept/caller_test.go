@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
@@ -83,7 +84,7 @@ func startCaller(t testing.TB, duplicates bool) testCaller {
 	if err != nil {
 		t.Fatal(err)
 	}
-	file, raw, err := netfd.Pollable(listener, "seccomp listener")
+	file, raw, err := kernelfile.Pollable(listener, "seccomp listener")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -113,19 +114,19 @@ type oneSlot struct {
 	fd int
 }
 
-func (o oneSlot) Bind(sockaddr.Address, listeners.Options, procfs.Descriptor) (int, error) {
+func (o oneSlot) Bind(sockaddr.Address, sockopt.Values, procfs.Descriptor) (int, error) {
 	return o.fd, nil
 }
-func (oneSlot) Listen(uint64, int) (bool, error)         { return true, nil }
-func (oneSlot) Lookup(uint64) (isSlot, listening bool)   { return true, false }
-func (oneSlot) SetOption(uint64, sockopt.Setting) bool   { return true }
-func (oneSlot) CannotHandOver(string)                    {}
-func (oneSlot) HasSlots() bool                           { return true }
-func (oneSlot) SlotAt(int) (uint64, bool)                { return 1, true }
-func (oneSlot) IsAlone() bool                            { return false }
-func (oneSlot) RouteTo(sockaddr.Address) listeners.Route { return listeners.Route{Refused: true} }
-func (oneSlot) ProtectedNames() []string                 { return []string{"app.sock"} }
-func (oneSlot) Unlink(string) bool                       { return true }
+func (oneSlot) Listen(uint64, int) (bool, error)       { return true, nil }
+func (oneSlot) Lookup(uint64) (isSlot, listening bool) { return true, false }
+func (oneSlot) SetOption(uint64, sockopt.Setting) bool { return true }
+func (oneSlot) CannotHandOver(string)                  {}
+func (oneSlot) HasSlots() bool                         { return true }
+func (oneSlot) SlotAt(int) (uint64, bool)              { return 1, true }
+func (oneSlot) IsAlone() bool                          { return false }
+func (oneSlot) RouteTo(sockaddr.Address) netfd.Route   { return netfd.Route{Refused: true} }
+func (oneSlot) ProtectedNames() []string               { return []string{"app.sock"} }
+func (oneSlot) Unlink(string) bool                     { return true }
 
 // allFiles protects every file.
 type allFiles struct{}

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/pidfd"
 	"hotupgrade.io/launcher/internal/procfs"
@@ -26,7 +25,7 @@ const (
 
 const listenerInterval = 10 * time.Millisecond
 
-// connect makes a connection to the app's own address reach the caller's process generation; see listeners.Route.
+// connect makes a connection to the app's own address reach the caller's process generation; see netfd.Route.
 //
 // It returns the connect as a function for another goroutine, because the server may wait for a trapped call of its own.
 func (c call) connect() (answered bool, rest func()) {
@@ -121,7 +120,7 @@ func (c call) connectAddress() (to sockaddr.Address, err error) {
 
 // connectBy connects the app's socket, or replaces it with a connected one, and answers the call. After an error it has done
 // neither.
-func (c call) connectBy(route listeners.Route, inode uint64) error {
+func (c call) connectBy(route netfd.Route, inode uint64) error {
 	nonblock, _ := procfs.DescriptorFlags(c.thread, c.fd)
 	timeout := blockingConnectTimeout
 	if nonblock {
@@ -161,7 +160,7 @@ func (c call) connectBy(route listeners.Route, inode uint64) error {
 }
 
 // connectCopy connects the app's own socket by a copy of its descriptor, which it closes.
-func (c call) connectCopy(own int, route listeners.Route, timeout time.Duration) error {
+func (c call) connectCopy(own int, route netfd.Route, timeout time.Duration) error {
 	if !route.To.IsUnix() {
 		if !route.Optional { // otherwise the server may as well see the usual source address
 			netfd.BindLoopbackSource(own, route.To)
@@ -176,7 +175,7 @@ func (c call) connectCopy(own int, route listeners.Route, timeout time.Duration)
 }
 
 // dial connects a new socket as the caller's user, because a server may check its peer. The process ID is the launcher's.
-func (c call) dial(route listeners.Route, timeout time.Duration) (*os.File, error) {
+func (c call) dial(route netfd.Route, timeout time.Duration) (*os.File, error) {
 	if !route.To.IsUnix() {
 		return netfd.ConnectMarked(route.To, *route.Mark, timeout)
 	}

@@ -1,7 +1,7 @@
 package intercept
 
 import (
-	"hotupgrade.io/launcher/internal/listeners"
+	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockopt"
@@ -21,7 +21,7 @@ func (DefaultSockets) HasUnconnectedUDP(sockaddr.Address) bool          { return
 func (DefaultSockets) PlacedUDP(procfs.Descriptor)                      {}
 func (DefaultSockets) ConnectsUDP(procfs.Descriptor)                    {}
 func (DefaultSockets) IsAlone() bool                                    { return true }
-func (DefaultSockets) RouteTo(sockaddr.Address) listeners.Route         { return listeners.Route{} }
+func (DefaultSockets) RouteTo(sockaddr.Address) netfd.Route             { return netfd.Route{} }
 func (DefaultSockets) ReachesOtherVersion(string)                       {}
 func (DefaultSockets) ProtectedNames() []string                         { return nil }
 func (DefaultSockets) Unlink(string) bool                               { return false }

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/connections"
-	"hotupgrade.io/launcher/internal/listeners"
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/ptrace"
@@ -33,9 +33,9 @@ type Sockets interface {
 	IsBound(inode uint64, a sockaddr.Address, at procfs.Descriptor) (isSlot, sameCall bool)
 	// PossibleHolders returns the processes that may have a copy of the app's socket.
 	PossibleHolders() []int
-	// Bind returns the descriptor of a slot to put at that place. After an error other than listeners.ErrInUse, the call is
+	// Bind returns the descriptor of a slot to put at that place. After an error other than sockaddr.ErrInUse, the call is
 	// left to the kernel.
-	Bind(a sockaddr.Address, options listeners.Options, at procfs.Descriptor) (fd int, err error)
+	Bind(a sockaddr.Address, options sockopt.Values, at procfs.Descriptor) (fd int, err error)
 	// Listen carries out a listen if the socket is a slot.
 	Listen(inode uint64, backlog int) (isSlot bool, err error)
 	// Lookup reports whether the socket is a slot, and whether the app has called listen on it.
@@ -60,7 +60,7 @@ type Sockets interface {
 	// IsAlone reports whether no connection of this process generation can reach another one.
 	IsAlone() bool
 	// RouteTo says how to reach the process generation's own listener on an address.
-	RouteTo(to sockaddr.Address) listeners.Route
+	RouteTo(to sockaddr.Address) netfd.Route
 	// ReachesOtherVersion reports a connection to another process generation that could not be prevented.
 	ReachesOtherVersion(why string)
 
@@ -130,7 +130,7 @@ func (p *Process) IsServing() bool { return p.serving.Load() }
 func (p *Process) Serve(listener int, sockets Sockets, files Files) error {
 	p.serving.Store(true)
 	defer p.serving.Store(false)
-	file, raw, err := netfd.Pollable(listener, "seccomp listener")
+	file, raw, err := kernelfile.Pollable(listener, "seccomp listener")
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/listeners"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/pidfd"
@@ -14,6 +13,7 @@ import (
 	"hotupgrade.io/launcher/internal/ptrace"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/seccomp"
+	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockopt"
 )
 
@@ -85,7 +85,7 @@ func (r replacement) replaceDirectly(copyOptions func(socket int)) {
 
 // decline answers a call that gets no new socket.
 func (r replacement) decline(why error) {
-	if errors.Is(why, listeners.ErrInUse) {
+	if errors.Is(why, sockaddr.ErrInUse) {
 		r.answer(why)
 	} else {
 		r.leaveToKernel()

@@ -1,4 +1,5 @@
-// Package kernelfile reads files that the kernel generates, in /proc and in the cgroup file system.
+// Package kernelfile reads files that the kernel generates, in /proc and in the cgroup file system. It also
+// lets a goroutine wait for a descriptor; see Pollable.
 //
 // The app waits while the launcher reads, and its requests wait for the CPU. The package therefore uses plain system
 // calls: package os would register each file with the poller, and leave garbage to collect. It also yields the CPU

@@ -9,7 +9,6 @@ import (
 
 	"hotupgrade.io/launcher/internal/cmdsocket"
 	"hotupgrade.io/launcher/internal/environ"
-	"hotupgrade.io/launcher/internal/execprobe"
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/process"
 	"hotupgrade.io/launcher/internal/procfs"
@@ -149,7 +148,7 @@ func (l *Launcher) probe(c protocol.Command) protocol.LauncherAnswer {
 	version, sockets := versionOf(g), l.sockets.Borrower(&g.Owner)
 	calls := &intercept.Process{Generation: g.Number, WhyNoTrace: g.Calls.WhyNoTrace}
 	l.mu.Unlock()
-	outcome := execprobe.Run(program.OtherCommand(version, c.Exec), sockets, calls, c.WaitTimeout())
+	outcome := runExecProbe(program.OtherCommand(version, c.Exec), sockets, calls, c.WaitTimeout())
 	status := l.status()
 	status.Probed = &outcome
 	return protocol.LauncherAnswer{Status: &status}

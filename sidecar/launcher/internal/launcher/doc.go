@@ -6,6 +6,7 @@
 //	run.go            the command `run`: setup and the main loop
 //	launcher.go       the type Launcher, and the start of a process generation
 //	commands.go       the commands of the socket, and the status
+//	exec_probe.go     probes of kind exec and hooks, for one process generation
 //	upgrade.go        the type upgrade
 //	upgrade_start.go  the command "start"
 //	upgrade_steps.go  ready, weight, promote and rollback

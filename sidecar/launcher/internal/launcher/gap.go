@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/clock"
-	"hotupgrade.io/launcher/internal/execprobe"
 	"hotupgrade.io/launcher/internal/idle"
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/listeners"
@@ -165,7 +164,7 @@ func (l *Launcher) runHook(p *gap, g *process.Generation, words []string, h prot
 	l.giveUpOldLocked(g, h)
 	version, calls := versionOf(g), &intercept.Process{Generation: g.Number, WhyNoTrace: g.Calls.WhyNoTrace}
 	l.mu.Unlock()
-	outcome = execprobe.Run(program.OtherCommand(version, words), l.sockets.Borrower(&g.Owner), calls, h.Drain)
+	outcome = runExecProbe(program.OtherCommand(version, words), l.sockets.Borrower(&g.Owner), calls, h.Drain)
 	logging.Event("ran preStop", "generation", g.Number, "failure", outcome.Failure, "output", outcome.Output)
 	return outcome
 }

@@ -4,7 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"hotupgrade.io/launcher/internal/execprobe"
 	gapfile "hotupgrade.io/launcher/internal/gap"
 	"hotupgrade.io/launcher/internal/intercept"
 	"hotupgrade.io/launcher/internal/logging"
@@ -71,7 +70,7 @@ func (l *Launcher) postStartAfterKeeper() {
 func (l *Launcher) runPostStartLocked(g *process.Generation, ended func(failure string)) {
 	version, calls := versionOf(g), &intercept.Process{Generation: g.Number, WhyNoTrace: g.Calls.WhyNoTrace, Patience: hookPatience}
 	l.clock.After(0, func() {
-		outcome := execprobe.Run(program.OtherCommand(version, l.config.PostStart), l.sockets.Borrower(&g.Owner), calls, protocol.MaxTime)
+		outcome := runExecProbe(program.OtherCommand(version, l.config.PostStart), l.sockets.Borrower(&g.Owner), calls, protocol.MaxTime)
 		logging.Event("ran postStart", "generation", g.Number, "failure", outcome.Failure, "output", outcome.Output)
 		failure := ""
 		if outcome.Failure != "" {

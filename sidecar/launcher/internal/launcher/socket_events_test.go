@@ -135,7 +135,7 @@ func TestTooManyListenersFallBackToPlain(t *testing.T) {
 	for _, inode := range f.sockets.InodesLocked(&serving.Owner) {
 		b.SetOption(inode, reusePort)
 	}
-	_, err := b.Bind(a, listeners.Options{reusePort.Option: reusePort.Value}, procfs.Descriptor{})
+	_, err := b.Bind(a, sockopt.Values{reusePort.Option: reusePort.Value}, procfs.Descriptor{})
 	name, why := f.mode.NameLocked()
 	if err == nil || name != protocol.ModePlain {
 		t.Fatalf("bind beyond the limit: got %v in mode %s (%s), want an error and mode Plain", err, name, why)

@@ -50,7 +50,7 @@ func (b Borrower) PossibleHolders() []int {
 }
 
 // Bind implements intercept.Sockets.
-func (b Borrower) Bind(a sockaddr.Address, options Options, at procfs.Descriptor) (fd int, err error) {
+func (b Borrower) Bind(a sockaddr.Address, options sockopt.Values, at procfs.Descriptor) (fd int, err error) {
 	err = shortage.Retry(func() (err error) {
 		b.set.Lock.Lock()
 		defer b.set.Lock.Unlock()
@@ -64,7 +64,7 @@ func (b Borrower) Bind(a sockaddr.Address, options Options, at procfs.Descriptor
 	return fd, err
 }
 
-func (set *Set) bindLocked(owner *Owner, a sockaddr.Address, options Options, at procfs.Descriptor) (int, error) {
+func (set *Set) bindLocked(owner *Owner, a sockaddr.Address, options sockopt.Values, at procfs.Descriptor) (int, error) {
 	if !owner.Alive() || set.Owners.StoppingLocked() {
 		return -1, errLeftToKernel
 	}
@@ -95,7 +95,7 @@ func (set *Set) bindLocked(owner *Owner, a sockaddr.Address, options Options, at
 	s, err := lend(owner, options, at)
 	if err != nil {
 		logging.Event("left to the kernel", "address", a.String(), "error", err.Error())
-		if errors.As(err, new(unsupportedError)) && !errors.Is(err, ErrInUse) { // the app will listen on a socket of its own
+		if errors.As(err, new(unsupportedError)) && !errors.Is(err, sockaddr.ErrInUse) { // the app will listen on a socket of its own
 			g.overflows = true
 			err = errors.Join(err, g.steer())
 		}

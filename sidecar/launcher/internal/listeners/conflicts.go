@@ -19,9 +19,6 @@ import (
 // All slots belong to the launcher and have SO_REUSEPORT, so the kernel allows binds that it would refuse the app. This file
 // applies the kernel's rules in its place; see socket(7).
 
-// ErrInUse must be returned to the app. If its call were left to the kernel, it might succeed.
-var ErrInUse = fmt.Errorf("the address is taken: %w", unix.EADDRINUSE)
-
 // sharing says with which sockets the app's socket could share its address.
 type sharing struct {
 	user         int // -1: unknown
@@ -29,7 +26,7 @@ type sharing struct {
 	reuseAddress bool // counts only for UDP
 }
 
-func (g *group) sharingOf(at procfs.Descriptor, options Options) sharing {
+func (g *group) sharingOf(at procfs.Descriptor, options sockopt.Values) sharing {
 	return sharing{
 		user:         procfs.SocketUser(at.PID, at.FD),
 		reusePort:    sockopt.IsSet(options, sockopt.ReusePort),
@@ -43,7 +40,7 @@ func (s sharing) allows(other sharing) bool {
 }
 
 // checkSharingLocked returns an error if the owner may not bind the address beside its own sockets.
-func (set *Set) checkSharingLocked(owner *Owner, a sockaddr.Address, options Options, at procfs.Descriptor) error {
+func (set *Set) checkSharingLocked(owner *Owner, a sockaddr.Address, options sockopt.Values, at procfs.Descriptor) error {
 	for other, g := range set.groups {
 		if a.Port != other.Port || a != other && !a.Overlaps(other) {
 			continue
@@ -58,7 +55,7 @@ func (set *Set) checkSharingLocked(owner *Owner, a sockaddr.Address, options Opt
 			return errLeftToKernel // which returns EADDRINUSE
 		}
 		if slices.ContainsFunc(g.slots, func(s *slot) bool { return s.owner == owner && !s.sharing.allows(wanted) }) {
-			return ErrInUse
+			return sockaddr.ErrInUse
 		}
 	}
 	return nil
@@ -94,7 +91,7 @@ func (set *Set) checkOverlapLocked(owner *Owner, a sockaddr.Address) error {
 	}
 	for other, g := range set.groups {
 		if a.Overlaps(other) && hasOthers(g) {
-			return errors.Join(ErrInUse, unsupported("it binds %v, and the process before it %v: the kernel would lead users there whatever the weights are; the same address, with the same IPV6_V6ONLY, is right", a, other))
+			return errors.Join(sockaddr.ErrInUse, unsupported("it binds %v, and the process before it %v: the kernel would lead users there whatever the weights are; the same address, with the same IPV6_V6ONLY, is right", a, other))
 		}
 	}
 	return nil

@@ -92,7 +92,7 @@ type group struct {
 // A transport does what depends on the type of socket. Only queued may be called without the lock.
 type transport interface {
 	// open creates and binds the socket of a new slot, as the process at that place would have.
-	open(number int, options Options, at procfs.Descriptor) (fd int, err error)
+	open(number int, options sockopt.Values, at procfs.Descriptor) (fd int, err error)
 	// reuse prepares a free slot for another owner, and reports whether that is possible.
 	reuse(s *slot, owner *Owner) bool
 	// isObsolete reports whether clients can no longer reach a free slot.
@@ -116,9 +116,6 @@ type transport interface {
 	// close closes the socket.
 	close(s *slot)
 }
-
-// Options are the socket options that the app set before bind, with their values.
-type Options = map[sockopt.Option][]byte
 
 func newGroup(a sockaddr.Address) *group {
 	switch {

@@ -33,7 +33,7 @@ func unsupported(format string, args ...any) error {
 }
 
 // lend gives the owner a free slot or a new one, with the app's options set on it.
-func (g *group) lend(owner *Owner, options Options, at procfs.Descriptor) (*slot, error) {
+func (g *group) lend(owner *Owner, options sockopt.Values, at procfs.Descriptor) (*slot, error) {
 	for _, s := range g.freeSlots(owner) {
 		if g.transport.reuse(s, owner) {
 			sockopt.Replay(s.fd, options)
@@ -96,7 +96,7 @@ func (g *group) checkFileLimit() error {
 }
 
 // add creates a free slot with a new socket.
-func (g *group) add(options Options, at procfs.Descriptor) (*slot, error) {
+func (g *group) add(options sockopt.Values, at procfs.Descriptor) (*slot, error) {
 	return g.addSocket(func(number int) (int, error) { return g.openSocket(number, options, at) })
 }
 
@@ -125,7 +125,7 @@ func (g *group) lowestFreeNumber() int {
 
 // assign makes the owner the slot's. The slot gets O_NONBLOCK if the descriptor that it replaces has it. All slots of an
 // abstract name are one open file, so there the flag stays while another process accepts.
-func (g *group) assign(s *slot, owner *Owner, options Options, at procfs.Descriptor) error {
+func (g *group) assign(s *slot, owner *Owner, options sockopt.Values, at procfs.Descriptor) error {
 	inUse := g.sharesOneQueue() && slices.ContainsFunc(g.slots, (*slot).isOwned)
 	s.owner, s.place, s.listening, s.sharing = owner, at, false, g.sharingOf(at, options)
 	s.ephemeral, s.private = owner.ephemeral.claim(g.address), containsPIDOf(owner, g.address)

@@ -14,21 +14,6 @@ import (
 // It does so from the start of the new process on. A connect that is left to the kernel runs when its thread next gets a
 // processor. On a busy node, that can be after both the new process's listen and the switch.
 
-// A Route says how an owner reaches its own listener. The zero Route leaves the connection to the kernel.
-type Route struct {
-	Refused bool // the owner does not listen there
-	Shared  bool // another owner accepts from the same queue
-
-	To         sockaddr.Address // for a Unix socket, the slot's hidden name
-	PublicPath string           // the path that the caller used
-	Mark       *netfd.Mark      // for TCP, makes the steering program select the owner
-	// Optional says that the kernel would select the owner, too, unless the weights change first.
-	Optional bool
-}
-
-// IsZero reports whether the connection is left to the kernel.
-func (r Route) IsZero() bool { return !r.Refused && !r.Shared && r.Mark == nil && r.To.Path == "" }
-
 // IsAlone implements intercept.Sockets. It returns true except during an upgrade or a restart.
 func (b Borrower) IsAlone() bool {
 	b.set.Lock.Lock()
@@ -74,19 +59,19 @@ func (set *Set) IsLeftParkedLocked() bool {
 }
 
 // RouteTo implements intercept.Sockets.
-func (b Borrower) RouteTo(to sockaddr.Address) Route {
+func (b Borrower) RouteTo(to sockaddr.Address) netfd.Route {
 	route, _ := b.FindListener(to)
 	return route
 }
 
 // FindListener returns the route to an address, and whether the owner accepts connections there.
-func (b Borrower) FindListener(to sockaddr.Address) (route Route, accepts bool) {
+func (b Borrower) FindListener(to sockaddr.Address) (route netfd.Route, accepts bool) {
 	to = to.Reachable()
 	b.set.Lock.Lock()
 	defer b.set.Lock.Unlock()
 	g := b.set.groupForLocked(to)
 	if g == nil || !b.owner.Alive() || b.set.Owners.StoppingLocked() || g.overflows || g.wasRenamed() || !to.IsUnix() && !netfd.IsLocal(to) {
-		return Route{}, false
+		return netfd.Route{}, false
 	}
 	route = g.routeFor(b.owner, to, b.set.Owners.OtherIsStartingLocked(b.owner))
 	return route, g.listenerOf(b.owner) != nil && !to.Kind.Datagrams()
@@ -109,7 +94,7 @@ func (set *Set) groupForLocked(to sockaddr.Address) (found *group) {
 	return found
 }
 
-func (g *group) routeFor(caller *Owner, to sockaddr.Address, otherIsStarting bool) Route {
+func (g *group) routeFor(caller *Owner, to sockaddr.Address, otherIsStarting bool) netfd.Route {
 	own := g.listenerOf(caller)
 	otherSlots, otherOwners, steeredAway := false, false, caller.Weight == 0 || isLeftParked(g.order)
 	for _, s := range g.order {
@@ -122,19 +107,19 @@ func (g *group) routeFor(caller *Owner, to sockaddr.Address, otherIsStarting boo
 	}
 	switch {
 	case !otherSlots && (own == nil || !otherIsStarting):
-		return Route{}
+		return netfd.Route{}
 	case own == nil:
-		return Route{Refused: true}
+		return netfd.Route{Refused: true}
 	case g.sharesOneQueue():
-		return Route{Shared: otherOwners}
+		return netfd.Route{Shared: otherOwners}
 	case !otherOwners && !otherIsStarting && !steeredAway:
-		return Route{}
+		return netfd.Route{}
 	case to.Kind.Datagrams(): // a replacement socket would not have the name that answers are sent to
-		return Route{}
+		return netfd.Route{}
 	case to.IsUnix():
-		return Route{To: sockaddr.Address{Kind: to.Kind, Path: netfd.BoundName(own.fd)}, PublicPath: to.Path, Optional: !steeredAway}
+		return netfd.Route{To: sockaddr.Address{Kind: to.Kind, Path: netfd.BoundName(own.fd)}, PublicPath: to.Path, Optional: !steeredAway}
 	}
-	return Route{To: to, Mark: &netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(caller.Number)}, Optional: !steeredAway}
+	return netfd.Route{To: to, Mark: &netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(caller.Number)}, Optional: !steeredAway}
 }
 
 // ReachesOtherVersion implements intercept.Sockets. A probe of a dark owner then proves nothing.

@@ -3,6 +3,7 @@ package listeners
 import (
 	"testing"
 
+	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -18,10 +19,10 @@ func TestRouteToOwnListener(t *testing.T) {
 		t.Error("want IsAlone only for the serving owner")
 	}
 	addListener(t, g, dark)
-	for caller, want := range map[*Owner]func(Route) bool{
-		serving: func(r Route) bool { return r.Optional && r.Mark.TTL == steer.ProbeTTL(1) },
-		dark:    func(r Route) bool { return !r.Optional && r.Mark.TTL == steer.ProbeTTL(2) },
-		other:   func(r Route) bool { return r.Refused },
+	for caller, want := range map[*Owner]func(netfd.Route) bool{
+		serving: func(r netfd.Route) bool { return r.Optional && r.Mark.TTL == steer.ProbeTTL(1) },
+		dark:    func(r netfd.Route) bool { return !r.Optional && r.Mark.TTL == steer.ProbeTTL(2) },
+		other:   func(r netfd.Route) bool { return r.Refused },
 	} {
 		if r := set.Borrower(caller).RouteTo(g.address); set.Borrower(caller).IsAlone() || !want(r) {
 			t.Errorf("owner %d: unexpected route %+v", caller.Number, r)
@@ -33,7 +34,7 @@ func TestRouteToOwnListener(t *testing.T) {
 	}
 	dark.Weight = 100
 	if !set.Borrower(dark).IsAlone() || !set.Borrower(dark).RouteTo(g.address).IsZero() {
-		t.Error("only owner with weight: want IsAlone and the zero Route")
+		t.Error("only owner with weight: want IsAlone and the zero netfd.Route")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockaddr"
+	"hotupgrade.io/launcher/internal/sockopt"
 )
 
 // All sockets of a reuseport group must belong to one user. After a move to an image with another USER, the launcher can create
@@ -21,10 +22,10 @@ const minSpares = 64
 // ErrOtherUser means that an address cannot be handed over to an image with another user.
 var ErrOtherUser = errors.New("it belongs to the user of an earlier image")
 
-// An otherUserError is also ErrInUse, because the app's own socket could not listen beside the slots either.
+// An otherUserError is also sockaddr.ErrInUse, because the app's own socket could not listen beside the slots either.
 type otherUserError struct{ error }
 
-func (e otherUserError) Unwrap() []error { return []error{e.error, ErrOtherUser, ErrInUse} }
+func (e otherUserError) Unwrap() []error { return []error{e.error, ErrOtherUser, sockaddr.ErrInUse} }
 
 func otherUser(a sockaddr.Address, why string) error {
 	return otherUserError{unsupported("cannot hand %v over: %v, and %s", a, ErrOtherUser, why)}
@@ -89,7 +90,7 @@ func (g *group) hasSpares(needed int) bool {
 }
 
 // openSocket opens and binds the socket of a new slot.
-func (g *group) openSocket(number int, options Options, at procfs.Descriptor) (int, error) {
+func (g *group) openSocket(number int, options sockopt.Values, at procfs.Descriptor) (int, error) {
 	k, ok := g.kind()
 	if !ok || k.isOwn() {
 		return g.transport.open(number, options, at)

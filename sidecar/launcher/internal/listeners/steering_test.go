@@ -93,7 +93,7 @@ func TestOverflowingGroupIncludesAppSockets(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1")
 	set, app := newTestSet(t, g), &Owner{Number: 1, State: protocol.ProcessServing, Weight: 100}
 	set.serving = app
-	options := Options{sockopt.ReusePort: {1, 0, 0, 0}}
+	options := sockopt.Values{sockopt.ReusePort: {1, 0, 0, 0}}
 	for range steer.MaxSlots / 2 {
 		s, err := g.lend(app, options, procfs.Descriptor{})
 		if err != nil {

@@ -20,7 +20,7 @@ type tcp struct {
 }
 
 // OpenTCP returns a bound socket that can join a reuseport group. It is plain TCP, because MPTCP refuses SO_REUSEPORT.
-func OpenTCP(a sockaddr.Address, options Options) (int, error) {
+func OpenTCP(a sockaddr.Address, options sockopt.Values) (int, error) {
 	fd, err := unix.Socket(a.Family(), unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.IPPROTO_TCP)
 	if err != nil {
 		return -1, fmt.Errorf("cannot open a socket for %v: %w", a, err)
@@ -29,7 +29,7 @@ func OpenTCP(a sockaddr.Address, options Options) (int, error) {
 }
 
 // bindTCP closes the socket if it fails.
-func bindTCP(fd int, a sockaddr.Address, options Options) (int, error) {
+func bindTCP(fd int, a sockaddr.Address, options sockopt.Values) (int, error) {
 	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
 	if err == nil {
 		err = bindToGroup(fd, a, options)
@@ -42,7 +42,7 @@ func bindTCP(fd int, a sockaddr.Address, options Options) (int, error) {
 }
 
 // bindToGroup sets the options of a TCP or UDP slot, and binds it.
-func bindToGroup(fd int, a sockaddr.Address, options Options) error {
+func bindToGroup(fd int, a sockaddr.Address, options sockopt.Values) error {
 	err := unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
 	if a.Family() == unix.AF_INET6 {
 		only := 0
@@ -61,7 +61,7 @@ func bindToGroup(fd int, a sockaddr.Address, options Options) error {
 	return unix.Bind(fd, a.Sockaddr())
 }
 
-func (t *tcp) open(_ int, options Options, _ procfs.Descriptor) (int, error) {
+func (t *tcp) open(_ int, options sockopt.Values, _ procfs.Descriptor) (int, error) {
 	return OpenTCP(t.address, options)
 }
 

@@ -33,7 +33,7 @@ func TestIPv4AndIPv6WildcardsAreSeparateGroups(t *testing.T) {
 }
 
 func TestListenerOptionsAreReplayed(t *testing.T) {
-	options := Options{
+	options := sockopt.Values{
 		{Level: unix.SOL_SOCKET, Name: unix.SO_RCVBUF}:         {0, 0, 1, 0},
 		{Level: unix.IPPROTO_TCP, Name: unix.TCP_DEFER_ACCEPT}: {7, 0, 0, 0},
 		{Level: unix.IPPROTO_IPV6, Name: unix.IPV6_FREEBIND}:   {1, 0, 0, 0},

@@ -40,7 +40,7 @@ func isUDPServer(a sockaddr.Address, ephemeral portRange) bool {
 }
 
 // open binds a socket, which joins the kernel's group at once.
-func (u *udp) open(_ int, options Options, _ procfs.Descriptor) (int, error) {
+func (u *udp) open(_ int, options sockopt.Values, _ procfs.Descriptor) (int, error) {
 	fd, err := unix.Socket(u.address.Family(), unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return -1, fmt.Errorf("cannot open a socket for %v: %w", u.address, err)
@@ -49,7 +49,7 @@ func (u *udp) open(_ int, options Options, _ procfs.Descriptor) (int, error) {
 }
 
 // bind closes the socket if it fails.
-func (u *udp) bind(fd int, options Options) (int, error) {
+func (u *udp) bind(fd int, options sockopt.Values) (int, error) {
 	err := bindToGroup(fd, u.address, options)
 	if errors.Is(err, unix.EADDRINUSE) && u.sockets > 0 {
 		err = u.bindBesideClientSockets(fd)

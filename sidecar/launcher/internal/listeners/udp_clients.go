@@ -9,6 +9,7 @@ import (
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/procfs"
 	"hotupgrade.io/launcher/internal/sockaddr"
+	"hotupgrade.io/launcher/internal/sockopt"
 	"hotupgrade.io/launcher/internal/steer"
 )
 
@@ -118,7 +119,7 @@ func (g *group) hasUnconnected(owner *Owner) bool {
 
 // lendAfterConnect is lend for UDP. The owner may have connected its only socket to a client, and now binds one for the
 // next. The connected one must leave first, or the kernel would form a new group of the two.
-func (g *group) lendAfterConnect(owner *Owner, options Options, at procfs.Descriptor) (*slot, error) {
+func (g *group) lendAfterConnect(owner *Owner, options sockopt.Values, at procfs.Descriptor) (*slot, error) {
 	connected := slices.DeleteFunc(slices.Clone(g.slots), func(s *slot) bool {
 		return s.owner != owner || !hasPeer(s.fd) || g.transport.leaveGroup(s) != nil
 	})
@@ -158,9 +159,9 @@ func (g *group) addPlaceholder() {
 	if len(g.slots) >= steer.MaxSlots || g.checkFileLimit() != nil || hasConnected() {
 		return
 	}
-	var options Options
+	var options sockopt.Values
 	if g.address.Device != "" {
-		options = Options{{Level: unix.SOL_SOCKET, Name: unix.SO_BINDTODEVICE}: []byte(g.address.Device)}
+		options = sockopt.Values{{Level: unix.SOL_SOCKET, Name: unix.SO_BINDTODEVICE}: []byte(g.address.Device)}
 	}
 	s, err := g.add(options, procfs.Descriptor{})
 	switch {

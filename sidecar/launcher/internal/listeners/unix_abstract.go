@@ -21,7 +21,7 @@ type unixAbstract struct {
 	copies  int
 }
 
-func (u *unixAbstract) open(_ int, options Options, _ procfs.Descriptor) (int, error) {
+func (u *unixAbstract) open(_ int, options sockopt.Values, _ procfs.Descriptor) (int, error) {
 	if u.fd < 0 {
 		fd, err := unix.Socket(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 		if err != nil {

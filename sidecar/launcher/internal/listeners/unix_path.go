@@ -53,7 +53,7 @@ func newUnixPath(a sockaddr.Address) *unixPath {
 }
 
 // open creates the socket as the user of the process that binds.
-func (p *unixPath) open(number int, options Options, at procfs.Descriptor) (fd int, err error) {
+func (p *unixPath) open(number int, options sockopt.Values, at procfs.Descriptor) (fd int, err error) {
 	user, err := procfs.CredentialsOf(at.PID)
 	if err != nil {
 		return -1, err
@@ -106,7 +106,7 @@ func (p *unixPath) copyPermissions(name string, from unix.Stat_t) {
 
 // create binds a hidden name, and links the path to it if the path is free. If another file has the path, it fails as the
 // kernel would.
-func (p *unixPath) create(number int, options Options, mode uint32) (int, error) {
+func (p *unixPath) create(number int, options sockopt.Values, mode uint32) (int, error) {
 	if err := p.openFolder(); err != nil {
 		return -1, err
 	}
@@ -144,7 +144,7 @@ func (p *unixPath) create(number int, options Options, mode uint32) (int, error)
 }
 
 // bind uses the full path if it fits, because the app's getsockname returns that.
-func (p *unixPath) bind(name string, options Options) (int, error) {
+func (p *unixPath) bind(name string, options sockopt.Values) (int, error) {
 	full := path.Join(path.Dir(p.address.Path), name)
 	if sockaddr.CheckPathLength(full) != nil {
 		full = netfd.Path(p.folder) + "/" + name

@@ -12,8 +12,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/logging"
-	"hotupgrade.io/launcher/internal/netfd"
 )
 
 const (
@@ -57,7 +57,7 @@ func newRound(moved *atomic.Int64) (*round, error) {
 	r.askedAt = map[netip.Addr]time.Time{}
 	var err error
 	if r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err == nil {
-		r.file, r.raw, err = netfd.Pollable(r.epoll, "epoll")
+		r.file, r.raw, err = kernelfile.Pollable(r.epoll, "epoll")
 	}
 	return r, err
 }

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -107,17 +106,4 @@ func PeerCredentials(peer *os.File) (*unix.Ucred, error) {
 		credentials, err = unix.GetsockoptUcred(int(fd), unix.SOL_SOCKET, unix.SO_PEERCRED)
 	})
 	return credentials, errors.Join(cerr, err)
-}
-
-// Pollable wraps a descriptor in a file that uses the runtime's poller. It takes ownership of the descriptor.
-func Pollable(fd int, name string) (*os.File, syscall.RawConn, error) {
-	if err := unix.SetNonblock(fd, true); err != nil {
-		return nil, nil, errors.Join(err, unix.Close(fd))
-	}
-	file := os.NewFile(uintptr(fd), name)
-	raw, err := file.SyscallConn()
-	if err != nil {
-		return nil, nil, errors.Join(err, file.Close())
-	}
-	return file, raw, nil
 }

@@ -5,6 +5,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernelfile"
 )
 
 // A Watcher reports one event for each descriptor that is added to it; see EPOLLONESHOT in epoll(7).
@@ -40,7 +42,7 @@ func (w *Watcher) Run(ready func(fds []int)) error { return RunEpoll(w.epoll, re
 // RunEpoll calls ready with each batch of descriptors that an epoll instance reports. It blocks no thread, and returns only
 // with an error.
 func RunEpoll(epoll int, ready func(fds []int)) error {
-	file, raw, err := Pollable(epoll, "epoll")
+	file, raw, err := kernelfile.Pollable(epoll, "epoll")
 	if err != nil {
 		return err
 	}

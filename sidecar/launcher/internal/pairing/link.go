@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
 )
@@ -85,7 +86,7 @@ func openSocketLink(attached int, events LinkEvents, interval time.Duration) (Li
 	}
 	k := &socketLink{}
 	k.arrived.L = &k.mu
-	if k.file, k.raw, err = netfd.Pollable(fd, "link"); err != nil {
+	if k.file, k.raw, err = kernelfile.Pollable(fd, "link"); err != nil {
 		return nil, err
 	}
 	go k.read(events.Arrived)

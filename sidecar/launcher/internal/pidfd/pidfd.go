@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/netfd"
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/procfs"
 )
 
@@ -31,7 +31,7 @@ func Open(pid int) (*Process, error) {
 
 // FromFD takes ownership of an open pidfd.
 func FromFD(fd int) (*Process, error) {
-	file, raw, err := netfd.Pollable(fd, "process")
+	file, raw, err := kernelfile.Pollable(fd, "process")
 	if err != nil {
 		return nil, err
 	}

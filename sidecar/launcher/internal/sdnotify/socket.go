@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/savedstate"
@@ -87,7 +88,7 @@ func RestoreSocket(name string, fd int) *Socket {
 
 // Open registers the descriptor with the runtime's poller.
 func (s *Socket) Open() (err error) {
-	s.file, s.raw, err = netfd.Pollable(s.fd, "notices")
+	s.file, s.raw, err = kernelfile.Pollable(s.fd, "notices")
 	return err
 }
 

@@ -22,6 +22,7 @@ import (
 	"hotupgrade.io/launcher/internal/seccomp"
 	"hotupgrade.io/launcher/internal/sockaddr"
 	"hotupgrade.io/launcher/internal/sockdiag"
+	"hotupgrade.io/launcher/internal/sockopt"
 	"hotupgrade.io/launcher/internal/spawn"
 	"hotupgrade.io/launcher/internal/steer"
 )
@@ -155,7 +156,7 @@ type oneSocket struct {
 	err error
 }
 
-func (o *oneSocket) Bind(sockaddr.Address, listeners.Options, procfs.Descriptor) (int, error) {
+func (o *oneSocket) Bind(sockaddr.Address, sockopt.Values, procfs.Descriptor) (int, error) {
 	return o.fd, nil
 }
 

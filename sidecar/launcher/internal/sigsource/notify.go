@@ -7,8 +7,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/logging"
-	"hotupgrade.io/launcher/internal/netfd"
 )
 
 // MaxSignal is SIGRTMAX; see signal(7).
@@ -48,7 +48,7 @@ func notifyAmbiguous(signals chan<- os.Signal) error {
 	if err != nil {
 		return err
 	}
-	file, _, err := netfd.Pollable(fd, "signals")
+	file, _, err := kernelfile.Pollable(fd, "signals")
 	if err != nil {
 		return err
 	}

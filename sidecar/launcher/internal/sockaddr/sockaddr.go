@@ -26,6 +26,9 @@ const (
 	UnixDatagram
 )
 
+// ErrInUse refuses a bind, and must be returned to the app. If its call were left to the kernel, it might succeed.
+var ErrInUse = fmt.Errorf("the address is taken: %w", unix.EADDRINUSE)
+
 // Datagrams reports whether the socket receives datagrams rather than connections.
 func (k Kind) Datagrams() bool { return k == UDP || k == UnixDatagram }
 

@@ -109,6 +109,9 @@ var Steering = []Option{
 	{unix.SOL_SOCKET, unix.SO_DETACH_REUSEPORT_BPF},
 }
 
+// Values are the socket options that the app set before bind, with their values.
+type Values = map[Option][]byte
+
 // Trapped returns the options whose setsockopt calls are trapped, sorted by level.
 func Trapped() []Option {
 	all := slices.Concat(replayed, grouped, slices.Collect(maps.Keys(irreversible)), Steering)

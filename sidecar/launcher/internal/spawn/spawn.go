@@ -15,6 +15,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/footprint"
 	"hotupgrade.io/launcher/internal/forkexec"
+	"hotupgrade.io/launcher/internal/kernelfile"
 	"hotupgrade.io/launcher/internal/netfd"
 	"hotupgrade.io/launcher/internal/reaper"
 	"hotupgrade.io/launcher/internal/seccomp"
@@ -76,7 +77,7 @@ func Start(image Image, options Options) (Child, error) {
 // netfd.None if none are trapped. If they should have been, whyUntrapped is the reason.
 func (c Child) AwaitExec() (listener int, whyUntrapped string, err error) {
 	defer runtime.KeepAlive(c.setup) // the child uses its memory until the exec
-	file, raw, err := netfd.Pollable(c.socket, "new process")
+	file, raw, err := kernelfile.Pollable(c.socket, "new process")
 	if err != nil {
 		return netfd.None, "", fmt.Errorf("cannot start: %w", err)
 	}

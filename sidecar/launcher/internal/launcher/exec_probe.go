@@ -1,6 +1,4 @@
-// Package execprobe runs a probe of kind exec for one process generation. The command's connections reach that generation at
-// any weight. Files and the list of processes are shared with the others, so only such a connection shows whose answer it is.
-package execprobe
+package launcher
 
 import (
 	"fmt"
@@ -21,12 +19,14 @@ import (
 )
 
 const (
-	maxOutput  = 256                    // bytes that are reported
-	outputTime = 100 * time.Millisecond // after the exit; a process that the command left may keep the pipe open
+	maxProbeOutput  = 256                    // bytes that are reported
+	probeOutputTime = 100 * time.Millisecond // after the exit; a process that the command left may keep the pipe open
 )
 
-// Run runs the command to its end, and kills it at the timeout. Another goroutine must call reaper.Reap.
-func Run(command spawn.Image, of listeners.Borrower, calls *intercept.Process, timeout time.Duration) protocol.ProbeOutcome {
+// runExecProbe runs a probe of kind exec, or a hook, for one process generation, and kills it at the timeout. The command's
+// connections reach that generation at any weight. Files and the list of processes are shared with the others, so only such a
+// connection shows whose answer it is. Another goroutine must call reaper.Reap.
+func runExecProbe(command spawn.Image, of listeners.Borrower, calls *intercept.Process, timeout time.Duration) protocol.ProbeOutcome {
 	reader, writer, err := os.Pipe()
 	if err != nil {
 		return protocol.ProbeOutcome{Failure: err.Error()}
@@ -51,7 +51,7 @@ func Run(command spawn.Image, of listeners.Borrower, calls *intercept.Process, t
 	}
 	status := waiter.Wait()
 	inTime := timer.Stop()
-	_ = reader.SetReadDeadline(time.Now().Add(outputTime))
+	_ = reader.SetReadDeadline(time.Now().Add(probeOutputTime))
 	outcome := protocol.ProbeOutcome{Reached: sockets.own.Load() && !sockets.other.Load()}
 	switch {
 	case err != nil:
@@ -66,7 +66,7 @@ func Run(command spawn.Image, of listeners.Borrower, calls *intercept.Process, t
 
 // beginningOf reads to the end, so that the command never blocks.
 func beginningOf(output io.Reader) string {
-	kept, _ := io.ReadAll(io.LimitReader(output, maxOutput))
+	kept, _ := io.ReadAll(io.LimitReader(output, maxProbeOutput))
 	_, _ = io.Copy(io.Discard, output)
 	return strings.TrimSpace(strings.ToValidUTF8(string(kept), ""))
 }
@@ -80,7 +80,7 @@ type watchedSockets struct {
 func (*watchedSockets) IsAlone() bool                { return false }
 func (w *watchedSockets) ReachesOtherVersion(string) { w.other.Store(true) }
 
-func (w *watchedSockets) RouteTo(to sockaddr.Address) listeners.Route {
+func (w *watchedSockets) RouteTo(to sockaddr.Address) netfd.Route {
 	route, accepts := w.FindListener(to)
 	if accepts {
 		w.own.Store(true)
