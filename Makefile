@@ -63,7 +63,7 @@ lint-python: $(VENV)/stamp  ## checks style, types and imports
 	cd examples/chat && $(call MYPY,chat) --strict --python-version 3.11 *.py ../web/*.py ../migration/*.py
 	$(BIN)/lint-imports
 
-FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/config ./internal/store hotupgrade.io/handoff/...
+FOR_WINDOWS := . ./cmd/... ./internal/windows/... ./internal/control/config ./internal/host/store hotupgrade.io/handoff/...
 lint-go: $(VENV)/stamp  ## runs gofmt, go vet and staticcheck, also for Windows
 	test -z "$$(gofmt -l $(GO_MODULES))"
 	set -e; staticcheck=$$($(BIN)/python -m tools.go_tools staticcheck); $(ANY_CHECKOUT); export CGO_ENABLED=0; \
@@ -116,7 +116,7 @@ test-python: $(VENV)/stamp  ## runs the Python part of `make test`
 MODEL := TestEveryInterleaving|TestTheModel
 # `make lint` runs vet. By default, the race detector sleeps for a second at each exit.
 GO_TEST := GORACE=atexit_sleep_ms=0 go test -vet=off -count=1 -timeout 20m -exec $(CURDIR)/tests/own-namespaces
-MODEL_TEST = $(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 GOGC=400 $(GO_TEST) ./internal/launcher
+MODEL_TEST = $(ANY_CHECKOUT); cd sidecar/launcher && CGO_ENABLED=0 GOGC=400 $(GO_TEST) ./internal/core/launcher
 test-go:  ## runs the Go part of `make test`
 	set -e; $(ANY_CHECKOUT); for module in $(GO_MODULES); do (cd $$module; \
 	  tested=$$(go list -e -find -f '{{if or .TestGoFiles .XTestGoFiles}}{{.Dir}}{{end}}' ./...); \

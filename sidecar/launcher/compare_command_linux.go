@@ -10,11 +10,11 @@ import (
 	"slices"
 	"time"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/imagecopy"
-	"hotupgrade.io/launcher/internal/imagediff"
-	"hotupgrade.io/launcher/internal/podsettings"
-	"hotupgrade.io/launcher/internal/procfs"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/imagecopy"
+	"hotupgrade.io/launcher/internal/image/imagediff"
+	"hotupgrade.io/launcher/internal/image/podsettings"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"hotupgrade.io/launcher/internal/artifact"
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/client"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/client"
+	"hotupgrade.io/launcher/internal/host/store"
+	"hotupgrade.io/launcher/internal/image/artifact"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/store"
 )
 
 // upgradeOptions holds the parsed options of `upgrade`.

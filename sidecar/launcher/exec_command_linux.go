@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/environ"
-	"hotupgrade.io/launcher/internal/program"
+	"hotupgrade.io/launcher/internal/app/program"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/kernel/environ"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

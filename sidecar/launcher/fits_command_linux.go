@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/mountpoints"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/mountpoints"
 )
 
 // mainFits checks that the app's container could start with the image that it runs in. Success leaves no termination

@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/gap"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/gap"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

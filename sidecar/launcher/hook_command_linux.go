@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/client"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/client"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

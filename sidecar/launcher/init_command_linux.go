@@ -5,8 +5,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/initrun"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/initrun"
 )
 
 // mainInit runs the command of an init container in an ephemeral container. The store is the folder above this file's.

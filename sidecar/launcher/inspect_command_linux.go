@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"hotupgrade.io/launcher/internal/cli"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/kernel/sigsource"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/sigsource"
 )
 
 const (

@@ -1,11 +1,11 @@
 package main
 
 import (
-	"hotupgrade.io/launcher/internal/launcher"
-	"hotupgrade.io/launcher/internal/processone"
-	"hotupgrade.io/launcher/internal/reexec"
-	"hotupgrade.io/launcher/internal/selftest"
-	"hotupgrade.io/launcher/internal/supervise"
+	"hotupgrade.io/launcher/internal/control/supervise"
+	"hotupgrade.io/launcher/internal/core/launcher"
+	"hotupgrade.io/launcher/internal/core/processone"
+	"hotupgrade.io/launcher/internal/core/reexec"
+	"hotupgrade.io/launcher/internal/core/selftest"
 )
 
 const usage = `hotupgrade-launcher runs a server and replaces it without refusing a connection.

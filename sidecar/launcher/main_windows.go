@@ -7,8 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/windows/child"
 	"hotupgrade.io/launcher/internal/windows/host"
 	"hotupgrade.io/launcher/internal/windows/launcher"

@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 
-	"hotupgrade.io/launcher/internal/artifact"
-	"hotupgrade.io/launcher/internal/cli"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/artifact"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

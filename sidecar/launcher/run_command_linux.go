@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"hotupgrade.io/launcher/internal/launcher"
+	"hotupgrade.io/launcher/internal/core/launcher"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"hotupgrade.io/launcher/internal/cli"
+	"hotupgrade.io/launcher/internal/control/cli"
 )
 
 // mainSelftest prints the version, and calls the system's own test.

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"os"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/imagecopy"
-	"hotupgrade.io/launcher/internal/podsettings"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/imagecopy"
+	"hotupgrade.io/launcher/internal/image/podsettings"
 )
 
 const (

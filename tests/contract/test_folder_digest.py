@@ -1,5 +1,5 @@
 """Agent and launcher compute the same digest of a folder. The launcher's test is in
-internal/artifact/folder_test.go."""
+internal/image/artifact/folder_linux_test.go."""
 
 import json
 from pathlib import Path

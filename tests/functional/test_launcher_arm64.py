@@ -14,18 +14,18 @@ LAUNCHER = ROOT / "sidecar/launcher"
 FLAGS = "-trimpath -ldflags=-w"  # every checkout uses the same entries of Go's build cache
 # Tests by package. qemu's user mode has no seccomp, ptrace or reuseport programs.
 PURE = {
-    "./internal/seccomp": (
+    "./internal/app/seccomp": (
         "TestCallsHaveTheKernelsNumbers",
         "TestFilterTrapsTheseCallsAndNoOthers",
     ),
-    "./internal/ptrace": ("TestCallRegistersRepeatLastInstruction",),
-    "./internal/forkexec": (
+    "./internal/kernel/ptrace": ("TestCallRegistersRepeatLastInstruction",),
+    "./internal/kernel/forkexec": (
         "TestScriptExecutesProgram",
         "TestFailedCallIsReportedAndEndsScript",
         "TestCallResultIsAvailableToLaterCalls",
     ),
-    "./internal/selftest": ("TestWithAdvice",),
-    "./internal/sockaddr": (
+    "./internal/core/selftest": ("TestWithAdvice",),
+    "./internal/sockets/sockaddr": (
         "TestExclusionCoversMatchingAddresses",
         "TestExclusionWithInvalidSyntaxIsRejected",
     ),

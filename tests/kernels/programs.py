@@ -8,7 +8,8 @@ from tests.functional.launcher_process import LAUNCHER, ROOT
 from tests.installed import installed
 from tests.kernels.architectures import Architecture
 
-GO_PACKAGES = ("ptrace", "moving")  # whose tests make another process execute system calls
+# The tests of these packages make another process execute system calls.
+GO_PACKAGES = {"ptrace": "internal/kernel/ptrace", "moving": "internal/app/moving"}
 NEXT_VERSION = "next"
 
 
@@ -23,8 +24,8 @@ def build(architecture: Architecture, folder: Path) -> dict[str, str]:
     go("build", "launcher", LAUNCHER)
     go("build", "next-launcher", LAUNCHER, NEXT_VERSION)
     go("build", "go-server", "tests/functional/servers/pools")
-    for package in GO_PACKAGES:
-        go("test -c -vet=off", f"{package}.test", f"{LAUNCHER}/internal/{package}")
+    for package, path in GO_PACKAGES.items():
+        go("test -c -vet=off", f"{package}.test", f"{LAUNCHER}/{path}")
     source = ROOT / "tests/functional/servers/c/keeps_connections.c"
     compiler = installed(architecture.compiler)
     subprocess.run([compiler, "-O", "-static", "-o", folder / "c-server", source], check=True)

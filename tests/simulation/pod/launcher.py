@@ -1,6 +1,6 @@
 """The model of one launcher in mode Transparent: its processes, its upgrade and its gap.
 
-It follows package `launcher` in sidecar/launcher/internal. pairing.py adds the twin.
+It follows package `launcher` in sidecar/launcher/internal/core. pairing.py adds the twin.
 """
 
 import asyncio

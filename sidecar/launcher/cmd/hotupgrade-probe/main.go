@@ -8,7 +8,7 @@ import (
 	"net"
 	"os"
 
-	"hotupgrade.io/launcher/internal/netprobe"
+	"hotupgrade.io/launcher/internal/control/netprobe"
 )
 
 func main() {

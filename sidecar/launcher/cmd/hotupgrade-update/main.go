@@ -10,8 +10,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/update"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/host/update"
 )
 
 // version is set when the binary is built: -ldflags "-X main.version=...".

@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"hotupgrade.io/launcher/internal/clock"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"hotupgrade.io/launcher/internal/clock"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 )

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"hotupgrade.io/launcher/internal/artifact"
+	"hotupgrade.io/launcher/internal/image/artifact"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 )

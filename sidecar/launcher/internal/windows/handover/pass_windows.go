@@ -15,9 +15,9 @@ import (
 	"golang.org/x/sys/windows"
 
 	"hotupgrade.io/handoff/winsock"
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 )
 
 const (

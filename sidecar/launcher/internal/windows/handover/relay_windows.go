@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"hotupgrade.io/handoff/winsock"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 

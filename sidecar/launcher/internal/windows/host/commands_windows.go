@@ -7,11 +7,11 @@ import (
 	"slices"
 	"time"
 
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/host/store"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/store"
 	"hotupgrade.io/launcher/internal/windows/child"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 	"hotupgrade.io/launcher/internal/windows/launcher"
 )
 

@@ -17,12 +17,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/host/store"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/store"
 	"hotupgrade.io/launcher/internal/windows/child"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 	"hotupgrade.io/launcher/internal/windows/handover"
 	"hotupgrade.io/launcher/internal/windows/launcher"
 )

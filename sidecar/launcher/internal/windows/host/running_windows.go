@@ -11,11 +11,11 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"hotupgrade.io/launcher/internal/artifact"
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/image/artifact"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 	"hotupgrade.io/launcher/internal/windows/launcher"
 )
 

@@ -17,12 +17,12 @@ import (
 	"golang.org/x/sys/windows"
 
 	"hotupgrade.io/handoff/winsock"
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 	"hotupgrade.io/launcher/internal/windows/core"
 	"hotupgrade.io/launcher/internal/windows/handover"
 )

@@ -15,11 +15,11 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"hotupgrade.io/launcher/internal/artifact"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/host/store"
+	"hotupgrade.io/launcher/internal/image/artifact"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/store"
 	"hotupgrade.io/launcher/internal/windows/child"
 	"hotupgrade.io/launcher/internal/windows/core"
 	"hotupgrade.io/launcher/internal/windows/handover"

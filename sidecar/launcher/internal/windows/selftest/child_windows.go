@@ -13,7 +13,7 @@ import (
 
 	"hotupgrade.io/handoff"
 	"hotupgrade.io/handoff/winsock"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
 	"hotupgrade.io/launcher/internal/windows/handover"

@@ -8,11 +8,11 @@ import (
 	"os"
 	"strings"
 
-	"hotupgrade.io/launcher/internal/artifact"
+	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/host/store"
+	"hotupgrade.io/launcher/internal/image/artifact"
+	"hotupgrade.io/launcher/internal/kernel/access"
 	"hotupgrade.io/launcher/internal/protocol"
-	"hotupgrade.io/launcher/internal/store"
-	"hotupgrade.io/launcher/internal/windows/access"
-	"hotupgrade.io/launcher/internal/windows/cmdpipe"
 )
 
 // This file checks the store and the command pipe.

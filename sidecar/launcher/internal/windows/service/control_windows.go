@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/windows/svc"
 	"golang.org/x/sys/windows/svc/mgr"
 
-	"hotupgrade.io/launcher/internal/client"
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/client"
+	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
 )

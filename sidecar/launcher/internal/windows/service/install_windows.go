@@ -13,8 +13,8 @@ import (
 	"golang.org/x/sys/windows/svc/eventlog"
 	"golang.org/x/sys/windows/svc/mgr"
 
-	"hotupgrade.io/launcher/internal/store"
-	"hotupgrade.io/launcher/internal/windows/access"
+	"hotupgrade.io/launcher/internal/host/store"
+	"hotupgrade.io/launcher/internal/kernel/access"
 )
 
 const (

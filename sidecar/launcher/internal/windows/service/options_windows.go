@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/windows"
 
-	"hotupgrade.io/launcher/internal/cli"
-	"hotupgrade.io/launcher/internal/config"
-	"hotupgrade.io/launcher/internal/notify"
+	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/host/notify"
 )
 
 // A plan is a checked `service install`.

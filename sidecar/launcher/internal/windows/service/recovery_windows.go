@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc/mgr"
 
-	"hotupgrade.io/launcher/internal/notify"
+	"hotupgrade.io/launcher/internal/host/notify"
 	"hotupgrade.io/launcher/internal/windows/child"
 )
 

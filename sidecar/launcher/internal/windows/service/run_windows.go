@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/windows"
 	"golang.org/x/sys/windows/svc"
 
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/host/store"
 	"hotupgrade.io/launcher/internal/logging"
-	"hotupgrade.io/launcher/internal/store"
 	"hotupgrade.io/launcher/internal/windows/child"
 	"hotupgrade.io/launcher/internal/windows/host"
 )

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"hotupgrade.io/launcher/internal/cli"
+	"hotupgrade.io/launcher/internal/control/cli"
 )
 
 // The hidden verbs that the service manager calls. Installed services have them in their configuration, so they must not change.

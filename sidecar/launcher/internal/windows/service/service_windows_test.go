@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"hotupgrade.io/launcher/internal/config"
+	"hotupgrade.io/launcher/internal/control/config"
 )
 
 func TestServiceSIDIsThatOfWindows(t *testing.T) {

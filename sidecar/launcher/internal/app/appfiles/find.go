@@ -1,0 +1,100 @@
+package appfiles
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/logging"
+)
+
+const (
+	maxFolders    = 256
+	searchTimeout = 200 * time.Millisecond
+)
+
+// FindPIDFiles returns the pid files that name one of the processes. It searches /run, /tmp, and the places where the first
+// process works, logs, or is told to write the file. A file system may hang, so it gives up after a short time.
+func FindPIDFiles(pids []int) []PIDFile {
+	found := make(chan []PIDFile, 1)
+	go func() { found <- search(pids, time.Now().Add(searchTimeout)) }()
+	select {
+	case files := <-found:
+		return files
+	case <-time.After(2 * searchTimeout):
+		logging.Event("pid files are not known", "why", "a folder takes too long to read")
+		return nil
+	}
+}
+
+func search(pids []int, deadline time.Time) (found []PIDFile) {
+	user, err := procfs.CredentialsOf(uint32(pids[0]))
+	if err != nil {
+		return nil
+	}
+	check := func(name string) {
+		if f, pid, err := ReadPIDFile(name); err == nil && slices.Contains(pids, pid) {
+			f.User = user
+			found = append(found, f)
+		}
+	}
+	kept := listings{}
+	defer lastListings.Store(&kept)
+	folders, files := candidates(pids[0], kept)
+	for _, name := range files {
+		check(name)
+	}
+	for i := 0; i < len(folders) && i < maxFolders && time.Now().Before(deadline); i++ {
+		for _, name := range kept.of(folders[i], time.Now()).pidFiles {
+			check(path.Join(folders[i], name))
+		}
+	}
+	return found
+}
+
+// candidates returns the folders to search, and the files that the process' command line names.
+func candidates(pid int, kept listings) (folders, files []string) {
+	proc := fmt.Sprintf("/proc/%d/", pid)
+	cwd, _ := os.Readlink(proc + "cwd")
+	add := func(folder string, withSubfolders bool) {
+		resolved, err := filepath.EvalSymlinks(folder)
+		if err != nil || slices.Contains(folders, resolved) {
+			return
+		}
+		folders = append(folders, resolved)
+		for _, name := range kept.of(resolved, time.Now()).subfolders {
+			if withSubfolders && len(folders) < maxFolders {
+				folders = append(folders, path.Join(resolved, name))
+			}
+		}
+	}
+	command, _ := kernelfile.Read(proc + "cmdline")
+	for word := range bytes.SplitSeq(command, []byte{0}) {
+		_, value, assigned := strings.Cut(string(word), "=")
+		if name := cmp.Or(value, string(word)); hasPIDFileName(name) && (assigned || strings.Contains(name, "/")) {
+			if !path.IsAbs(name) {
+				name = path.Join(cwd, name)
+			}
+			files = append(files, name)
+		}
+	}
+	add(path.Join(cwd, "tmp/pids"), false) // Rails, Puma and Unicorn
+	_ = kernelfile.EachLink(proc+"fd", func(_, target string) {
+		if strings.HasSuffix(target, ".log") {
+			add(path.Dir(target), false)
+		}
+	})
+	add(cwd, cwd != "/")
+	for _, folder := range []string{"/run", "/var/run", "/tmp"} {
+		add(folder, true)
+	}
+	return folders, files
+}

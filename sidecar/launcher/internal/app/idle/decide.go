@@ -1,0 +1,108 @@
+// Package idle ends the idle connections of a server that has got its stop signal, and waits for them.
+//
+// Silence proves nothing: a slow query and a stream in a pause are silent, too. So a connection counts as idle only if the
+// process that holds it has nothing to do until a client sends more, and the client has got the response to all that it sent.
+// The server then gets an end of input (SHUT_RD), as if the client had left. It can still write, and closes the connection
+// in its own way.
+package idle
+
+import (
+	"slices"
+	"time"
+
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+)
+
+const (
+	// minPause is for a connection with a process of its own. A busy pool has such pauses. A client that sends its requests
+	// back to back, such as a dump or a migration, has none.
+	minPause = 10 * time.Millisecond
+	// sharedPause is for the connections of one process. They may feed each other, as a writer does a replica or a subscriber.
+	sharedPause = 250 * time.Millisecond
+	// A client that gets downloadBytes for each request may read through a cursor, and needs time for each part.
+	downloadBytes, downloadPause = 16 << 10, time.Second
+	// responseTime is how soon after a request the server's last data must have followed to count as its response.
+	responseTime = 200 * time.Millisecond
+	// ackMargin is for the kernel's timer of a delayed acknowledgment, which may be late by a tick or two.
+	ackMargin = 20 * time.Millisecond
+)
+
+// A holder is a process with connections of clients.
+type holder struct {
+	pid int
+	// rests is true if only a client or a signal can give it work: it has no child, all its threads wait, none of them with a
+	// timeout, and none for a file or for another server. A timeout may be the pause of a stream. PostgreSQL's process for a
+	// replica always has one, to send keepalives.
+	rests       bool
+	connections []connection
+}
+
+// A connection is a TCP connection that the server has accepted.
+type connection struct {
+	inode uint64
+	fd    int
+	sockdiag.Flow
+	first sockdiag.Flow // at the first look
+
+	awaited    bool // a thread waits for its input. During a slow query none does.
+	shared     bool // another process has it, too, and may be working on a request
+	unanswered bool // the socket has shown that the client sent last, although the times are equal
+}
+
+// choose returns the holders with only those connections that are to be ended now.
+func choose(all []holder) (chosen []holder) {
+	anyWorks := slices.ContainsFunc(all, func(h holder) bool {
+		return slices.ContainsFunc(h.connections, func(c connection) bool { return !c.awaited })
+	})
+	for _, h := range all {
+		alone := len(h.connections) == 1
+		if !h.rests || slices.ContainsFunc(h.connections, func(c connection) bool { return !c.isIdle(alone) }) {
+			continue
+		}
+		// Subscribers go last, when nobody is left who could cause another message.
+		if others := slices.DeleteFunc(slices.Clone(h.connections), connection.maySubscribe); len(others) > 0 {
+			h.connections = others
+		} else if anyWorks {
+			continue
+		}
+		chosen = append(chosen, h)
+	}
+	return chosen
+}
+
+// isIdle is for a connection whose holder rests. alone: the holder has no other.
+func (c connection) isIdle(alone bool) bool {
+	pause, converses := sharedPause, alone && c.converses()
+	if alone {
+		pause = minPause
+	}
+	if c.downloads() {
+		pause = downloadPause
+	}
+	if c.isTied() && !converses { // until then, the socket cannot tell who sent last
+		pause = max(pause, c.AckDelay+ackMargin)
+	}
+	// A client that is about to send its next request delays its acknowledgment for that.
+	delivered := c.Unacknowledged == 0 || converses && c.Unsent == 0
+	// If the client sent last, it waits for a response, pauses in an upload, or is a replica that has confirmed its position.
+	answered := c.Sent <= c.Received && !c.unanswered
+	return c.awaited && !c.shared && c.Unread == 0 && delivered && answered && c.Idle() >= pause
+}
+
+// isTied reports whether both sides last sent in the same tick of the kernel's clock, as with most quick requests.
+func (c connection) isTied() bool { return c.Sent == c.Received && c.In > 0 }
+
+// converses reports whether the client has sent requests since the first look, and the server has responded to each.
+func (c connection) converses() bool {
+	requests := c.In - c.first.In
+	return requests > 0 && c.Out-c.first.Out >= requests
+}
+
+// downloads reports whether the responses are large, in the connection's whole life or since the first look.
+func (c connection) downloads() bool {
+	isLarge := func(bytes uint64, requests uint32) bool { return bytes >= downloadBytes*uint64(max(requests, 1)) }
+	return isLarge(c.Delivered, c.In) || isLarge(c.Delivered-c.first.Delivered, c.In-c.first.In)
+}
+
+// maySubscribe reports whether the server may have sent its last data unasked. It may also have ended a slow query.
+func (c connection) maySubscribe() bool { return c.Received-c.Sent > responseTime }

@@ -1,0 +1,65 @@
+package intercept
+
+import (
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/app/seccomp"
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+)
+
+// The calls in Process.Marked reach the launcher only while it follows the app; see ptrace.Party.
+
+// connectTimeout is how long a thread is followed that neither connects its new UDP socket nor goes on.
+const connectTimeout = 10 * time.Second
+
+// Follow has the calls of these processes trapped, and of those that they start. It does not block; see ptrace.Party.Follow.
+// Calls of Follow and LetGo must not overlap.
+func (p *Process) Follow(pids []int, effort ptrace.Effort) <-chan error {
+	if p.party == nil {
+		p.party = p.newParty()
+	}
+	return p.party.Follow(pids, effort)
+}
+
+// LetGo ends what Follow has begun.
+func (p *Process) LetGo() {
+	if p.party != nil {
+		p.party.LetGo()
+	}
+}
+
+func (p *Process) newParty() *ptrace.Party {
+	marks := ptrace.Marks{Calls: p.Marked, Value: seccomp.Mark}
+	if p.MarksConnect() {
+		marks.Functions, marks.GoFunctions = []string{"connect"}, []string{"syscall.connect"}
+	}
+	if slices.Contains(p.Marked, unix.SYS_UNLINKAT) {
+		marks.Functions = append(marks.Functions, "unlink", "unlinkat", "remove") // musl's remove calls neither of the others
+		marks.GoFunctions = append(marks.GoFunctions, "syscall.unlinkat")
+	}
+	return &ptrace.Party{Marks: marks}
+}
+
+// received reports a connect to the follower. It matters if it goes to a server of the app.
+func (c call) received(matters bool) {
+	if c.args[5] == seccomp.Mark {
+		ptrace.Received(int(c.thread), matters)
+	}
+}
+
+// followUntilConnect has the next connect of the calling thread trapped; see Sockets.ConnectsUDP.
+func (c call) followUntilConnect() {
+	if !c.process.MarksConnect() {
+		return
+	}
+	party := c.process.newParty()
+	if <-party.FollowThread(int(c.thread)) == nil {
+		time.AfterFunc(connectTimeout, party.LetGo)
+	}
+}
+
+// MarksConnect reports whether connect is among the calls that are trapped while the app is followed.
+func (p *Process) MarksConnect() bool { return slices.Contains(p.Marked, unix.SYS_CONNECT) }

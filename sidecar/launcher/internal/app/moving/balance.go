@@ -1,0 +1,92 @@
+package moving
+
+import (
+	"math"
+	"time"
+
+	"hotupgrade.io/launcher/internal/sockets/connections"
+)
+
+// A weight divides connections, and a proxy sends all its requests over a few. So while the weight is split, a process that has
+// got more than its share of the requests asks its clients to reconnect again.
+//
+// Some HTTP/2 clients fail their open requests each time (session.go). So that ends when a client is seen to do so.
+
+const (
+	lookInterval = 100 * time.Millisecond
+	lookFactor   = 20               // a look takes at most this part of the time
+	memoryTime   = 10 * time.Second // after which traffic counts 1/e
+	minExcess    = 1.0              // segments
+	maxTolerance = 0.02             // of all traffic
+	maxPause     = 30 * time.Second // between rounds that move nothing, as with TLS
+)
+
+// A balance decides when a process generation needs another round.
+type balance struct {
+	weight   int
+	own, all float64
+	lookedAt time.Time
+
+	moved   int64 // at the last round
+	pause   time.Duration
+	roundAt time.Time
+}
+
+// due records the traffic since the last look, and reports whether a round is to begin. moved is Mover.Moved.
+func (b *balance) due(weight int, t connections.Traffic, moved int64, now time.Time) bool {
+	if weight != b.weight {
+		*b = balance{weight: weight, lookedAt: now}
+	}
+	kept := math.Exp(-now.Sub(b.lookedAt).Seconds() / memoryTime.Seconds())
+	b.own, b.all, b.lookedAt = b.own*kept+float64(t.Own), b.all*kept+float64(t.All), now
+	if moved != b.moved {
+		b.moved, b.pause = moved, 0
+	}
+	share := float64(weight) / 100
+	tolerance := min(share/10, (1-share)/10, maxTolerance)
+	if t.Own == 0 || b.own-share*b.all <= max(minExcess, tolerance*b.all) || now.Sub(b.roundAt) < b.pause {
+		return false
+	}
+	b.roundAt, b.pause = now, min(max(2*b.pause, lookInterval), maxPause)
+	return true
+}
+
+// Balance repeats rounds for as long as weight returns 1 to 99. weight is called without any lock. A second call meanwhile has
+// no effect.
+func (m *Mover) Balance(generation int, target Target, weight func() int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.balanced++; m.balanced == 1 {
+		go m.keepBalance(generation, target, weight)
+	}
+}
+
+func (m *Mover) keepBalance(generation int, target Target, weight func() int) {
+	var meter connections.TrafficMeter
+	var b balance
+	var lastLook time.Duration
+	for endpoints := target().Endpoints; ; {
+		began := time.Now()
+		traffic := meter.Measure(endpoints, target)
+		look := time.Since(began)
+		m.mu.Lock()
+		calls, orders := m.balanced, m.orders
+		m.mu.Unlock()
+		percent := weight()
+		isSplit := percent > 0 && percent < 100
+		due := isSplit && b.due(percent, traffic, m.Moved.Load(), time.Now())
+		m.mu.Lock()
+		if !isSplit && m.balanced == calls {
+			m.balanced = 0
+			m.mu.Unlock()
+			return
+		}
+		if due && m.orders == orders { // otherwise the weight has just changed
+			m.beginLocked(generation, order{target: target, beginAt: time.Now(), repeats: true})
+		}
+		m.mu.Unlock()
+		// The shorter of two looks, because a busy machine stretches some.
+		time.Sleep(max(lookInterval, lookFactor*min(look, lastLook)))
+		lastLook = look
+	}
+}

@@ -1,0 +1,236 @@
+package moving
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/app/intercept"
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+	"hotupgrade.io/launcher/internal/kernel/reaper"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+)
+
+var (
+	errRan    = errors.New("a system call in the app could not be interrupted, and the other threads have run meanwhile")
+	errClosed = errors.New("the app has closed the socket")
+)
+
+// A swap asks to replace one socket of a process.
+type swap struct {
+	inode uint64
+	// choose gets a copy of the socket while the process is stopped. It returns the replacement, or false to leave the socket.
+	choose func(current int) (replacement int, ok bool)
+	// done follows a choose that returned true. It reports whether the process has the replacement.
+	done func(replaced bool)
+	// postpone is called in place of choose if the stop has no time left.
+	postpone func()
+}
+
+// A held socket is one that a stopped process has at exactly one descriptor.
+type held struct {
+	swap
+	fd         int
+	registered []procfs.Registration
+}
+
+// whileStopped runs work while all threads of the process are stopped. Otherwise a thread could close a descriptor, and get its
+// number again for another file.
+func whileStopped(pid int, work func(ptrace.Caller) error) (err error) {
+	defer intercept.Pause()() // a thread cannot stop while its trapped call is being handled
+	defer reaper.Pause()()
+	defer kernelfile.Hurry()()
+	ptrace.Do(func() {
+		var process *ptrace.Process
+		if process, err = ptrace.StopProcess(pid); err == nil {
+			defer process.Resume()
+			defer process.ShareProcessor()()
+			err = work(process)
+		}
+	})
+	return err
+}
+
+// exchange replaces sockets of a stopped process. After an error, each descriptor has either its socket or the replacement,
+// with all of its epoll registrations. If even undoing fails, the connection is shut down. before was read just before the
+// stop. endOf returns when to postpone the remaining swaps, given the start of the first one.
+func exchange(process ptrace.Caller, pid int, before procfs.FirstRead, swaps []swap, endOf func(first time.Time) time.Time) error {
+	sockets, err := findHeld(before, swaps)
+	if err != nil || len(sockets) == 0 {
+		return err
+	}
+	c, err := openChannel(process, pid)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	var fds []int
+	for _, s := range sockets {
+		fds = append(fds, s.fd)
+	}
+	copies, err := c.take(fds)
+	if err != nil {
+		return err
+	}
+	defer netfd.CloseAll(copies)
+	end := endOf(time.Now())
+	for first := 0; first < len(sockets); first += minPerStop {
+		batch := sockets[first:min(first+minPerStop, len(sockets))]
+		if first > 0 && time.Now().After(end) {
+			for _, s := range batch {
+				s.postpone()
+			}
+		} else if err == nil {
+			err = c.swap(batch, copies[first:])
+		}
+	}
+	return err
+}
+
+// findHeld returns those of the sockets that can be replaced.
+func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error) {
+	table, sets, err := before.Reread()
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range swaps {
+		if fds := table.Sockets[s.inode]; len(fds) == 1 {
+			registered, all := sets.Registrations(fds[0], s.inode)
+			// An operation of an io_uring would continue on the old socket. A server that polls the socket uses none.
+			if all && (len(table.Rings) == 0 || len(registered) > 0) {
+				sockets = append(sockets, held{s, fds[0], registered})
+			}
+		}
+	}
+	return sockets, nil
+}
+
+// swap replaces some sockets, of which the launcher has the copies. The process gets all replacements with one call.
+func (c *channel) swap(sockets []held, copies []int) error {
+	if c.process.Ran() {
+		return errRan
+	}
+	var chosen, replacements []int
+	for i, s := range sockets {
+		if replacement, ok := s.choose(copies[i]); ok {
+			chosen, replacements = append(chosen, i), append(replacements, replacement)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil
+	}
+	err := c.give(replacements...)
+	for n, i := range chosen {
+		intact := true
+		if err == nil && c.process.Ran() {
+			err = errRan
+		}
+		if err == nil {
+			intact, err = c.replace(sockets[i], copies[i], replacements[n], c.process.Ran)
+		}
+		if !intact {
+			_, _ = unix.Shutdown(copies[i], unix.SHUT_RDWR), unix.Shutdown(replacements[n], unix.SHUT_RDWR)
+			err = fmt.Errorf("%w, so the connection was closed", err)
+		}
+		sockets[i].done(err == nil)
+	}
+	return err
+}
+
+// replace puts a socket at the descriptor of s, with its registrations. intact is false if an error could not be undone.
+// used reports whether the app may have read or written since the replacement was chosen.
+func (c *channel) replace(s held, current, replacement int, used func() bool) (intact bool, err error) {
+	_, closeOnExec := procfs.DescriptorFlags(uint32(c.pid), s.fd)
+	c.expected = []int{current, replacement}
+	// A registration belongs to the socket. It would stay for as long as the launcher holds that.
+	removed, err := c.unregister(s.fd, s.registered)
+	if err == nil && used() {
+		err = errRan
+	}
+	placed := false
+	if err == nil {
+		err = c.place(replacement, s.fd, closeOnExec)
+		placed = err == nil
+	}
+	if placed && used() { // it is not known which of the two sockets has the app's bytes
+		return false, errors.Join(errRan, c.register(s.fd, removed))
+	}
+	if err == nil {
+		err = c.register(s.fd, removed)
+	}
+	if err != nil {
+		var undone error
+		if placed {
+			_, _ = c.unregister(s.fd, removed)
+			undone = c.place(current, s.fd, closeOnExec)
+		}
+		if undone = errors.Join(undone, c.register(s.fd, removed)); undone != nil {
+			return false, fmt.Errorf("%w; cannot undo that: %w", err, undone)
+		}
+	}
+	return true, err
+}
+
+// callOn makes a call that changes a descriptor of the app. If the app has run, the number may belong to another file by now.
+func (c *channel) callOn(fd int, nr uintptr, args ...uintptr) error {
+	if c.process.Ran() {
+		found, err := procfs.SocketInode(uint32(c.pid), fd)
+		isFound := func(socket int) bool { inode, _ := procfs.OwnInode(socket); return inode == found }
+		if err != nil || !slices.ContainsFunc(c.expected, isFound) {
+			return errClosed
+		}
+	}
+	_, err := c.process.Call(nr, args...)
+	return err
+}
+
+// unregister returns the registrations that it has removed. Two descriptors may name the same epoll set; the second is left out.
+func (c *channel) unregister(fd int, registered []procfs.Registration) (removed []procfs.Registration, err error) {
+	for _, r := range registered {
+		switch err := c.callOn(fd, unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_DEL, uintptr(fd), 0); {
+		case err == nil:
+			removed = append(removed, r)
+		case !errors.Is(err, unix.ENOENT):
+			return removed, fmt.Errorf("cannot remove a socket from epoll: %w", err)
+		}
+	}
+	return removed, nil
+}
+
+func (c *channel) register(fd int, registered []procfs.Registration) error {
+	for _, r := range registered {
+		err := c.process.Write(c.memory, r.Event())
+		if err == nil {
+			err = c.callOn(fd, unix.SYS_EPOLL_CTL, uintptr(r.Epoll), unix.EPOLL_CTL_ADD, uintptr(fd), c.memory)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot add a socket to epoll: %w", err)
+		}
+	}
+	return nil
+}
+
+// place puts a socket of the launcher at a descriptor of the process.
+func (c *channel) place(socket, fd int, closeOnExec bool) error {
+	if _, has := c.given[socket]; !has {
+		if err := c.give(socket); err != nil {
+			return err
+		}
+	}
+	received := c.given[socket]
+	delete(c.given, socket)
+	defer c.closeInProcess(received)
+	flags := uintptr(0)
+	if closeOnExec {
+		flags = unix.O_CLOEXEC
+	}
+	if err := c.callOn(fd, unix.SYS_DUP3, uintptr(received), uintptr(fd), flags); err != nil {
+		return fmt.Errorf("cannot replace a socket: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,170 @@
+// Package moving makes the clients of kept connections reconnect, so that the weights apply to them.
+//
+// A round has three steps for each connection:
+//
+//  1. Stop the process, take its socket, and put a stand-in at the same descriptor (exchange.go, standin.go).
+//  2. Relay both directions (relay.go). Add "Connection: close" to the next HTTP/1 response (conversation.go), or GOAWAY after
+//     an HTTP/2 response (session.go). No request is changed, repeated, or given to another process.
+//  3. If the connection stays open or is not understood, give the socket back by the reverse of step 1.
+//
+// round.go schedules the steps, and balance.go repeats rounds while the weight is split. Otherwise the package has no goroutine
+// and no descriptor between rounds.
+//
+// listeners.go uses the same exchange to give a process the socket on which its clients have waited.
+package moving
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/sockets/connections"
+)
+
+// A Target returns the processes of a process generation, and the endpoints on which they accept. It is called without any lock.
+type Target func() connections.Server
+
+// A Mover runs the rounds of one process generation. The zero value is ready for use. Its methods do not block.
+type Mover struct {
+	Moved atomic.Int64 // connections whose client was asked to reconnect
+
+	mu        sync.Mutex
+	running   bool
+	order     order // not yet taken by the goroutine
+	pending   bool
+	poolInUse bool
+	harmed    bool // a client has given up requests when it was asked to reconnect
+	orders    int  // how often Begin and Cancel were called
+	balanced  int  // the same for Balance, since its goroutine began; 0 without one
+}
+
+type order struct {
+	target  Target // not nil: begin a round
+	beginAt time.Time
+	repeats bool // for the balance
+	cancel  bool
+	noMore  bool // connections are taken
+}
+
+// settleTime lets the process accept the connections that were made before the weights changed.
+const settleTime = 50 * time.Millisecond
+
+var (
+	active atomic.Int32
+	ending atomic.Bool // see Finish
+)
+
+// Active reports whether any Mover holds connections, or is about to. They would be cut if the launcher ended.
+func Active() bool { return active.Load() > 0 }
+
+// Finish waits until the clients have all that the app has sent before its exit, or the timeout expires. It does not wait for them
+// to close their connections: an idle one would not, while others wait for the next container.
+func Finish(timeout time.Duration) {
+	ending.Store(true)
+	defer ending.Store(false)
+	for until := time.Now().Add(timeout); Active() && time.Now().Before(until); {
+		time.Sleep(shortTick)
+	}
+}
+
+// Begin starts a round. A round that is running is extended to the connections that the processes have now.
+func (m *Mover) Begin(generation int, target Target) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.orders++
+	m.beginLocked(generation, order{target: target, beginAt: time.Now().Add(settleTime)})
+}
+
+func (m *Mover) beginLocked(generation int, o order) {
+	if o.repeats && (m.harmed || m.order.target != nil) {
+		return
+	}
+	m.order, m.pending = o, true
+	if !m.running {
+		m.running = true
+		active.Add(1)
+		go m.run(generation)
+	}
+}
+
+// Cancel gives all connections back.
+func (m *Mover) Cancel() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.orders++
+	m.order = order{cancel: m.running}
+}
+
+// TakeNoMore leaves the connections that the round has not reached to the app.
+func (m *Mover) TakeNoMore() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.orders++
+	m.order = order{cancel: m.order.cancel, noMore: m.running}
+}
+
+// Pending reports whether a stop signal would come too early: the round has not reached all busy connections, it has reached
+// one too recently to know that it is silent, or a response that asks to reconnect is still to be sent.
+func (m *Mover) Pending() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.pending
+}
+
+// PoolInUse reports whether a client's next request may come on a silent connection, which a stopping server would close.
+func (m *Mover) PoolInUse() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.poolInUse
+}
+
+func (m *Mover) run(generation int) {
+	r, err := newRound(&m.Moved)
+	if err != nil {
+		logging.Event("cannot move connections", "generation", generation, "error", err.Error())
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		m.endLocked()
+		return
+	}
+	for m.takeOrder(generation, r) {
+		r.step()
+	}
+	r.close(generation)
+}
+
+// takeOrder passes a due order to the round. It returns false if nothing is left to do.
+func (m *Mover) takeOrder(generation int, r *round) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if r.harmed && !m.harmed {
+		m.harmed = true
+		logging.Event("a client gave up requests at GOAWAY, so connections now move only when the weight changes", "generation", generation)
+	}
+	if now := time.Now(); m.order.cancel {
+		r.cancel(now)
+		m.order = order{}
+	} else if m.order.noMore {
+		r.waiting, r.mustAsk, m.order = nil, false, order{}
+	} else if m.order.target != nil && !now.Before(m.order.beginAt) {
+		if m.order.repeats {
+			r.repeat(m.order.target, now)
+		} else {
+			r.begin(m.order.target, now)
+			r.reports = true
+		}
+		m.order = order{}
+	}
+	m.pending = m.order.target != nil || r.pending(time.Now())
+	m.poolInUse = r.poolInUse(time.Now())
+	if m.order.target == nil && r.idle() {
+		m.endLocked()
+	}
+	return m.running
+}
+
+func (m *Mover) endLocked() {
+	m.running, m.pending, m.order = false, false, order{}
+	active.Add(-1)
+}

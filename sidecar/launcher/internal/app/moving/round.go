@@ -1,0 +1,222 @@
+package moving
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
+	"hotupgrade.io/launcher/internal/logging"
+)
+
+const (
+	roundTime   = 75 * time.Second // longer than the usual idle timeouts of pools, and than intervals of scrapes
+	closeTime   = time.Second      // for a client to close after it was asked to
+	reuseTime   = time.Second      // for a client to send its next request
+	tick        = 10 * time.Millisecond
+	shortTick   = 2 * time.Millisecond // while a relay waits for its moment
+	bufferBytes = 16 << 10
+)
+
+// A round is the state of a Mover's goroutine.
+type round struct {
+	target  Target
+	endAt   time.Time
+	mustAsk bool            // the connections have to be listed
+	few     bool            // of them, only perRepeat are taken
+	waiting []candidate     // not yet taken, the most recently active first
+	settled map[uint64]bool // given back, and not worth taking again
+	relays  map[*relay]bool // true: it may have bytes to copy
+	byFD    map[int32]*relay
+	spares  spareStandIns
+
+	epoll  int
+	file   *os.File // of epoll
+	raw    syscall.RawConn
+	buffer []byte
+
+	seenMovable, seenOther bool                     // a connection has carried HTTP in plain text, or another protocol
+	askedAt                map[netip.Addr]time.Time // the clients that were asked to reconnect within reuseTime
+
+	moved   *atomic.Int64
+	stops   stops
+	harmed  bool  // a client has given up requests
+	reports bool  // repeated rounds would fill the app's log
+	err     error // the first one
+}
+
+func newRound(moved *atomic.Int64) (*round, error) {
+	r := &round{moved: moved, settled: map[uint64]bool{}, relays: map[*relay]bool{}, byFD: map[int32]*relay{}, buffer: make([]byte, bufferBytes)}
+	r.askedAt = map[netip.Addr]time.Time{}
+	var err error
+	if r.epoll, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err == nil {
+		r.file, r.raw, err = kernelfile.Pollable(r.epoll, "epoll")
+	}
+	return r, err
+}
+
+func (r *round) close(generation int) {
+	_ = r.file.Close()
+	r.spares.close()
+	if r.err != nil {
+		logging.Event("cannot move some connections", "generation", generation, "error", r.err.Error())
+	}
+	if s := r.stops; s.count > 0 && r.reports {
+		logging.Event("moved connections", "generation", generation, "moved", r.moved.Load(), "stops", s.count,
+			"stoppedMs", logging.Milliseconds(s.total), "longestStopMs", logging.Milliseconds(s.longest))
+	}
+}
+
+func (r *round) begin(target Target, now time.Time) {
+	r.target, r.endAt, r.mustAsk, r.few = target, now.Add(roundTime), true, false
+	for c := range r.relays {
+		if c.outcome == unrecognized && c.http2.confirmed() { // canceled, and not yet given back
+			c.outcome, c.settledAt = undecided, time.Time{}
+			c.http2.resume()
+		}
+		if c.outcome == undecided {
+			c.returnAt, c.tries = r.endAt, 0
+		}
+	}
+}
+
+// repeat takes the most recently active connections again. All of a large pool would be too many, and overshoot the weight.
+func (r *round) repeat(target Target, now time.Time) {
+	if !r.mustAsk && len(r.waiting) == 0 {
+		r.begin(target, now)
+		r.few = true
+	}
+}
+
+func (r *round) cancel(now time.Time) {
+	r.waiting, r.mustAsk = nil, false
+	for c := range r.relays {
+		if c.outcome == undecided {
+			c.outcome, c.settledAt, c.returnAt = unrecognized, now, now
+		}
+	}
+}
+
+func (r *round) idle() bool { return !r.mustAsk && len(r.waiting)+len(r.relays) == 0 }
+
+func (r *round) pending(now time.Time) bool {
+	mayBeMovable := r.seenMovable || !r.seenOther // the silent connections of a database are not worth a wait
+	for c := range r.relays {
+		if c.awaitsResponse(now) || c.outcome == asked && now.Sub(c.settledAt) < closeTime ||
+			mayBeMovable && c.outcome == undecided && now.Sub(c.usedAt) < reuseTime {
+			return true
+		}
+	}
+	// Each connection may need a stop of another process, and those are spaced out.
+	isWorthTaking := func(c candidate) bool { return r.seenMovable || mayBeMovable && c.idle < reuseTime }
+	return r.mustAsk || len(r.relays) < maxRelays && slices.ContainsFunc(r.waiting, isWorthTaking)
+}
+
+// poolInUse reports whether a client that was just asked to reconnect has silent connections left. A pool such as Envoy's sends
+// its next request on one of those, however long it was silent.
+func (r *round) poolInUse(now time.Time) bool {
+	maps.DeleteFunc(r.askedAt, func(_ netip.Addr, at time.Time) bool { return now.Sub(at) >= reuseTime })
+	for c := range r.relays {
+		if _, found := r.askedAt[c.peer]; found && c.settledAt.IsZero() {
+			return true
+		}
+	}
+	return false
+}
+
+// step stops a process if that is due, and relays what is ready.
+func (r *round) step() {
+	lists := r.mustAsk
+	if lists {
+		if r.waiting, r.mustAsk = r.list(), false; r.few {
+			r.waiting = r.waiting[:min(len(r.waiting), perRepeat)]
+		}
+	}
+	if now := time.Now(); !now.Before(r.stops.nextAt) {
+		if now.After(r.endAt) {
+			r.waiting = nil
+		}
+		_ = r.takeSome() || r.returnSome(now)
+	}
+	if len(r.waiting) == 0 {
+		r.spares.close()
+	}
+	if lists && r.idle() { // the app has no connection, and clients may wait for its stop
+		return
+	}
+	r.await()
+	now := time.Now()
+	for c, ready := range r.relays {
+		if ready || c.timed() || ending.Load() {
+			r.relays[c] = c.pump(r.buffer, now)
+			r.review(c, now)
+		}
+	}
+}
+
+// await marks the relays that have events. It waits for at most a tick, and blocks no thread.
+func (r *round) await() {
+	busy, wait := false, tick
+	for c, ready := range r.relays {
+		if busy = busy || ready; c.timed() && !c.toClient.ended {
+			wait = shortTick
+		}
+	}
+	var events [128]unix.EpollEvent
+	_ = r.file.SetReadDeadline(time.Now().Add(wait))
+	_ = r.raw.Read(func(uintptr) bool {
+		n, _ := unix.EpollWait(r.epoll, events[:], 0)
+		for _, event := range events[:max(n, 0)] {
+			r.relays[r.byFD[event.Fd]] = true
+		}
+		return n > 0 || busy
+	})
+}
+
+// review acts on what a relay has found out.
+func (r *round) review(c *relay, now time.Time) {
+	if c.settledAt.IsZero() && (c.outcome != undecided || c.toClient.ended) {
+		c.settledAt, c.returnAt = now, now
+		if c.outcome == asked {
+			r.moved.Add(1)
+			r.askedAt[c.peer] = now
+		}
+		if c.outcome == asked || c.toClient.ended { // it will probably end, which saves a stop
+			c.returnAt = now.Add(closeTime)
+		}
+	}
+	r.seenMovable = r.seenMovable || c.outcome == asked || c.awaitsResponse(now)
+	r.seenOther = r.seenOther || c.otherProtocol
+	r.harmed = r.harmed || c.toServer.ended && c.losesRequestsAtClose()
+	if c.finished() || ending.Load() && c.delivered() {
+		c.prepareClose()
+		r.remove(c)
+	}
+}
+
+func (r *round) add(c *relay) (err error) {
+	r.relays[c] = true
+	for _, fd := range []int{c.client, c.ours} {
+		r.byFD[int32(fd)] = c
+		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLET, Fd: int32(fd)}
+		err = cmp.Or(err, unix.EpollCtl(r.epoll, unix.EPOLL_CTL_ADD, fd, &event))
+	}
+	return err
+}
+
+// remove closes the launcher's descriptors. The connection continues if the app has its socket.
+func (r *round) remove(c *relay) {
+	delete(r.relays, c)
+	for _, fd := range []int{c.client, c.ours} {
+		delete(r.byFD, int32(fd))
+		_ = unix.EpollCtl(r.epoll, unix.EPOLL_CTL_DEL, fd, nil)
+		_ = unix.Close(fd)
+	}
+}

@@ -1,0 +1,191 @@
+package moving
+
+import (
+	"errors"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+)
+
+const connectTimeoutMS = 5 // a local handshake is normally complete when connect returns
+
+var errNoStandIn = errors.New("cannot connect a stand-in")
+
+// replaceable reports whether a stand-in can behave like the socket. It cannot with kernel TLS, zero-copy notifications, signals
+// or a low-water mark, or for another protocol such as MPTCP.
+func replaceable(socket int) bool {
+	is := func(name, want int) bool {
+		value, err := unix.GetsockoptInt(socket, unix.SOL_SOCKET, name)
+		return err == nil && value == want
+	}
+	layer, _ := unix.GetsockoptString(socket, unix.IPPROTO_TCP, unix.TCP_ULP)
+	flags, err := unix.FcntlInt(uintptr(socket), unix.F_GETFL, 0)
+	isPlain := is(unix.SO_PROTOCOL, unix.IPPROTO_TCP) && is(unix.SO_ZEROCOPY, 0) || is(unix.SO_DOMAIN, unix.AF_UNIX)
+	return err == nil && flags&unix.O_ASYNC == 0 && layer == "" && isPlain && is(unix.SO_RCVLOWAT, 1)
+}
+
+// A standIn is a local TCP connection. The app's end has the local address and port of the client's socket, so the app and the
+// launcher's counts take it for an accepted connection.
+type standIn struct {
+	app, ours int
+	inode     uint64 // of the app's end
+}
+
+func (s standIn) close() { netfd.CloseAll([]int{s.app, s.ours}) }
+
+// ends are the addresses of a stand-in. The peer has no port.
+type ends struct {
+	family      int
+	local, peer unix.Sockaddr
+}
+
+// endsFor puts the peer on loopback only if the client is, because servers trust such peers.
+func endsFor(client int) (ends, error) {
+	local, localErr := unix.Getsockname(client)
+	remote, remoteErr := unix.Getpeername(client)
+	family, familyErr := unix.GetsockoptInt(client, unix.SOL_SOCKET, unix.SO_DOMAIN)
+	if err := errors.Join(localErr, remoteErr, familyErr); err != nil {
+		return ends{}, err
+	}
+	peer := local
+	if addressOf(remote).Addr().IsLoopback() {
+		peer = remote
+	} else if addressOf(local).Addr().IsLoopback() { // a firewall rule redirected the client
+		return ends{}, errNoStandIn
+	}
+	return ends{family, local, netfd.AnyPort(peer)}, nil
+}
+
+func (e ends) equals(other ends) bool {
+	return e.family == other.family && addressOf(e.local) == addressOf(other.local) && addressOf(e.peer) == addressOf(other.peer)
+}
+
+func newStandIn(e ends) (s standIn, err error) {
+	listener, err := boundSocket(e.family, e.peer, false)
+	if err != nil {
+		return s, err
+	}
+	defer unix.Close(listener)
+	if s.app, err = boundSocket(e.family, e.local, true); err != nil {
+		return s, err
+	}
+	if s.ours, err = connectTo(listener, s.app, addressOf(e.local)); err != nil {
+		_ = unix.Close(s.app)
+		return s, err
+	}
+	_ = unix.SetsockoptInt(s.ours, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+	s.inode, _ = procfs.OwnInode(s.app)
+	return s, nil
+}
+
+// spareStandIns are made while the app runs, so that a stop has time for more swaps. Most connections have the same ends as the
+// one that was taken last.
+type spareStandIns struct {
+	ready      []standIn
+	ends, last ends // of those, and of the connection that was taken last
+}
+
+// fill makes stand-ins until it has so many. If one cannot be made, take reports why.
+func (p *spareStandIns) fill(count int) {
+	if !p.last.equals(p.ends) {
+		p.close()
+		p.ends = p.last
+	}
+	for p.ends.local != nil && len(p.ready) < count {
+		s, err := newStandIn(p.ends)
+		if err != nil {
+			return
+		}
+		p.ready = append(p.ready, s)
+	}
+}
+
+// take returns a stand-in with the addresses and the settings of the client's socket.
+func (p *spareStandIns) take(client int) (s standIn, err error) {
+	e, err := endsFor(client)
+	if err != nil {
+		return s, err
+	}
+	if p.last = e; len(p.ready) > 0 && e.equals(p.ends) {
+		s, p.ready = p.ready[0], p.ready[1:]
+	} else if s, err = newStandIn(e); err != nil {
+		return s, err
+	}
+	copySettings(s.app, client)
+	return s, nil
+}
+
+// close closes those that were not taken.
+func (p *spareStandIns) close() {
+	for _, s := range p.ready {
+		s.close()
+	}
+	p.ready = nil
+}
+
+func boundSocket(family int, at unix.Sockaddr, sharesPort bool) (int, error) {
+	fd, err := unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		return 0, err
+	}
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // for an IPv4 client of [::]
+	if sharesPort {
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEADDR, 1)
+		_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_REUSEPORT, 1)
+	}
+	if err = unix.Bind(fd, at); err != nil {
+		_ = unix.Close(fd)
+	}
+	return fd, err
+}
+
+// connectTo connects the socket, whose address is from, and returns the other end. It accepts no other peer.
+func connectTo(listener, socket int, from netip.AddrPort) (int, error) {
+	to, err := unix.Getsockname(listener)
+	if err = errors.Join(err, unix.Listen(listener, 1)); err != nil {
+		return 0, err
+	}
+	if err := unix.Connect(socket, to); err != nil && !errors.Is(err, unix.EINPROGRESS) {
+		return 0, err
+	}
+	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}, connectTimeoutMS)
+	end, peer, err := unix.Accept4(listener, unix.SOCK_CLOEXEC)
+	if err == nil && addressOf(peer) != from {
+		netfd.CloseAll([]int{end})
+		return 0, errNoStandIn
+	}
+	return end, err
+}
+
+// copySettings copies what servers set on their connections, and what changes the results of their calls.
+func copySettings(to, from int) {
+	if flags, err := unix.FcntlInt(uintptr(from), unix.F_GETFL, 0); err == nil {
+		_ = unix.SetNonblock(to, flags&unix.O_NONBLOCK != 0)
+	}
+	for _, o := range [][2]int{{unix.IPPROTO_TCP, unix.TCP_NODELAY}, {unix.IPPROTO_TCP, unix.TCP_CORK}, {unix.SOL_SOCKET, unix.SO_KEEPALIVE}, {unix.SOL_SOCKET, unix.SO_PASSCRED}} {
+		if value, err := unix.GetsockoptInt(from, o[0], o[1]); err == nil {
+			_ = unix.SetsockoptInt(to, o[0], o[1], value)
+		}
+	}
+	for _, name := range []int{unix.SO_RCVTIMEO, unix.SO_SNDTIMEO} {
+		if value, err := unix.GetsockoptTimeval(from, unix.SOL_SOCKET, name); err == nil {
+			_ = unix.SetsockoptTimeval(to, unix.SOL_SOCKET, name, value)
+		}
+	}
+	if value, err := unix.GetsockoptLinger(from, unix.SOL_SOCKET, unix.SO_LINGER); err == nil {
+		_ = unix.SetsockoptLinger(to, unix.SOL_SOCKET, unix.SO_LINGER, value)
+	}
+}
+
+func addressOf(a unix.Sockaddr) netip.AddrPort {
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
+	case *unix.SockaddrInet6:
+		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port))
+	}
+	return netip.AddrPort{}
+}

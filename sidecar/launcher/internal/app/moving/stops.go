@@ -1,0 +1,283 @@
+package moving
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+	"hotupgrade.io/launcher/internal/sockets/connections"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+)
+
+// This file decides when a process is stopped, and for which connections.
+
+const (
+	perStop    = 64   // connections, at most
+	perRepeat  = 16   // connections of a round for the balance
+	maxRelays  = 1024 // at a time
+	minPerStop = 4    // connections, also if a busy machine has used up the time; a stop swaps so many at a time
+	maxTries   = 5    // to stop a process for a connection
+	// Each stop uses up timeFactor times its length. A round may be ahead by headStart, so a small pool moves at once.
+	timeFactor = 12
+	headStart  = time.Second
+	// stopTime is when a stop begins no further swap. With the last swaps and the resumption, it stays below 10 ms.
+	stopTime   = 8 * time.Millisecond
+	firstRetry = 50 * time.Millisecond
+	orphanTime = 5 * time.Minute // for a client to read the rest after the app has closed
+)
+
+var (
+	errNoRoom    = errors.New("cannot take more connections: the launcher is near its limit of open files")
+	errOwnFilter = errors.New("the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
+)
+
+type stops struct {
+	count          int
+	total, longest time.Duration
+	usedUntil      time.Time
+	nextAt         time.Time
+}
+
+// record counts a stop, and sets the time of the next one. Between two stops, the app runs at least as long as it was stopped.
+func (s *stops) record(began time.Time, took time.Duration) {
+	s.count, s.total, s.longest = s.count+1, s.total+took, max(s.longest, took)
+	ahead := max(s.usedUntil.Sub(began), 0) + timeFactor*took
+	s.usedUntil, s.nextAt = began.Add(ahead), began.Add(max(ahead-headStart, 2*took))
+}
+
+// A candidate is a connection of the app.
+type candidate struct {
+	inode uint64
+	idle  time.Duration
+	tries int
+}
+
+// list returns the connections that the processes have accepted, the most recently active first.
+func (r *round) list() (found []candidate) {
+	server := r.target()
+	holders := holdersIn(server.PIDs)
+	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
+		r.err = cmp.Or(r.err, sockdiag.EachWithIdleTime(family, func(inode uint64, port uint16, idle time.Duration) {
+			if server.Endpoints[connections.Endpoint{Family: family, Port: port}] && len(holders[inode]) == 1 && !r.settled[inode] {
+				found = append(found, candidate{inode: inode, idle: idle})
+			}
+		}))
+	}
+	standIns := map[uint64]bool{}
+	for c := range r.relays {
+		standIns[c.standIn] = true
+	}
+	found = slices.DeleteFunc(found, func(c candidate) bool { return standIns[c.inode] })
+	slices.SortFunc(found, func(a, b candidate) int { return cmp.Compare(a.idle, b.idle) })
+	return found
+}
+
+// holdersIn returns a pid for each descriptor of each socket.
+func holdersIn(pids []int) map[uint64][]int {
+	holders := map[uint64][]int{}
+	for _, pid := range pids {
+		for inode, fds := range descriptorsOf(pid).Sockets {
+			holders[inode] = append(holders[inode], slices.Repeat([]int{pid}, len(fds))...)
+		}
+	}
+	return holders
+}
+
+func descriptorsOf(pid int) procfs.DescriptorTable {
+	defer kernelfile.Hurry()() // the relays wait meanwhile
+	table, _ := procfs.DescriptorsOf(pid)
+	return table
+}
+
+// takeSome takes the next connections of one process. It reports whether it has stopped the process.
+func (r *round) takeSome() bool {
+	room := min(perStop, maxRelays-len(r.relays))
+	if len(r.waiting) == 0 || room == 0 {
+		return false
+	}
+	if room = withinFileLimit(room); room == 0 {
+		r.waiting, r.err = nil, cmp.Or(r.err, errNoRoom)
+		return false
+	}
+	holders, pid := holdersIn(r.target().PIDs), 0
+	var batch, postponed []candidate
+	var swaps []swap
+	r.waiting = slices.DeleteFunc(r.waiting, func(c candidate) bool {
+		if len(holders[c.inode]) != 1 {
+			return true
+		}
+		if pid = cmp.Or(pid, holders[c.inode][0]); pid != holders[c.inode][0] || len(batch) == room {
+			return false
+		}
+		s := r.taking(c)
+		s.postpone = func() { postponed = append(postponed, c) }
+		batch, swaps = append(batch, c), append(swaps, s)
+		return true
+	})
+	r.spares.fill(len(batch))
+	r.makeRoom(4 * len(batch))
+	if len(batch) > 0 && errors.Is(r.stop(pid, swaps), ptrace.ErrNotNow) {
+		for _, c := range batch {
+			if c.tries++; c.tries < maxTries {
+				r.waiting = append(r.waiting, c)
+			}
+		}
+	}
+	r.waiting = append(postponed, r.waiting...)
+	return len(batch) > 0
+}
+
+// withinFileLimit returns for how many of so many connections the launcher has descriptors.
+func withinFileLimit(count int) int {
+	for ; count > 0; count /= 2 {
+		if has, _, _ := netfd.HasRoom(4*count, 2); has {
+			break
+		}
+	}
+	return count
+}
+
+// makeRoom enlarges the launcher's table of descriptors before a stop. The kernel waits for other processors when it does so.
+func (r *round) makeRoom(more int) {
+	highest := r.epoll
+	for fd := range r.byFD {
+		highest = max(highest, int(fd))
+	}
+	if fd, err := unix.FcntlInt(uintptr(r.epoll), unix.F_DUPFD_CLOEXEC, highest+more); err == nil {
+		_ = unix.Close(fd)
+	}
+}
+
+// taking returns the swap that puts a stand-in in the place of a client's socket. All that can fail is done before.
+func (r *round) taking(from candidate) swap {
+	c, standIn := &relay{inode: from.inode, usedAt: time.Now().Add(-from.idle), returnAt: r.endAt}, netfd.None
+	done := func(replaced bool) {
+		_ = unix.Close(standIn)
+		if replaced {
+			_ = unix.SetsockoptInt(c.client, unix.IPPROTO_TCP, unix.TCP_CORK, 0) // the stand-in has the app's settings
+			_ = unix.SetsockoptInt(c.client, unix.IPPROTO_TCP, unix.TCP_NODELAY, 1)
+		} else {
+			r.remove(c)
+		}
+	}
+	choose := func(current int) (int, bool) {
+		if !replaceable(current) {
+			return netfd.None, false
+		}
+		if remote, err := unix.Getpeername(current); err == nil {
+			c.peer = addressOf(remote).Addr()
+		}
+		s, err := r.spares.take(current)
+		if err == nil {
+			standIn, c.ours, c.standIn = s.app, s.ours, s.inode
+			c.client, err = unix.FcntlInt(uintptr(current), unix.F_DUPFD_CLOEXEC, 0)
+			if err = cmp.Or(err, r.add(c)); err != nil {
+				done(false)
+			}
+		}
+		if !errors.Is(err, unix.ENOTCONN) { // the client has just left
+			r.err = cmp.Or(r.err, err)
+		}
+		return standIn, err == nil
+	}
+	return swap{inode: from.inode, choose: choose, done: done}
+}
+
+// returnSome gives the due connections of one process back. A connection that cannot be given back is relayed further.
+func (r *round) returnSome(now time.Time) bool {
+	var holders map[uint64][]int
+	var swaps []swap
+	pid := 0
+	for c := range r.relays {
+		if now.Before(c.returnAt) || len(swaps) == perStop {
+			continue
+		}
+		if holders == nil {
+			holders = holdersIn(r.target().PIDs)
+		}
+		at := holders[c.standIn]
+		if len(at) > 0 || c.heldAt.IsZero() {
+			c.heldAt = now
+		}
+		switch {
+		case len(at) == 0 && (c.toClient.closed || now.Sub(c.heldAt) > orphanTime): // the app has closed it, and the client has not
+			c.prepareClose()
+			r.remove(c)
+			continue
+		case c.holdsBytes(now): // a stop would be in vain
+		case len(at) == 1 && pid != 0 && pid != at[0]:
+			continue
+		case len(at) == 1:
+			pid, swaps = at[0], append(swaps, r.returning(c))
+		}
+		c.returnAt, c.tries = now.Add(firstRetry<<min(c.tries, 7)), c.tries+1
+	}
+	if len(swaps) > 0 {
+		_ = r.stop(pid, swaps)
+	}
+	return len(swaps) > 0
+}
+
+// returning returns the swap that puts a client's socket in the place of its stand-in.
+func (r *round) returning(c *relay) swap {
+	choose := func(standIn int) (int, bool) {
+		now := time.Now()
+		c.pumpToClient(r.buffer, now)
+		r.relays[c] = true // the next step reviews it
+		if !c.empty(standIn) || !replaceable(standIn) {
+			return netfd.None, false
+		}
+		copySettings(c.client, standIn)
+		return c.client, true
+	}
+	done := func(replaced bool) {
+		if !replaced {
+			return
+		}
+		if c.outcome == asked && c.settledAt.IsZero() {
+			r.moved.Add(1)
+		}
+		r.settled[c.inode] = c.outcome == asked || c.outcome == unmovable
+		r.remove(c)
+	}
+	postpone := func() { c.returnAt, c.tries = time.Now(), c.tries-1 }
+	return swap{c.standIn, choose, done, postpone}
+}
+
+// stop stops a process for the swaps.
+func (r *round) stop(pid int, swaps []swap) error {
+	if hasOwnFilter(pid) {
+		r.err = cmp.Or(r.err, errOwnFilter)
+		return nil
+	}
+	began, err := stopForSwaps(pid, swaps)
+	r.stops.record(began, time.Since(began))
+	if procfs.Alive(pid) {
+		r.err = cmp.Or(r.err, err)
+	}
+	return err
+}
+
+// stopForSwaps returns when the stop began.
+func stopForSwaps(pid int, swaps []swap) (began time.Time, err error) {
+	endHurry := kernelfile.Hurry()
+	before := procfs.ReadFirst(pid)
+	defer before.Close()
+	endHurry()
+	began = time.Now()
+	endOf := func(first time.Time) time.Time { return began.Add(stopLength(first.Sub(began))) }
+	return began, whileStopped(pid, func(process ptrace.Caller) error { return exchange(process, pid, before, swaps, endOf) })
+}
+
+// stopLength returns how long a stop may last, given the time before its first swap. That time grows with the descriptors of the
+// process. The swaps get at least half of a stop, or a large process would be stopped once for each connection.
+func stopLength(preparation time.Duration) time.Duration {
+	return max(stopTime, 2*preparation)
+}

@@ -1,0 +1,84 @@
+// Package launcher is the core of the launcher: the state machine of process generations and upgrades. It runs as process 1
+// of an app's container. ../../README.md has the other packages, and the diagram of the states.
+//
+// # Files
+//
+//	run.go            the command `run`: setup and the main loop
+//	launcher.go       the type Launcher, and the start of a process generation
+//	commands.go       the commands of the socket, and the status
+//	exec_probe.go     probes of kind exec and hooks, for one process generation
+//	upgrade.go        the type upgrade
+//	upgrade_start.go  the command "start"
+//	upgrade_steps.go  ready, weight, promote and rollback
+//	stop_first.go     an upgrade whose old process ends before the new one starts
+//	gap.go            the time in which clients wait for that: parking, the stop, and the release
+//	idle_connections.go  when idle connections are ended in a gap
+//	kept.go           a gap across a restart of the container
+//	own_callers.go    who reaches the new process in a gap
+//	post_start.go     the postStart hook of a process that starts in a gap
+//	hook_sleep.go     the sleep with which a preStop hook begins, before such a gap
+//	probation.go      which process has the kept connections, and the command "retire"
+//	guards.go         the memory limit and core dumps during an upgrade
+//	drain.go          stopping a process generation that gets no new connections
+//	kept_connections.go  when kept connections are moved
+//	exit.go           exits and restarts
+//	shutdown.go       signals, and the launcher's own exit
+//	twin.go           what package pairing may do in the state machine
+//	state.go          the state that survives a reexec
+//	reexec.go         the command "reexec"
+//
+// # Invariants
+//
+//  1. Every listening socket of the app is a slot of the launcher, and the app uses a copy. A slot stays open when its process
+//     exits, so queued connections are not reset, and no client is refused during a restart. The exceptions: a slot is shut
+//     down while a restart is delayed. It is closed if the running app has closed its copy, if no client can reach it, or if
+//     only exited processes had its address. At the launcher's shutdown all slots are closed, unless it is kept.
+//  2. The order of a group's members is the same as in the kernel. The steering program returns an index into that order, and
+//     is attached before a second member listens.
+//  3. A process generation gets no client while its weight is 0. A probe reaches it at any weight, but only from this host,
+//     and only with packet marks that no program sets by chance. (Weights do not apply to an abstract Unix name.)
+//  4. Until an upgrade is promoted, the launcher sends the old process generation no stop signal, except after "retire",
+//     or if the upgrade stops first.
+//  5. A process generation gets its stop signal only after its accept queues were empty. Connections that are queued for an
+//     exited process are forwarded to the one that serves, and never appear more trustworthy than their client.
+//  6. The file that is executed is the open descriptor that was hashed. In mode Signal the app executes it through a link, and
+//     a new main process counts only once it runs that file. That cannot be seen for a script, and the app could execute
+//     another file. Invariants 1 to 3 and 5 do not apply in mode Signal, where the app owns the sockets.
+//  7. No input from the app or from a client of the command socket makes the launcher exit.
+//  8. Another launcher replaces this one only after it has read the state and accepted it. At that moment no trapped call is
+//     half handled, and no child is half reaped.
+//  9. Each process generation has its own stored descriptors. Its successor gets copies, so a rollback finds them unchanged.
+//  10. A process gets no port, option or file through the launcher that the kernel would have refused it.
+//  11. While two launchers are linked, each has a copy of every slot that the other can reach, and only one of them changes
+//     slots at a time. Only the taker attaches steering programs. Neither shuts down a slot on which the other one serves.
+//     The link ends only with the move or with a container, also at its timeout.
+//  12. A launcher signals, restarts and measures only the processes of its own container.
+//  13. A launcher with sockets or a process holds a shared lock on the store. The app's launcher starts the app by itself only
+//     if nobody holds it, and the twin's never. The part idle means that the container may be restarted without harm, except
+//     to forwarded connections that have outlasted the drain time.
+//  14. An upgrade that stops first starts its process only when the launcher has no other descendant. A keeper gives its sockets
+//     on only after the previous container's launcher has ended. Nothing is restarted in a gap.
+//  15. In a gap, new clients wait on a parking slot, and are never forwarded. They leave it at the release, or are reset past
+//     the wait limit. Only the pod's own callers reach the new process before that, and only if no relay can be among them.
+//     After the release they are handed over to the process, or closed at the end of the drain time.
+//  16. A process generation that serves alone is not traced, except briefly at a bind or listen. Its connect and unlink do not
+//     reach the launcher, unless the launcher cannot trace at all.
+//
+// # Locks
+//
+// One mutex, Launcher.mu, guards the state machine, the process.Table, the listeners.Set and the mode.Mode. A function that
+// expects it to be held has a name that ends in Locked. Files are hashed without it, except when mode Signal rolls
+// back a program that the launcher starts itself.
+//
+// Locks are taken in this order:
+//
+//  1. Launcher.starting, or the lock of process.Table.Measure
+//  2. intercept.Pause, which excludes the handling of trapped calls
+//  3. reaper.Pause, which excludes reaping and other tracers
+//  4. sdnotify.Socket.Pause, which excludes the handling of a socket's messages
+//  5. Launcher.mu
+//
+// No other lock is held while one of these is taken. A giver waits for the taker's mu while it holds its own; see
+// pairing.Pair.TurnLocked. A function in ptrace.Do may take mu, so a holder of mu waits for the follower only with a timeout, or
+// after reaper.Pause.
+package launcher

@@ -1,0 +1,169 @@
+package launcher
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"hotupgrade.io/launcher/internal/core/listeners"
+	"hotupgrade.io/launcher/internal/core/process"
+	"hotupgrade.io/launcher/internal/kernel/clock"
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/kernel/sched"
+	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockets/connections"
+)
+
+// A drain has three steps. process.Drain records when each was reached, so that a new launcher can continue.
+//
+//  1. Wait until the accept queues are empty.
+//  2. Wait for the stop delay, and until the connections have ended, for at most the lame duck time. Then send the stop signal.
+//  3. Wait until the process exits, for at most the drain time. Then kill it.
+
+const (
+	// requestGrace is the least time of step 2. A request on a connection that was just accepted may not have been read yet,
+	// and many servers, such as Go's net/http, close such a connection at their stop signal.
+	requestGrace  = time.Second
+	queueInterval = 2 * time.Millisecond
+	// rejectedQueueTime limits each wait for the queues of a version that was rolled back, which may hang. With requestGrace,
+	// it gets its stop signal within 2 s.
+	rejectedQueueTime  = 400 * time.Millisecond
+	connectionInterval = 20 * time.Millisecond
+	// rejectedStopTime is the latest time for that signal while kept connections are moved, with a margin to the 2 s.
+	rejectedStopTime = 1800 * time.Millisecond
+)
+
+// rejectedResponseTime returns how long a version that was rolled back may send the responses that move its connections: the
+// time that the other waits leave. untilEmpty is how long the first step took.
+func rejectedResponseTime(untilEmpty time.Duration, hasUDP bool) time.Duration {
+	left := rejectedStopTime - untilEmpty - requestGrace
+	if hasUDP {
+		left -= rejectedQueueTime
+	}
+	return max(left, 0)
+}
+
+// DrainLocked implements mode.Core.
+func (l *Launcher) DrainLocked(g *process.Generation, h protocol.Handoff) bool {
+	if !g.Alive() || g.Stopped {
+		return false
+	}
+	if l.upgrades.rejected(g) {
+		h.LameDuck, h.StopDelay = 0, 0
+	}
+	g.State, g.Stopped, g.Drain.Handoff, g.Drain.BeganAt = protocol.ProcessDraining, true, h, time.Now()
+	g.Notify.Watchdog.Stop()
+	l.moveConnectionsLocked(h, g)
+	l.ChangedLocked()
+	if !l.signalled || !l.pair.KeepsSocketsLocked() { // otherwise it has its stop signal, and the pod's grace period applies
+		l.clock.After(0, func() { l.drain(g) })
+	}
+	return true
+}
+
+// drain runs the steps that are left. It returns as soon as the process generation has exited.
+func (l *Launcher) drain(g *process.Generation) {
+	if l.mode.Steers() {
+		l.generations.RecordPIDFiles() // the process is about to remove them
+	}
+	if g.Remote { // its own launcher drains it
+		return
+	}
+	for !l.sockets.WeightsInForce() { // it may still get new connections
+		if l.clock.Poll(g.Gone, queueInterval, time.Second, l.sockets.WeightsInForce) {
+			return
+		}
+	}
+	l.mu.Lock()
+	d, clients := g.Drain, l.sockets.TrackerLocked(&g.Owner)
+	queues, udpQueues := l.sockets.QueuesLocked(&g.Owner)
+	queueTime, responseTime := d.Handoff.Drain, d.Handoff.Drain
+	rejected := l.upgrades.rejected(g)
+	if rejected {
+		queueTime = min(queueTime, rejectedQueueTime)
+	}
+	l.mu.Unlock()
+
+	if d.EmptyAt.IsZero() {
+		if clock.Sleep(l.clock, g.Gone, listeners.HandshakeGrace-time.Since(d.BeganAt)) || l.clock.Poll(g.Gone, queueInterval, queueTime, queues.Empty) {
+			return
+		}
+		d.EmptyAt = time.Now()
+		l.locked(func() { g.Drain.EmptyAt = d.EmptyAt })()
+	}
+
+	if d.SignalledAt.IsZero() {
+		if rejected {
+			responseTime = min(responseTime, rejectedResponseTime(d.EmptyAt.Sub(d.BeganAt), len(udpQueues) > 0))
+		}
+		if d.Handoff.StopDelay > 0 && clock.Sleep(l.clock, g.Gone, d.Handoff.StopDelay-time.Since(d.BeganAt)) {
+			return
+		}
+		if l.awaitClients(g, max(d.Handoff.LameDuck, requestGrace)-time.Since(d.EmptyAt), queueTime, responseTime, &clients, udpQueues) {
+			return
+		}
+		l.locked(func() {
+			l.generations.StopLocked(g, d.Handoff.StopSignal())
+			d = g.Drain
+		})()
+	}
+
+	for left := max(d.Handoff.Drain-time.Since(d.SignalledAt), l.extension(g)); left > 0; left = l.extension(g) {
+		if clock.Sleep(l.clock, g.Gone, left) {
+			return
+		}
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g.Kill(fmt.Sprintf("it ran on for %v after %s", d.Handoff.Drain, cmp.Or(d.Handoff.Stop, "its successor was promoted")))
+}
+
+// awaitClients waits until the connections and UDP flows of a process generation have ended, or the timeout expires. It then
+// gives the remaining flows to other process generations, and counts the connections that are left. It reports whether g has
+// exited.
+func (l *Launcher) awaitClients(g *process.Generation, timeout, queueTime, responseTime time.Duration, clients *connections.Tracker, udpQueues listeners.Queues) (exited bool) {
+	l.mu.Lock()
+	flows := l.sockets.WatchFlowsLocked(&g.Owner, l.config.FlowIdle)
+	l.mu.Unlock()
+	var pids, idle []int // its processes; the same, once they have no clients
+	if l.clock.Poll(g.Gone, connectionInterval, timeout, func() bool {
+		all := procfs.Processes()
+		l.mu.Lock()
+		pids = g.PIDsIn(all)
+		l.mu.Unlock()
+		done := (len(udpQueues) == 0 || flows.Ended()) && !clients.HasClients(pids, time.Now())
+		if done {
+			idle = pids
+		}
+		return done
+	}) || l.awaitResponses(g, responseTime) {
+		return true
+	}
+	if len(udpQueues) > 0 {
+		l.locked(func() {
+			g.FlowsEnded = true
+			l.sockets.UpdateLocked()
+		})()
+		l.clock.Poll(g.Gone, queueInterval, max(queueTime, listeners.HandshakeGrace), udpQueues.Empty)
+	}
+	if idle == nil {
+		cut := clients.Count(pids)
+		l.locked(func() { g.Drain.Cut = cut })()
+	}
+	sched.LowerPriority(idle)
+	return false
+}
+
+// extension returns how much longer a process generation must not be killed: it has sent EXTEND_TIMEOUT_USEC, or is writing
+// its core file.
+func (l *Launcher) extension(g *process.Generation) time.Duration {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case !g.Alive():
+		return 0
+	case g.DumpsCore && procfs.DumpsCore(g.PID):
+		return time.Second
+	}
+	return time.Until(g.Notify.ExtendedUntil)
+}

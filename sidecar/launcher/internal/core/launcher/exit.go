@@ -1,0 +1,242 @@
+package launcher
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/core/mode"
+	"hotupgrade.io/launcher/internal/core/process"
+	"hotupgrade.io/launcher/internal/core/processone"
+	"hotupgrade.io/launcher/internal/kernel/cgroup"
+	"hotupgrade.io/launcher/internal/kernel/reaper"
+	"hotupgrade.io/launcher/internal/kernel/shortage"
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// shortageRestartDelay is the pause between restarts that fail by a shortage. They do not count as crashes, and never end.
+const shortageRestartDelay = time.Second
+
+// reap collects all exited children. Those that are no main process need no handling.
+func (l *Launcher) reap() {
+	reaper.Reap(func(pid int, status unix.WaitStatus) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		for _, g := range l.generations.All {
+			if g.PID == pid && g.Alive() && !g.Reaped {
+				g.Status, g.Reaped = status, true
+				go l.handleMainExit(g)
+			}
+		}
+	})
+}
+
+// ExitedElsewhere implements mode.Core. The main loop handles it, between two calls of reap.
+func (l *Launcher) ExitedElsewhere(g *process.Generation) { l.exitedElsewhere <- g }
+
+func (l *Launcher) handleExitElsewhere(g *process.Generation) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g.Lineage.Handle.Close()
+	if g.Alive() && !g.Reaped {
+		g.Reaped, g.Exit = true, "its status went to the process that started it, what it said is in the app's log"
+		go l.handleMainExit(g)
+	}
+}
+
+// handleMainExit ends a process generation whose main process has exited, unless other processes of it go on.
+func (l *Launcher) handleMainExit(g *process.Generation) {
+	<-g.ExecDone
+	g.Notify.Socket.Drain() // its last messages may store descriptors
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	g.Reaped = false
+	table, weight := l.generations, g.Weight
+	l.withdrawWeightLocked(g) // first, because the checks below may take milliseconds
+	mayBeDaemon := !g.Stopped && !table.Stopping && reaper.Succeeded(g.Status) && g.Exit == "" && l.mayGoToBackground(g)
+	// Clients wait for a helper such as Erlang's epmd. A second stop signal harms it less than the end of its container would.
+	isUrgent := l.gap != nil && l.config.InPod() && g.Drain.Handoff.ShortenGap
+	if table.AdoptNextMainLocked(g) || mayBeDaemon && l.mode.AdoptDaemonLocked(g) || table.AwaitLeftoversLocked(g, isUrgent, func() { l.endLocked(g) }) {
+		g.Weight = weight
+		l.sockets.UpdateLocked()
+		return
+	}
+	l.endLocked(g)
+}
+
+// mayGoToBackground is true in a pod only during the app's start. Later, a helper that the app has left must not keep the
+// container running.
+func (l *Launcher) mayGoToBackground(g *process.Generation) bool {
+	return !l.config.InPod() || g.ListenedAt.IsZero() || time.Since(g.ListenedAt) < l.config.Handoff.Ready
+}
+
+// withdrawWeightLocked steers all new connections to the other process generations, if one of them has weight.
+func (l *Launcher) withdrawWeightLocked(g *process.Generation) {
+	if g.Weight > 0 && l.generations.OtherHasWeightLocked(g) {
+		g.Weight = 0
+		l.sockets.SteerOrLogLocked()
+	}
+}
+
+// endLocked marks a process generation as exited, releases what it has, and acts on the exit.
+func (l *Launcher) endLocked(g *process.Generation) {
+	g.Reaped = false
+	exit := cmp.Or(g.Exit, reaper.Describe(g.Status))
+	if g.StartError != nil {
+		exit = g.StartError.Error()
+	}
+	g.End(exit)
+	if !g.ListenedAt.IsZero() {
+		processone.RuleOut(l.config)
+	}
+	l.generations.KillLeftoversLocked(g)
+	l.parkBeforeExitLocked(g)
+	l.sockets.ReleaseLocked(&g.Owner)
+	g.Notify.Close()
+	if !g.Drain.BeganAt.IsZero() {
+		g.Drain.MS = logging.Milliseconds(time.Since(g.Drain.BeganAt))
+	}
+	logging.Event("ended", "generation", g.Number, "pid", g.PID, "exit", g.Exit)
+	if !l.generations.Stopping {
+		l.reactToExitLocked(g)
+	}
+	// An old process may rotate the log files as it exits, which leaves the new one with a renamed file.
+	if l.upgrades.find(func(u *upgrade) bool { return u.State == protocol.UpgradePromoted && u.Old == g }) != nil || g.Drain.Retired {
+		l.generations.Serving.ReopenLogs(l.config.ReopenSignal)
+	}
+	l.generations.RestorePIDFilesLocked()
+	l.closeUnusedStoresLocked()
+	l.sockets.UpdateLocked()
+	l.advanceGapLocked(0)
+	l.exitIfDoneLocked()
+}
+
+// reactToExitLocked rolls back a new process generation, or handles the crash of the serving one.
+func (l *Launcher) reactToExitLocked(g *process.Generation) {
+	var last mode.Upgrade
+	if n := len(l.upgrades); n > 0 {
+		last = l.upgrades[n-1].Upgrade
+	}
+	switch u, isServing := l.upgrades.to(g), g == l.generations.Serving; {
+	case l.gap != nil && u == nil: // nothing is restarted
+		l.gap.stoppedOld = l.gap.stoppedOld || isServing
+	case isServing && g.Drain.Retired: // rolled back to, which is no crash
+		l.RestartLocked(g, 0)
+	case isServing && g.ExitedOfQuit() && l.gap == nil:
+		l.stopOthersLocked()
+	case l.mode.HandleExitLocked(g, last):
+	case u != nil && u.first == nil && shortage.Is(g.StartError): // startNew tries again
+	case u != nil:
+		reason, message := protocol.RollbackExited, "the new process ended before it was promoted: "+g.Exit
+		if g.StartError != nil {
+			reason = reasonForStartError(g.StartError)
+		} else if g.Status.Signal() == unix.SIGKILL && cgroup.Own().OOMKills() > u.oomKills { // the kernel was faster than guardMemory
+			reason = protocol.RollbackOutOfMemory
+			message += fmt.Sprintf(", by the kernel: the container's %d MiB were used up", cgroup.Own().Limit()>>20)
+		}
+		l.RollBackLocked(g, reason, message)
+	case isServing:
+		l.handleCrashLocked(g)
+	}
+}
+
+// handleCrashLocked applies the option --on-exit to the serving process generation.
+func (l *Launcher) handleCrashLocked(g *process.Generation) {
+	// A process that still drains may delay the container's end for its whole drain time. A twin has the app only in an upgrade.
+	onExit := l.config.OnExit.When(len(l.upgrades.active()) > 0 || l.generations.AnyAliveLocked() || l.config.Role == protocol.RoleTwin)
+	switch u := l.upgrades.from(g).heaviest(); {
+	case g.Number == 1 && g.StartError != nil && !shortage.Is(g.StartError): // the command does not exist, for example
+		logging.Event("cannot run the app", "error", g.StartError.Error())
+		l.generations.Stopping = true
+	case l.firstStart.RecordExit(g, !l.sockets.IsEmptyLocked()):
+		l.clock.After(0, func() { l.execAsProcessOne(g) })
+	case onExit == config.RestartOnce && g.Succeeded() && !l.generations.AnyAliveLocked():
+		l.generations.Stopping = true
+	case onExit != config.RestartNever:
+		l.restartAfterCrashLocked(g)
+	case u == nil: // a new version without weight is not proven, and does not get clients by a crash
+		l.stopOthersLocked()
+	default:
+		if refused := l.takeAllWeightLocked(u); refused != nil {
+			logging.Event("cannot leave all to the new process", "error", refused.Message)
+			l.stopOthersLocked()
+		}
+	}
+}
+
+func (l *Launcher) restartAfterCrashLocked(g *process.Generation) {
+	if shortage.Is(g.StartError) {
+		logging.Event("cannot restart", "error", g.StartError.Error(), "after", shortageRestartDelay)
+		l.RestartLocked(g, shortageRestartDelay)
+		return
+	}
+	delay := l.generations.Backoff.Next(time.Since(g.StartedAt))
+	l.restarts++
+	logging.Event("restarts", "generation", g.Number, "after", delay)
+	if delay > 0 {
+		l.sockets.RefuseLocked() // a probe that only connects must not succeed meanwhile
+	}
+	l.RestartLocked(g, delay)
+}
+
+// RestartLocked implements mode.Core.
+func (l *Launcher) RestartLocked(g *process.Generation, delay time.Duration) {
+	l.generations.RestartAt = time.Now().Add(delay)
+	l.clock.After(delay, func() { l.restart(g) })
+}
+
+// restart starts the version of an exited process generation again, unless another one serves by now.
+func (l *Launcher) restart(old *process.Generation) {
+	if old.Remote { // its own launcher does
+		return
+	}
+	executable, err := l.mode.Resolve(old.Spec)
+	//lint:ignore SA5001 Close is safe after an error, which is handled below.
+	defer executable.Close()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.generations.Stopping || l.generations.Serving != old || l.gap != nil {
+		return
+	}
+	var g *process.Generation
+	if err == nil {
+		g, err = l.LaunchLocked(old.Spec, executable, 100-l.upgrades.from(old).weight())
+	}
+	if err != nil {
+		delay := shortageRestartDelay
+		if !shortage.Is(err) {
+			delay = l.generations.Backoff.Next(0)
+		}
+		logging.Event("cannot restart", "error", err.Error(), "after", delay)
+		l.RestartLocked(old, delay)
+		l.exitIfDoneLocked()
+		return
+	}
+	l.upgrades.replaceOld(old, g)
+	l.generations.Serving = g
+	l.closeUnusedStoresLocked()
+}
+
+// execAsProcessOne replaces the launcher with the app. If that fails, the launcher exits with the app's status.
+func (l *Launcher) execAsProcessOne(g *process.Generation) {
+	executable, err := l.mode.Resolve(g.Spec)
+	//lint:ignore SA5001 Close is safe after an error, which is handled below.
+	defer executable.Close()
+	if l.isStopping() || l.isInGap() {
+		return
+	}
+	if err == nil {
+		err = processone.Exec(l.config, g, executable.Image, l.commands)
+	}
+	logging.Event("cannot run the app as process 1", "error", err.Error())
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.generations.Stopping {
+		l.stopOthersLocked()
+		l.exitIfDoneLocked()
+	}
+}

@@ -1,0 +1,139 @@
+package launcher
+
+import (
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/app/program"
+	"hotupgrade.io/launcher/internal/core/pairing"
+	"hotupgrade.io/launcher/internal/core/process"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// A launcher is kept while the launcher of another container has copies of its parking sockets. The end of its container
+// then begins a gap, which its successor ends.
+
+// checkKeepLocked returns the reason why this launcher cannot be kept now, or nil.
+func (l *Launcher) checkKeepLocked() *protocol.LauncherError {
+	if refused := l.checkParkingLocked(); refused != nil {
+		return refused
+	}
+	if g := l.generations.Serving; g == nil || g.Remote || l.generations.Stopping || l.gap != nil && l.gap.endsContainer {
+		return protocol.Refusal(protocol.CodeBusy, "cannot have the sockets kept: the launcher is idle, starting or stopping")
+	}
+	if len(l.upgrades.active()) > 0 {
+		return protocol.Refusal(protocol.CodeBusy, "cannot have the sockets kept: an upgrade is under way")
+	}
+	return nil
+}
+
+// prepareKeepLocked opens the parking slots. They get no client yet, unless no process runs.
+func (l *Launcher) prepareKeepLocked(h protocol.Handoff) error {
+	g := l.generations.Serving
+	if l.gap != nil || !g.Alive() {
+		logParkingError(l.parkLocked(g, h))
+		return nil
+	}
+	err := l.sockets.ParkLocked(&g.Owner)
+	if err != nil {
+		l.sockets.DropParkingLocked()
+	}
+	return err
+}
+
+// describeGapLocked returns what the next launcher must know of this one.
+func (l *Launcher) describeGapLocked() pairing.Gap {
+	g := l.generations.Serving
+	described := pairing.Gap{Revision: g.Spec.Revision, Version: g.Spec.Version, Configured: g.Spec.Configured, Worker: l.isWorkerLocked(g)}
+	if l.gap != nil {
+		described.BeganAt, described.Worker, described.Relayed = l.gap.beganAt, l.gap.worker, l.gap.own.relayed
+	}
+	return described
+}
+
+// continueGapLocked goes on with the gap of the previous container. An exited process generation stands for its app.
+func (l *Launcher) continueGapLocked(previous pairing.Gap, h protocol.Handoff) {
+	table, spec := l.generations, l.container.Own
+	spec.Revision, spec.Version, spec.Configured = previous.Revision, previous.Version, previous.Configured
+	old := process.New(table.LastNumber+1, spec, program.Executable{}, 0)
+	close(old.ExecDone)
+	old.End("its container has ended")
+	table.AddLocked(old)
+	table.Serving, l.gap = old, &gap{beganAt: previous.BeganAt, worker: previous.Worker, quiet: true, stoppedOld: true}
+	l.gap.own.relayed = previous.Relayed
+	logParkingError(l.parkLocked(old, h))
+}
+
+// handleKeeperEndLocked goes on alone. A gap ends only if the old process can still serve.
+func (l *Launcher) handleKeeperEndLocked() {
+	p := l.gap
+	if p == nil && !l.generations.Stopping {
+		l.sockets.DropParkingLocked()
+		return
+	}
+	l.clock.After(0, func() {
+		l.withAppPaused(func(last bool) bool {
+			if p == nil || l.gap != p || p.stoppedOld || p.endsContainer || l.pair.IsKeptLocked() || len(l.upgrades.active()) > 0 {
+				return true
+			}
+			return l.serveOnLocked(last) == nil
+		})
+	})
+}
+
+// park carries out the command "park", which the wrapper of a preStop hook sends. It changes nothing unless the launcher is kept.
+func (l *Launcher) park(c protocol.Command) protocol.LauncherAnswer {
+	hook := l.serveDuringSleep(c.Exec)
+	l.mu.Lock()
+	g, h, kept := l.generations.Serving, l.pair.KeptHandoffLocked(), l.pair.IsKeptLocked() && !l.generations.Stopping
+	if kept {
+		logParkingError(l.parkLocked(g, h))
+		l.ChangedLocked()
+	}
+	p := l.gap
+	l.mu.Unlock()
+	var outcome *protocol.ProbeOutcome
+	if kept {
+		l.awaitQuiet(p, g, h)
+		h.Drain = protocol.MaxTime // the kubelet limits the hook
+		ran := l.runHook(p, g, hook, h)
+		outcome = &ran
+	}
+	status := l.status()
+	status.Probed = outcome
+	return protocol.LauncherAnswer{Status: &status}
+}
+
+// stopKeptLocked handles the stop signal of a kept launcher. The sockets stay open, and the app's own calls still reach it.
+func (l *Launcher) stopKeptLocked(s unix.Signal) {
+	h := l.pair.KeptHandoffLocked()
+	h.StopDelay = 0 // the kubelet has waited
+	if l.signalled {
+		for _, g := range l.generations.All {
+			g.Signal(s)
+		}
+		return
+	}
+	l.signalled = true
+	logParkingError(l.parkLocked(l.generations.Serving, h))
+	l.gap.endsContainer = true
+	for _, u := range l.upgrades.active() {
+		l.rollBackFirstLocked(u, protocol.RollbackResourceShortage, "the container of the new process was stopped")
+	}
+	l.stopInGapLocked(l.generations.Serving, stop{handoff: h, signal: s})
+	l.advanceGapLocked(0)
+	l.ChangedLocked()
+}
+
+// parkBeforeExitLocked begins a gap at an exit that must not lead to a restart. Call it while g still has its slots.
+func (l *Launcher) parkBeforeExitLocked(g *process.Generation) {
+	if g != l.generations.Serving || l.generations.Stopping {
+		return
+	}
+	if u := l.upgrades.to(g); u != nil && u.first != nil {
+		logParkingError(l.parkLocked(g, u.spec.Handoff))
+	} else if l.pair.IsKeptLocked() {
+		logParkingError(l.parkLocked(g, l.pair.KeptHandoffLocked()))
+		l.gap.endsContainer = true
+		l.signalAllLocked(l.generations.All, stop{handoff: l.pair.KeptHandoffLocked()})
+	}
+}

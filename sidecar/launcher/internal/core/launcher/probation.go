@@ -1,0 +1,74 @@
+package launcher
+
+import (
+	"time"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockets/connections"
+)
+
+// usedBefore is how long before an upgrade a connection may have carried its last data, and still count as in use. Clients
+// such as Prometheus send less often than a short rollback window lasts.
+const usedBefore = time.Minute
+
+// measureUsage finds out which process generation of the last upgrade has the kept connections.
+func (l *Launcher) measureUsage() {
+	l.mu.Lock()
+	active := l.upgrades.active()
+	l.mu.Unlock()
+	if len(active) != 1 || !l.mode.Steers() {
+		return
+	}
+	u, all := active[0], procfs.Processes()
+	l.mu.Lock()
+	c := connections.Comparison{
+		Old: l.generations.ServerLocked(u.Old, all), New: l.generations.ServerLocked(u.New, all),
+		Flipped: u.State == protocol.UpgradeFlipped, MaxIdle: time.Since(u.beganAt) + usedBefore,
+	}
+	meter, isWarm := u.meter, c.Flipped && u.Old != nil && u.Old.State == protocol.ProcessWarm
+	l.mu.Unlock()
+	usage := meter.Measure(c, time.Now())
+	now, activity := time.Now(), connections.Activity{}
+	if isWarm {
+		activity = connections.ActivityOf(c.Old, now)
+	}
+	l.locked(func() {
+		if u.meter, u.usage = meter, usage; isWarm {
+			activity.Connects = max(u.Old.Calls.Peers.Seen().Connects, u.Old.Measured.Status.Connects)
+			activity.Moved = u.Old.Mover.Moved.Load()
+			u.work = u.work.After(activity, now)
+		} else if !c.Flipped {
+			u.work = connections.WorkMeter{}
+		}
+	})()
+}
+
+// countOutgoing looks at the outgoing connections of the serving process. It leaves the time of an upgrade to the app.
+func (l *Launcher) countOutgoing() {
+	l.mu.Lock()
+	g := l.generations.Serving
+	isAtRest := g != nil && g.State == protocol.ProcessServing && !g.Remote && len(l.upgrades.active()) == 0
+	l.mu.Unlock()
+	if isAtRest {
+		g.Calls.Peers.Count(func() connections.Server { return l.generations.ServerOf(g) })
+	}
+}
+
+// retireLocked drains the old process generation, and leaves the upgrade open. A rollback then starts the old version again.
+func (l *Launcher) retireLocked(u *upgrade) *protocol.LauncherError {
+	switch {
+	case !l.mode.Steers():
+		return protocol.Refusal(protocol.CodeUnsupported, "cannot retire the old process: in this mode the launcher could not start it again")
+	case u.State != protocol.UpgradeFlipped:
+		return protocol.Refusal(protocol.CodeConflict, "cannot retire the old process: the upgrade is %s, and must be flipped", u.State)
+	case len(l.upgrades.active()) > 1:
+		return protocol.Refusal(protocol.CodeConflict, "cannot retire the old process: other upgrades are held beside this one")
+	}
+	if l.DrainLocked(u.Old, u.spec.Handoff) {
+		u.Old.Drain.Retired = true
+		logging.Event("retired", "upgrade", u.id, "generation", u.Old.Number)
+	}
+	return nil
+}

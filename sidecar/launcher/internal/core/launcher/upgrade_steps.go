@@ -1,0 +1,285 @@
+package launcher
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"hotupgrade.io/launcher/internal/core/mode"
+	"hotupgrade.io/launcher/internal/core/process"
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// watchLocked starts the timer for the upgrade's state, and the guards.
+func (l *Launcher) watchLocked(u *upgrade) {
+	l.setTimerLocked(u)
+	go l.guardMemory(u)
+	if l.mode.Steers() {
+		go l.guardCoreDumps(u)
+	}
+}
+
+// setTimerLocked starts the ready timeout or the rollback window. In other states the upgrade has no timer.
+func (l *Launcher) setTimerLocked(u *upgrade) {
+	switch h := u.spec.Handoff; {
+	case u.State == protocol.UpgradeStarting:
+		left := max(time.Until(u.beganAt.Add(h.Ready)), time.Until(u.New.Notify.ExtendedUntil))
+		u.setTimer(l.clock.After(left, func() { l.readyTimedOut(u) }))
+	case u.State == protocol.UpgradeFlipped && u.autoPromote:
+		u.setTimer(l.clock.After(time.Until(u.flippedAt.Add(h.Window)), func() { l.windowEnded(u) }))
+	default:
+		u.setTimer(nil)
+	}
+}
+
+func (l *Launcher) readyTimedOut(u *upgrade) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case u.State != protocol.UpgradeStarting:
+	case time.Now().Before(u.New.Notify.ExtendedUntil): // the app has asked for more time
+		l.setTimerLocked(u)
+	default:
+		reason, message := l.mode.WhyNotReadyLocked(u.New)
+		l.RollBackLocked(u.New, reason, message)
+	}
+}
+
+func (l *Launcher) windowEnded(u *upgrade) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if u.State == protocol.UpgradeFlipped {
+		_ = l.promoteLocked(u) // cannot fail in this state
+		l.ChangedLocked()
+	}
+}
+
+// CheckReadyLocked implements mode.Core. It reports no change until the process generation is ready, because each status lists
+// all sockets, and a server may open thousands.
+func (l *Launcher) CheckReadyLocked(g *process.Generation) {
+	if g.State == protocol.ProcessStarting {
+		readiness := l.mode.ReadinessLocked(g)
+		if _, missing := l.sockets.MissingLocked(&g.Owner); missing {
+			l.awaitMissingPortsLocked(g)
+			return
+		} else if readiness == mode.NotReady {
+			return
+		}
+		g.State, g.ListenedAt = protocol.ProcessListening, time.Now()
+		if g.Weight > 0 {
+			g.State = protocol.ProcessServing
+		}
+		if readiness == mode.Ready {
+			l.generations.ResetSlicesLocked(g)
+		}
+		if u := l.upgrades.to(g); u != nil {
+			u.State, u.listenMS = u.State.Listens(), logging.Milliseconds(g.ListenedAt.Sub(u.beganAt))
+			l.setTimerLocked(u)
+		}
+		logging.Event("listens", "generation", g.Number)
+	}
+	l.generations.MeasureStartLocked(g)
+	l.ChangedLocked()
+}
+
+// changeUpgrade carries out the commands "resume", "weight", "retire", "promote" and "rollback".
+func (l *Launcher) changeUpgrade(c protocol.Command) *protocol.LauncherError {
+	l.mu.Lock()
+	u := l.upgrades.withID(c.Upgrade)
+	if u != nil && u.first != nil {
+		l.mu.Unlock()
+		return l.changeStopFirst(u, c)
+	}
+	defer l.mu.Unlock()
+	if named, refused := l.pair.ChangeKeepLocked(c); named {
+		return refused
+	}
+	if u == nil {
+		return protocol.Refusal(protocol.CodeNotFound, "cannot %s: there is no upgrade %q here", c.Command, c.Upgrade)
+	}
+	if (c.Command == "weight" || c.Command == "promote") && u.State == protocol.UpgradeListening {
+		if refused := l.checkRunsLocked(u); refused != nil {
+			return refused
+		}
+	}
+	defer l.ChangedLocked()
+	switch c.Command {
+	case "resume": // it has no pause
+		return nil
+	case "weight":
+		return l.setWeightLocked(u, *c.Weight)
+	case "retire":
+		return l.retireLocked(u)
+	case "promote":
+		return l.promoteLocked(u)
+	}
+	_, refused := u.State.RolledBack()
+	if !u.State.Final() {
+		l.RollBackLocked(u.New, cmp.Or(c.Reason, protocol.RollbackRequested), c.Message)
+	}
+	return refused
+}
+
+// checkRunsLocked rolls an upgrade back unless its new file runs. Call it when the process listens, before it gets clients.
+func (l *Launcher) checkRunsLocked(u *upgrade) *protocol.LauncherError {
+	if u.New.Remote {
+		return nil
+	}
+	err := u.New.Spec.CheckRuns(u.New.Executable.Env, u.New.PIDs)
+	if err == nil {
+		return nil
+	}
+	l.RollBackLocked(u.New, protocol.RollbackNotHotCapable, err.Error())
+	return protocol.Refusal(protocol.CodeUnsupported, "cannot upgrade hot: %s", err.Error())
+}
+
+// setWeightLocked gives the new process generation a percentage of the new connections. Weight 100 is the flip.
+func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherError {
+	began, before, table := time.Now(), u.Upgrade, l.generations
+	state, refused := u.State.Weighted(weight)
+	if refused = cmp.Or(l.mode.CheckWeight(weight), refused); refused != nil {
+		return refused
+	}
+	if weight < 100 && (!u.Old.Alive() || u.Old.Drain.Retired) && table.Serving != u.Old {
+		return protocol.Refusal(protocol.CodeConflict, "cannot set the weight: the old process ended; rollback starts it again")
+	}
+	others := l.upgrades.without(u).weight()
+	if weight+others > 100 {
+		return protocol.Refusal(protocol.CodeConflict, "cannot set the weight to %d: versions that are held beside it have %d; 0 to %d is right", weight, others, 100-others)
+	}
+	table.ResetSlicesLocked(u.New)
+	newWeight, oldWeight := u.New.Weight, u.Old.Weight
+	u.New.Weight, u.Old.Weight = weight, 100-weight-others
+	attaching := time.Now()
+	table.AwaitFollowingLocked(u.Old)
+	table.AwaitFollowingLocked(u.New)
+	began = began.Add(time.Since(attaching)) // users notice nothing of that
+	if err := l.sockets.SteerLocked(); err != nil {
+		u.New.Weight, u.Old.Weight = newWeight, oldWeight
+		return protocol.Refusal(protocol.CodeBusy, "cannot set the weight now: %s", err.Error())
+	}
+	if weight != newWeight {
+		l.moveConnectionsLocked(u.spec.Handoff, u.Old, u.New)
+	}
+	u.State, u.Used = state, u.Used || weight > 0
+	if u.Used {
+		u.endFileWatch()
+	}
+	u.updateProcessStates()
+	if state != protocol.UpgradeFlipped {
+		if table.Serving == u.New { // otherwise another held upgrade may have flipped
+			table.Serving = u.Old
+		}
+		return nil
+	}
+	if table.Serving = u.New; before.State != protocol.UpgradeFlipped {
+		l.mode.FlippedLocked(before)
+		u.flipMS, u.flippedAt = logging.Milliseconds(time.Since(began)), time.Now()
+		logging.Event("flipped", "upgrade", u.id, "generation", u.New.Number, "ms", u.flipMS)
+		l.setTimerLocked(u)
+	}
+	return nil
+}
+
+// FlipLocked implements mode.Core.
+func (l *Launcher) FlipLocked(g *process.Generation) {
+	if u := l.upgrades.to(g); u != nil {
+		_ = l.takeAllWeightLocked(u) // fails only if the launcher steers
+	}
+}
+
+// takeAllWeightLocked flips an upgrade, even if held upgrades beside it have weight.
+func (l *Launcher) takeAllWeightLocked(u *upgrade) *protocol.LauncherError {
+	weights := map[*upgrade]int{}
+	for _, other := range l.upgrades.without(u).active() {
+		if other.New.Weight > 0 {
+			weights[other], other.New.Weight = other.New.Weight, 0
+		}
+	}
+	refused := l.setWeightLocked(u, 100)
+	for other, weight := range weights {
+		if refused != nil {
+			other.New.Weight = weight
+			continue
+		}
+		other.State = protocol.UpgradeListening
+		other.updateProcessStates()
+	}
+	return refused
+}
+
+// promoteLocked makes an upgrade final. It rolls back the held upgrades beside it, and stops the old process generation.
+func (l *Launcher) promoteLocked(u *upgrade) *protocol.LauncherError {
+	if _, refused := u.State.Promoted(); refused != nil || u.State == protocol.UpgradePromoted {
+		return refused
+	}
+	if u.State != protocol.UpgradeFlipped {
+		if refused := l.takeAllWeightLocked(u); refused != nil {
+			return refused
+		}
+	}
+	others := l.upgrades.without(u)
+	l.upgrades = append(others, u)
+	for _, other := range others.active() {
+		l.RollBackLocked(other.New, protocol.RollbackRequested, fmt.Sprintf("process generation %d was promoted", u.New.Number))
+	}
+	u.State, l.superseded = protocol.UpgradePromoted, ""
+	l.setTimerLocked(u)
+	logging.Event("promoted", "upgrade", u.id, "generation", u.New.Number)
+	if l.closeUnusedStoresLocked(); u.first != nil {
+		l.sockets.DropParkingLocked()
+	}
+	l.mode.EndOldLocked(u.Upgrade)
+	return nil
+}
+
+// RollBackLocked implements mode.Core. Every rollback of a running version goes through it.
+func (l *Launcher) RollBackLocked(g *process.Generation, reason protocol.RollbackReason, message string) {
+	u := l.upgrades.to(g)
+	if u == nil {
+		return
+	}
+	if u.first != nil {
+		l.rollBackFirstLocked(u, reason, message)
+		return
+	}
+	began, before := time.Now(), u.Upgrade
+	u.conflict = cmp.Or(u.endFileWatch(), l.droppedAddressLocked(g, reason))
+	u.State, u.reason, u.message, g.Weight = protocol.UpgradeRolledBack, reason, message, 0
+	l.setTimerLocked(u)
+	l.mode.RestoreOldLocked(before, 100-l.upgrades.weight())
+	if u.Old.Weight == 100 {
+		u.Old.Mover.Cancel()
+	}
+	u.rollbackMS = logging.Milliseconds(time.Since(began))
+	logging.Event("taken back", "upgrade", u.id, "reason", reason, "message", message, "ms", u.rollbackMS)
+	u.updateProcessStates()
+	if reason == protocol.RollbackOutOfMemory && g.Alive() { // there is no time for a drain
+		g.State = protocol.ProcessDraining
+		g.Kill(message)
+	}
+	l.mode.EndNewLocked(before)
+	l.ChangedLocked()
+}
+
+// droppedAddressLocked describes a process generation that has started, but has other addresses than the serving one.
+func (l *Launcher) droppedAddressLocked(g *process.Generation, reason protocol.RollbackReason) string {
+	if reason != protocol.RollbackNotReady || len(l.sockets.InodesLocked(&g.Owner)) == 0 {
+		return ""
+	}
+	if address, missing := l.sockets.MissingLocked(&g.Owner); missing {
+		return fmt.Sprintf("it listens, but not on %v as the old one does", address)
+	}
+	return ""
+}
+
+// closeUnusedStoresLocked closes the stored descriptors that no process will inherit. An exited process generation is started
+// again only if it is the serving one, or if an active upgrade may roll back to it.
+func (l *Launcher) closeUnusedStoresLocked() {
+	for _, g := range l.generations.All {
+		if !g.Alive() && g != l.generations.Serving && len(l.upgrades.from(g)) == 0 {
+			g.Notify.Store.Close()
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package listeners
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+	"hotupgrade.io/launcher/internal/sockets/steer"
+)
+
+// A sidecar that relays clients, such as PgBouncer, connects from the same address as the pod's own callers. Its clients must
+// wait like all others. A relay listens on an address that other hosts reach, so this file looks for such listeners.
+
+// meshPorts are those of the proxies of Istio and Linkerd. Such a proxy connects as the user with which it listens. Its address
+// says less: a Sidecar resource of Istio can name 127.0.0.1 or a Unix socket as the endpoint.
+var meshPorts = []uint16{15001, 15006, 15008, 15020, 15021, 15090, 4143, 4190, 4191}
+
+// FindCallersLocked returns who may be an own caller, and for steer.Nobody the reason. With steer.Loopback, the user of each
+// connection decides. agent has the ports of the agent.
+func (set *Set) FindCallersLocked(agent []uint16) (callers steer.Callers, why string) {
+	others, err := set.otherListenersLocked(agent)
+	if err != nil {
+		return steer.Nobody, err.Error()
+	}
+	if at := slices.IndexFunc(others, isNotOfMesh); at >= 0 {
+		return steer.Nobody, fmt.Sprintf("another program listens on %v, and may relay clients", others[at].Local)
+	}
+	for _, listener := range others {
+		if !slices.Contains(set.proxyUsers, listener.User) {
+			set.proxyUsers = append(set.proxyUsers, listener.User)
+		}
+	}
+	if len(set.proxyUsers) > 0 {
+		return steer.Loopback, ""
+	}
+	return steer.Local, ""
+}
+
+// otherListenersLocked returns the listeners that other hosts can reach, without those of the app and the agent.
+func (set *Set) otherListenersLocked(agent []uint16) ([]sockdiag.Socket, error) {
+	slots := map[uint64]bool{}
+	for _, g := range set.groups {
+		for _, s := range g.slots {
+			slots[s.inode] = true
+		}
+	}
+	others, err := sockdiag.Listeners()
+	others = slices.DeleteFunc(others, func(s sockdiag.Socket) bool {
+		return slots[s.Inode] || s.Local.Addr().Unmap().IsLoopback() || slices.Contains(agent, s.Local.Port())
+	})
+	if err != nil || !slices.ContainsFunc(others, isNotOfMesh) {
+		return others, err
+	}
+	held, _ := procfs.SocketsOf(procfs.Family(procfs.Processes(), procfs.Self))
+	still := sockdiag.Listening() // the app may have closed one meanwhile
+	return slices.DeleteFunc(others, func(s sockdiag.Socket) bool { return held[s.Inode] || !still[s.Inode].IsValid() }), nil
+}
+
+func isNotOfMesh(listener sockdiag.Socket) bool {
+	return !slices.Contains(meshPorts, listener.Local.Port())
+}
+
+// proxyCallsLocked reports whether the proxy of a mesh may have a loopback connection to the port.
+func (set *Set) proxyCallsLocked(port uint16) bool {
+	connected, err := sockdiag.Connected()
+	return err != nil || slices.ContainsFunc(connected, func(c sockdiag.Socket) bool {
+		return c.Inode != 0 && slices.Contains(set.proxyUsers, c.User) && c.Remote.Port() == port && steer.Loopback.Include(c.Local.Addr(), c.Remote.Addr())
+	})
+}
+
+// callerTestLocked returns a test for the connections that have been accepted so far.
+func (set *Set) callerTestLocked(own steer.Callers) func(source, destination netip.AddrPort) bool {
+	var connected []sockdiag.Socket
+	if own != steer.Local {
+		connected, _ = sockdiag.Connected() // without them, nobody passes
+	}
+	return func(source, destination netip.AddrPort) bool {
+		return own.Include(source.Addr(), destination.Addr()) && (own == steer.Local || isOfOtherUser(connected, set.proxyUsers, source, destination))
+	}
+}
+
+// isOfOtherUser reports whether the caller's end of a connection belongs to none of the users. A closed socket has no inode, and
+// the kernel may report root for it.
+func isOfOtherUser(connected []sockdiag.Socket, users []uint32, source, destination netip.AddrPort) bool {
+	same := func(a, b netip.AddrPort) bool { return a.Addr().Unmap() == b.Addr().Unmap() && a.Port() == b.Port() }
+	return slices.ContainsFunc(connected, func(c sockdiag.Socket) bool {
+		return c.Inode != 0 && same(c.Local, source) && same(c.Remote, destination) && !slices.Contains(users, c.User)
+	})
+}

@@ -1,0 +1,372 @@
+package listeners
+
+import (
+	"path"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+	"hotupgrade.io/launcher/internal/sockets/sockaddr"
+	"hotupgrade.io/launcher/internal/sockets/steer"
+)
+
+// While the app moves to another container, the Sets of two launchers have copies of the same sockets. One of them leads: it
+// steers and watches the queues. The other one follows, and changes a slot only in a turn that the leader has granted. So
+// both agree on the kernel's order, and either can go on alone. Package pairing carries the messages.
+//
+// A path is shared only if both containers have the same directory there. Otherwise each Set has its own group.
+
+// A Peer connects a Set to that of the other launcher.
+type Peer interface {
+	// PublishLocked sends the leader's changes.
+	PublishLocked()
+	// TurnLocked waits until the follower may change the sockets. The function end sends its changes.
+	TurnLocked() (end func())
+}
+
+// sharedState is what a Set knows of its peer. The zero value means that it has none.
+type sharedState struct {
+	peer    Peer
+	follows bool
+	inTurn  bool
+	known   map[sockaddr.Address]SharedGroup // what the peer knows
+}
+
+// Changes are the groups that differ from what the peer knows, and the descriptors that it lacks.
+type Changes struct {
+	Groups []SharedGroup
+	Files  []int `json:"-"`
+}
+
+// A SharedGroup is a group in a message. A File is a position in Changes.Files, counted from 1.
+type SharedGroup struct {
+	groupFacts
+	Slots     []sharedSlot
+	Order     []int       // slot numbers
+	SlotFiles map[int]int // by slot number
+	TableFile int
+	Gone      bool
+}
+
+type groupFacts struct {
+	Address                        sockaddr.Address
+	Folder                         folderID
+	OpenedAt                       int64
+	Current                        uint64
+	TableSize                      steer.TableSize
+	Overflows, PerClient, Unlinked bool
+}
+
+type folderID struct{ Device, Inode uint64 }
+
+type sharedSlot struct {
+	Number, Owner, Sequence                        int
+	Inode                                          uint64
+	Member, Listening, Ephemeral, Private, Tainted bool
+	Closed, Closing, Undecided                     bool
+	Sharing                                        sharingState
+	File                                           socketFileState
+}
+
+// ShareLocked connects the Set to its peer.
+func (set *Set) ShareLocked(peer Peer, follows bool) {
+	set.shared = sharedState{peer: peer, follows: follows, known: map[sockaddr.Address]SharedGroup{}}
+	for a, g := range set.groups {
+		g.followed = follows && !a.IsPath()
+		if u, ok := g.transport.(*udp); ok && follows {
+			u.attach = nil // it would attach an outdated program
+		}
+	}
+}
+
+// changeLocked must be called before slots or their owners change, and its result afterwards.
+func (set *Set) changeLocked() (done func()) {
+	switch s := &set.shared; {
+	case s.peer == nil || s.inTurn:
+		return func() {}
+	case !s.follows:
+		return s.peer.PublishLocked
+	}
+	end := set.shared.peer.TurnLocked()
+	set.shared.inTurn = true
+	return func() {
+		set.shared.inTurn = false
+		end()
+	}
+}
+
+// OwnAgainLocked goes on without the peer. Its slots become free.
+func (set *Set) OwnAgainLocked() {
+	set.shared = sharedState{}
+	for a, g := range set.groups {
+		g.followed, g.sharedPath = false, false
+		for _, s := range g.slots {
+			if s.owner != nil && s.owner.Remote {
+				if a.Kind == sockaddr.TCP && !s.member && IsListening(s.fd) { // the peer ended before it could say so
+					s.member, g.order = true, append(g.order, s)
+				}
+				s.free()
+			}
+		}
+	}
+	set.spares.prune(true)
+	set.ResumeLocked()
+}
+
+// LeaveLocked gives up all sockets. It only closes the copies of those that the peer has, because a shutdown would stop them
+// there, too.
+func (set *Set) LeaveLocked() {
+	for _, g := range set.groups {
+		if p, ok := g.transport.(*unixPath); ok && !g.sharedPath {
+			p.removeAll()
+		}
+		g.forgetAll()
+	}
+	clear(set.groups)
+	set.index.rebuild(set.groups)
+	set.shared, set.retry.failed = sharedState{}, false
+	set.spares.closeAll()
+}
+
+// ChangesLocked returns what the peer does not know yet. The descriptors stay the Set's.
+func (set *Set) ChangesLocked() (c Changes) {
+	known := set.shared.known
+	if known == nil {
+		return c
+	}
+	attach := func(fd int) int {
+		c.Files = append(c.Files, fd)
+		return len(c.Files)
+	}
+	for a, before := range known {
+		if set.groups[a] == nil {
+			c.Groups = append(c.Groups, SharedGroup{groupFacts: before.groupFacts, Gone: true})
+			delete(known, a)
+		}
+	}
+	for a, g := range set.groups {
+		now, before := g.share(), known[a]
+		if now.groupFacts == before.groupFacts && slices.Equal(now.Slots, before.Slots) && slices.Equal(now.Order, before.Order) {
+			continue
+		}
+		inodes := map[int]uint64{}
+		for _, s := range before.Slots {
+			inodes[s.Number] = s.Inode
+		}
+		for _, s := range g.slots {
+			if inodes[s.number] != s.inode {
+				now.SlotFiles[s.number] = attach(s.fd)
+			}
+		}
+		if u, ok := g.transport.(*udp); ok && u.flows != nil && (len(now.SlotFiles) > 0 || now.TableSize != before.TableSize) {
+			now.TableFile = attach(u.flows.Descriptor())
+		}
+		known[a], c.Groups = now, append(c.Groups, now)
+	}
+	return c
+}
+
+func (g *group) share() SharedGroup {
+	shared := SharedGroup{groupFacts: groupFacts{Address: g.address, Overflows: g.overflows, PerClient: g.perClient}, SlotFiles: map[int]int{}}
+	if !g.openedAt.IsZero() {
+		shared.OpenedAt = g.openedAt.UnixNano()
+	}
+	if u, ok := g.transport.(*udp); ok && u.flows != nil {
+		shared.TableSize = u.flows.Size()
+	}
+	p, isPath := g.transport.(*unixPath)
+	if isPath {
+		shared.Folder, shared.Current, shared.Unlinked = folderOf(g.address), p.current, p.unlinked
+	}
+	for _, s := range g.slots {
+		one := sharedSlot{
+			Number: s.number, Sequence: s.sequence, Inode: s.inode, Member: s.member, Listening: s.listening, Ephemeral: s.ephemeral,
+			Private: s.private, Tainted: s.tainted, Closed: s.isClosed(), Closing: s.isClosing(), Undecided: s.isUndecided(), Sharing: s.sharing.save(),
+		}
+		if s.owner != nil {
+			one.Owner = s.owner.Number
+		}
+		if isPath {
+			one.File = p.files[s.number].save(s.number)
+		}
+		shared.Slots = append(shared.Slots, one)
+	}
+	for _, s := range g.order {
+		shared.Order = append(shared.Order, s.number)
+	}
+	return shared
+}
+
+// folderOf returns the zero value if the directory of the path does not exist.
+func folderOf(a sockaddr.Address) folderID {
+	var stat unix.Stat_t
+	if unix.Stat(path.Dir(a.Path), &stat) != nil {
+		return folderID{}
+	}
+	return folderID{stat.Dev, stat.Ino}
+}
+
+// MergeLocked takes over the peer's changes, and the descriptors in them. The function ownerOf returns nil for 0.
+func (set *Set) MergeLocked(c Changes, ownerOf func(number int) *Owner) {
+	take := func(file int) (fd int) {
+		if file < 1 || file > len(c.Files) {
+			return netfd.None
+		}
+		fd, c.Files[file-1] = c.Files[file-1], netfd.None
+		return fd
+	}
+	defer func() { netfd.CloseAll(c.Files) }()
+	if set.shared.peer == nil || len(c.Groups) == 0 {
+		return
+	}
+	for _, shared := range c.Groups {
+		a := shared.Address
+		if a.IsPath() && (shared.Folder == folderID{} || shared.Folder != folderOf(a)) {
+			continue
+		}
+		g := set.groups[a]
+		if g == nil {
+			g = set.newGroup(a)
+		}
+		// The follower learns that a path is shared when the leader sends it back.
+		if _, sent := set.shared.known[a]; sent || set.shared.follows || !a.IsPath() {
+			set.shared.known[a] = shared
+		}
+		set.groups[a], g.followed, g.sharedPath = g, set.shared.follows, a.IsPath()
+		set.mergeGroupLocked(g, shared, take, ownerOf)
+		if shared.Gone {
+			delete(set.groups, a)
+			delete(set.shared.known, a)
+		}
+	}
+	set.index.rebuild(set.groups)
+	set.spares.prune(false)
+	set.queues.checkOftenLocked()
+}
+
+func (set *Set) mergeGroupLocked(g *group, shared SharedGroup, take func(file int) int, ownerOf func(int) *Owner) {
+	inodes, byNumber := map[int]uint64{}, map[int]*slot{}
+	for _, one := range shared.Slots {
+		inodes[one.Number] = one.Inode
+	}
+	for _, s := range g.slots {
+		if inodes[s.number] == s.inode {
+			byNumber[s.number] = s
+		} else {
+			g.forget(s)
+		}
+	}
+	g.slots, g.order, g.overflows, g.perClient = nil, nil, shared.Overflows, shared.PerClient
+	if shared.OpenedAt != 0 {
+		g.openedAt = time.Unix(0, shared.OpenedAt)
+	}
+	for _, one := range shared.Slots {
+		s := byNumber[one.Number]
+		if s == nil {
+			s = &slot{number: one.Number, inode: one.Inode, fd: take(shared.SlotFiles[one.Number])}
+			if s.fd == netfd.None {
+				continue
+			}
+			g.adopt(s)
+		}
+		if one.Member && !s.member && !g.followed && g.address.Kind != sockaddr.UDP {
+			set.hangups.AwaitHangup(s.fd)
+		}
+		s.merge(one, ownerOf)
+		g.slots, byNumber[s.number] = append(g.slots, s), s
+	}
+	for _, number := range shared.Order {
+		if s := byNumber[number]; s != nil {
+			g.order = append(g.order, s)
+		}
+	}
+	switch t := g.transport.(type) {
+	case *unixPath:
+		t.current, t.unlinked = shared.Current, shared.Unlinked
+		for _, one := range shared.Slots {
+			t.files[one.Number] = one.File.restore()
+		}
+	case *udp:
+		hasGrown := t.flows != nil && g.followed && shared.TableSize > t.flows.Size()
+		if shared.TableFile != 0 && (hasGrown || t.flows == nil && mayUseFlowTables()) {
+			if fd := take(shared.TableFile); fd != netfd.None {
+				if hasGrown {
+					t.flows.Close()
+				}
+				t.flows = t.tables.inherit(fd)
+			}
+		}
+	}
+}
+
+// merge keeps what only this launcher knows of a slot of its own processes.
+func (s *slot) merge(one sharedSlot, ownerOf func(int) *Owner) {
+	s.member, s.listening = one.Member, one.Listening
+	if s.owner != nil && !s.owner.Remote && s.owner.Number == one.Owner {
+		return
+	}
+	if s.owner != nil && one.Owner == 0 {
+		s.free()
+	}
+	since := func(first time.Time, holds bool) time.Time {
+		if !holds {
+			return time.Time{}
+		} else if first.IsZero() {
+			return time.Now()
+		}
+		return first
+	}
+	s.owner, s.place, s.sequence, s.sharing = ownerOf(one.Owner), procfs.Descriptor{}, one.Sequence, one.Sharing.restore()
+	s.ephemeral, s.private, s.tainted, s.replaced = one.Ephemeral, one.Private, one.Tainted, one.Closing
+	s.closedAt, s.boundAt = since(s.closedAt, one.Closed), since(s.boundAt, one.Undecided)
+}
+
+// mayUseFlowTables reports whether this launcher may load the programs for a table. The other one may have more rights.
+func mayUseFlowTables() bool {
+	table, err := steer.NewFlowTable(steer.SmallTable)
+	if err == nil {
+		table.Close()
+	}
+	return err == nil
+}
+
+// adopt tells the transport of a socket that the peer has opened.
+func (g *group) adopt(s *slot) {
+	switch t := g.transport.(type) {
+	case *unixPath:
+		if _ = t.openFolder(); len(t.files) == 0 {
+			t.user = procfs.Credentials{UID: unix.Geteuid(), GID: unix.Getegid()}
+		}
+		k, _ := kindOf(s.fd)
+		user := int(k.user)
+		t.peerUser = &user
+	case *unixAbstract:
+		if t.copies++; t.fd < 0 {
+			t.fd, _ = unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0)
+		}
+	case *udp:
+		t.sockets, t.triedTable = t.sockets+1, true
+	}
+}
+
+// forget closes this launcher's copy of a slot, and changes neither the socket nor its file.
+func (g *group) forget(s *slot) {
+	p, isPath := g.transport.(*unixPath)
+	if !isPath {
+		g.transport.close(s)
+		return
+	}
+	delete(p.files, s.number)
+	p.closeFolderIfUnused()
+	_ = unix.Close(s.fd)
+}
+
+func (g *group) forgetAll() {
+	for _, s := range g.slots {
+		g.forget(s)
+	}
+	g.slots, g.order = nil, nil
+}

@@ -1,0 +1,119 @@
+package pairing
+
+import (
+	"slices"
+
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/protocol"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
+)
+
+// This file is the side of the app's launcher while a keeper has its parking sockets. It goes on steering alone.
+
+// unknownUser stands for the user of the next image.
+const unknownUser = -1
+
+// kept is the state of a launcher that is linked to a keeper.
+type kept struct {
+	link    Link
+	handoff protocol.Handoff
+}
+
+// IsKeptLocked reports whether a keeper has the parking sockets.
+func (p *Pair) IsKeptLocked() bool { return p.kept != nil }
+
+// KeptHandoffLocked returns the settings of the gap that the keeper is for. After the keeper's end they are the defaults.
+func (p *Pair) KeptHandoffLocked() protocol.Handoff {
+	if p.kept == nil {
+		return p.Config.Handoff
+	}
+	return p.kept.handoff
+}
+
+func (p *Pair) checkKeepLocked() *protocol.LauncherError {
+	switch refused := p.Core.CheckKeep(); {
+	case refused != nil:
+		return refused
+	case p.Config.Role != protocol.RoleApp || p.move != nil || p.taking:
+		return protocol.Refusal(protocol.CodeBusy, "cannot have the sockets kept: the app must run in its own container alone")
+	case p.storeLock == netfd.None:
+		return protocol.Refusal(protocol.CodeUnsupported, "cannot have the sockets kept: the launcher cannot lock the folder of the store")
+	}
+	return nil
+}
+
+// answerParcelAskLocked answers a keeper, or at a keeper the launcher of the restarted container.
+func (p *Pair) answerParcelAskLocked(k Link, asked ask) (refused *protocol.LauncherError) {
+	if !asked.Keeps {
+		if refused = p.checkHandOnLocked(); refused == nil {
+			p.handOnLocked(k)
+		}
+		return refused
+	}
+	if refused = p.checkKeepLocked(); refused != nil {
+		return refused
+	}
+	if err := p.Core.PrepareKeep(asked.Handoff); err != nil {
+		return protocol.Refusal(protocol.CodeBusy, "cannot have the sockets kept: %v", err)
+	}
+	if p.kept != nil {
+		p.kept.link.Close()
+	}
+	p.Sockets.CreateSparesLocked(unknownUser)
+	p.kept = &kept{k, asked.Handoff}
+	p.ParkedLocked()
+	logging.Event("the other container keeps the sockets")
+	p.Core.Changed()
+	return nil
+}
+
+// ParkedLocked sends the present parking sockets to the keeper, if there is one.
+func (p *Pair) ParkedLocked() {
+	if p.kept == nil {
+		return
+	}
+	sockets, files := p.Sockets.ParkedLocked()
+	out := parcel{Gap: p.Core.DescribeGap(), Sockets: sockets}
+	p.kept.link.Send(Message{Kind: kindParcel, Parcel: &out, Files: slices.Concat(files, p.Sockets.SparesLocked())})
+}
+
+// ReleasedLocked makes the keeper let go, if there is one.
+func (p *Pair) ReleasedLocked() {
+	if p.kept != nil {
+		p.kept.link.Send(Message{Kind: kindReleased})
+		p.endKeptLocked()
+	}
+}
+
+func (p *Pair) endKeptLocked() {
+	p.kept.link.Close()
+	p.kept = nil
+	p.Sockets.PruneSparesLocked()
+}
+
+// stepKeptLocked notices the end of the keeper, which sends nothing.
+func (p *Pair) stepKeptLocked() {
+	if p.kept != nil && p.kept.link.IsOver() {
+		p.endKeptLocked()
+		logging.Event("the other container no longer keeps the sockets")
+		p.Core.KeeperEnded()
+		p.Core.Changed()
+	}
+}
+
+// takeParcelLocked goes on with the sockets and the gap of the previous container.
+func (p *Pair) takeParcelLocked(c protocol.Command, k Link, in Message) *protocol.LauncherError {
+	if refused := p.checkParcelLocked(c, in); refused != nil {
+		netfd.CloseAll(in.Files)
+		k.Close()
+		p.becomeIdleLocked()
+		return refused
+	}
+	count, h := len(in.Parcel.Sockets), p.Config.Handoff.Over(c.Handoff)
+	p.Sockets.AddSparesLocked(in.Files[count:])
+	p.Sockets.AdoptParkedLocked(in.Parcel.Sockets, in.Files[:count])
+	p.kept, p.taking, p.side = &kept{k, h}, false, ""
+	p.Core.ContinueGap(in.Parcel.Gap, h)
+	p.Core.Changed()
+	return nil
+}

@@ -1,0 +1,113 @@
+package pairing
+
+import (
+	"time"
+
+	"hotupgrade.io/launcher/internal/app/sdnotify"
+	"hotupgrade.io/launcher/internal/core/listeners"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// linkVersion must be the same in both launchers. They differ if one was replaced, and the other has not restarted since.
+const linkVersion = 1
+
+// parcelVersion takes its place in an ask for the parking sockets, so that a launcher that knows only moves refuses.
+const parcelVersion = 2
+
+type kind string
+
+const (
+	kindAsk      kind = "ask"      // the taker's first message
+	kindOffer    kind = "offer"    // its answer
+	kindUpdate   kind = "update"   // the sender's report, or the taker's sockets, have changed
+	kindTurn     kind = "turn"     // the giver wants to change the sockets
+	kindGrant    kind = "grant"    // it may, and the taker waits
+	kindDone     kind = "done"     // it has
+	kindMeasure  kind = "measure"  // asks for figures
+	kindMeasured kind = "measured" // its answer
+	kindMemory   kind = "memory"   // the giver's use of memory has changed
+
+	kindParcel   kind = "parcel"   // the parking sockets, to or from a keeper
+	kindReleased kind = "released" // the keeper may let go
+)
+
+// A Message has those fields that its kind needs.
+type Message struct {
+	Kind    kind
+	Ask     *ask    `json:",omitempty"`
+	Offer   *offer  `json:",omitempty"`
+	Parcel  *parcel `json:",omitempty"`
+	Report  *report `json:",omitempty"`
+	Sockets listeners.Changes
+	Figures []figures `json:",omitempty"`
+	Memory  int64     `json:",omitempty"` // bytes in use in the sender's container
+
+	Files []int `json:"-"` // those of Sockets; in an offer then the stored descriptors and the spares
+}
+
+type ask struct {
+	Version, LastNumber int
+	User                int
+	Handoff             protocol.Handoff // of the upgrade
+	Keeps               bool             `json:",omitempty"` // the sender is a keeper
+}
+
+// A parcel is what a keeper passes from one launcher to the next. The files of its message are the sockets, and then spares.
+type parcel struct {
+	Gap
+	Sockets []listeners.ParkedSocket
+}
+
+// A Gap describes the wait of the clients, and the app that they used before.
+type Gap struct {
+	BeganAt           time.Time // zero while the app serves
+	Worker            bool      // it has no listener
+	Relayed           bool      // the pod's own callers may include clients
+	Revision, Version string
+	Configured        []string
+}
+
+type offer struct {
+	Refused    *protocol.LauncherError
+	LastNumber int
+	Configured []string
+	Stored     []sdnotify.StoredFile
+	Spares     int
+}
+
+// A report has the state of the sender. It is not an event, so a later one replaces an earlier one.
+type report struct {
+	Generations []generation // its own
+	Serving     int          // the giver's last serving process generation
+	Stopping    bool
+	Order       order // only from the taker
+}
+
+type generation struct {
+	Number                int
+	State                 protocol.ProcessState
+	Weight                int
+	Revision, Version     string
+	StartedAt, ListenedAt time.Time
+	ReadyTimeout          time.Duration
+	FlowsEnded            bool
+	Exit, Says            string
+	DrainMS               float64
+	Cut                   int
+	Moved                 int64
+}
+
+// An order says what the taker's upgrade means for the giver.
+type order struct {
+	Weight   int  // of the giver's serving process generation
+	Serves   int  // the taker's serving process generation; 0 while that is the giver's
+	Retired  int  // the giver's process generation that drains before the promotion
+	Killed   int  // the one that must release its memory
+	Promoted bool // all of them drain
+}
+
+// figures are the measurement of one process generation.
+type figures struct {
+	Status  protocol.ProcessGeneration
+	Sockets map[uint64]bool // the inodes that its processes hold
+}

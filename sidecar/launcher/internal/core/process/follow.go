@@ -1,0 +1,182 @@
+package process
+
+import (
+	"slices"
+	"time"
+
+	"hotupgrade.io/launcher/internal/kernel/ptrace"
+	"hotupgrade.io/launcher/internal/logging"
+	"hotupgrade.io/launcher/internal/protocol"
+)
+
+// This file decides when connect and unlink are trapped: while they could reach the sockets or files of another process
+// generation, or a parking slot. Between upgrades the kernel gets them directly.
+
+const (
+	// followTimeout bounds the wait for the follower with the lock held. It is long, because a busy node delays the follower.
+	// But the wait ends after busyTimeout if the follower may be waiting for the lock, in a bind.
+	followTimeout, busyTimeout = 5 * time.Second, 250 * time.Millisecond
+	// A child shares the launcher's memory until its exec, and cannot be traced while a thread of the launcher acts as another user.
+	attachTries, attachPause = 50, 10 * time.Millisecond
+)
+
+// following is how a process generation is followed.
+type following struct {
+	phase    followPhase
+	attached <-chan error // nil once it was waited for
+}
+
+// At each change of the phase, the processes are followed again that were let go because they were busy.
+type followPhase struct {
+	effort    ptrace.Effort // 0: it is not followed
+	weight    int
+	signalled bool
+}
+
+// FollowLocked begins and ends the following of all process generations. Call it after each change. It does not block.
+func (t *Table) FollowLocked() {
+	isShared := t.Sockets.IsParkedLocked() || t.countAliveLocked() > 1
+	t.Sockets.GuardPathsLocked(isShared, isShared && slices.ContainsFunc(t.All, func(g *Generation) bool { return g.Alive() && g.Stopped }))
+	anyLetGo := false
+	for _, g := range t.All {
+		if g.following.phase.effort != 0 && t.effortLocked(g) == 0 {
+			g.following, anyLetGo = following{}, true
+			g.Calls.LetGo()
+		}
+	}
+	for _, g := range t.All {
+		t.followLocked(g, anyLetGo) // a daemon may have been taken for the other one's
+	}
+}
+
+// AwaitFollowingLocked follows a process generation if its new weight or state asks for that, and waits until it is. Call it
+// before that change takes effect.
+func (t *Table) AwaitFollowingLocked(g *Generation) {
+	t.followLocked(g, false)
+	attached := g.following.attached
+	if attached == nil || !g.hasExecuted() {
+		return
+	}
+	g.following.attached = nil
+	for until := time.Now().Add(followTimeout); ; {
+		select {
+		case err := <-attached:
+			if err != nil {
+				logging.Event("cannot follow a process", "generation", g.Number, "error", err.Error())
+			}
+			return
+		case now := <-time.After(busyTimeout):
+			if ptrace.IsBusy() || now.After(until) {
+				return
+			}
+		}
+	}
+}
+
+// FollowBeforeExec returns when the first process of a process generation may execute the app. After an error its calls
+// may reach another one.
+func (t *Table) FollowBeforeExec(g *Generation) (err error) {
+	for try := range attachTries {
+		t.Lock.Lock()
+		t.followLocked(g, try > 0)
+		attached := g.following.attached
+		g.following.attached = nil
+		t.Lock.Unlock()
+		if attached == nil {
+			return nil
+		}
+		if err = <-attached; err == nil {
+			return nil
+		}
+		time.Sleep(attachPause)
+	}
+	return err
+}
+
+// StopFollowingLocked lets every process go, until the next call of FollowLocked. See ptrace.LetAllGo for the result.
+func (t *Table) StopFollowingLocked() (breakpointsLeft bool) {
+	for _, g := range t.All {
+		g.following = following{}
+	}
+	return ptrace.LetAllGo(time.Second)
+}
+
+func (t *Table) followLocked(g *Generation, again bool) {
+	phase := followPhase{t.effortLocked(g), g.Weight, !g.Drain.SignalledAt.IsZero()}
+	if phase.effort == 0 || phase == g.following.phase && !again {
+		return
+	}
+	pids := []int{g.PID}
+	switch {
+	case !g.hasExecuted():
+	case phase.effort == ptrace.Always: // too slow for a daemon that may be another one's, and serve users
+		pids = g.PIDsIn(t.List())
+	default:
+		pids = t.PossibleHoldersLocked(&g.Owner, t.List())
+	}
+	if g.following.phase.effort == 0 && g.isRestarting() {
+		time.AfterFunc(time.Until(g.StartedAt.Add(g.restartTime())), func() {
+			t.Lock.Lock()
+			defer t.Lock.Unlock()
+			t.FollowLocked()
+		})
+	}
+	g.following = following{phase, g.Calls.Follow(pids, phase.effort)}
+}
+
+// effortLocked returns 0 if the process generation need not be followed.
+func (t *Table) effortLocked(g *Generation) ptrace.Effort {
+	if len(g.Calls.Marked) == 0 || !g.Alive() || g.Remote || g.PID == 0 {
+		return 0
+	}
+	hasRemote := func(state protocol.ProcessState) bool {
+		return slices.ContainsFunc(t.All, func(other *Generation) bool { return other.Remote && other.State == state })
+	}
+	isAlone := t.countAliveLocked() == 1
+	switch {
+	case t.Stopping && !slices.ContainsFunc(t.All, func(other *Generation) bool { return other.Remote && other.Alive() }):
+		return 0
+	case isAlone && t.Sockets.IsEmptyLocked():
+		return 0
+	case t.Sockets.IsParkedLocked(): // a call to its own server would wait until the gap ends
+		return ptrace.Sparing
+	case g.Weight == 0 && (g.State == protocol.ProcessStarting || g.State == protocol.ProcessListening): // no user waits for it
+		return ptrace.Always
+	case g.isRestarting() && len(t.All) > 1 && t.Sockets.MayMissOwnLocked(&g.Owner): // it must not find itself running
+		return ptrace.Sparing
+	case g.Stopped || !g.Drain.SignalledAt.IsZero():
+		return ptrace.WhileCheap
+	case !g.Calls.MarksConnect():
+		return 0
+	case g.Weight < 100 || hasRemote(protocol.ProcessListening): // the other launcher steers, and does not wait for this one
+		return ptrace.WhileCheap
+	case t.Sockets.IsLeftParkedLocked() || !isAlone && t.Sockets.MayMissOwnLocked(&g.Owner):
+		return ptrace.WhileCheap
+	}
+	return 0
+}
+
+func (t *Table) countAliveLocked() (n int) {
+	for _, g := range t.All {
+		if g.Alive() {
+			n++
+		}
+	}
+	return n
+}
+
+// isRestarting reports whether it has been started with weight a short while ago, and does not listen yet.
+func (g *Generation) isRestarting() bool {
+	return g.State == protocol.ProcessStarting && g.Weight > 0 && time.Since(g.StartedAt) < g.restartTime()
+}
+
+func (g *Generation) restartTime() time.Duration { return max(g.ReadyTimeout, time.Minute) }
+
+func (g *Generation) hasExecuted() bool {
+	select {
+	case <-g.ExecDone:
+		return true
+	default:
+		return false
+	}
+}

@@ -1,0 +1,71 @@
+// Package footprint keeps the memory and the threads of a long-running launcher small and bounded. Every pod pays for them.
+package footprint
+
+import (
+	"fmt"
+	"os"
+	"runtime/debug"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/environ"
+	"hotupgrade.io/launcher/internal/logging"
+)
+
+const (
+	gcPercent = 25 // the first collection runs at 1 MiB instead of 4
+	// monitorSlack is the timer slack of the Go runtime's monitor thread.
+	monitorSlack = 4 * time.Millisecond
+)
+
+// UseOneProcessor executes this program again with GOMAXPROCS=1, unless that has been done. At its start, Go's runtime
+// allocates about 60 KiB for each core of the node, and never frees them.
+func UseOneProcessor() {
+	debug.SetGCPercent(gcPercent)
+	if _, done := os.LookupEnv(environ.AppProcs); done {
+		resetTimerSlack()
+		return
+	}
+	procs := ""
+	if value, found := os.LookupEnv(environ.Procs); found {
+		procs = "=" + value
+	}
+	env := environ.Override(os.Environ(), []string{environ.Procs + "=1", environ.AppProcs + "=" + procs, environ.AppFileLimit + "=" + originalFileLimit()})
+	self, err := os.Executable()
+	if err == nil {
+		err = Exec(self, env)
+	}
+	logging.Event("cannot start again with one processor", "error", err.Error()) // the app must run anyway
+}
+
+// Exec executes a launcher with this process' arguments, and with a timer slack that its monitor thread inherits; see
+// PR_SET_TIMERSLACK in prctl(2).
+//
+// Without the slack, the monitor wakes every 20 µs and takes a quarter of an upgrade's processor time. With it, a goroutine
+// that blocks in a system call delays all others for up to monitorSlack. So code that handles events must use the poller.
+func Exec(path string, env []string) error {
+	defer resetTimerSlack()
+	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(monitorSlack), 0, 0, 0)
+	return unix.Exec(path, os.Args, env)
+}
+
+// resetTimerSlack restores the slack of the main thread, which the app inherits.
+func resetTimerSlack() { _ = unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0) }
+
+// originalFileLimit returns the limit of open files that this process was started with. Go raises the soft limit at its
+// start, and restores it in Exec, even if that fails: go.dev/issue/46279.
+func originalFileLimit() string {
+	_ = unix.Exec("", nil, nil)
+	var limit unix.Rlimit
+	if unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+		return ""
+	}
+	return fmt.Sprint(limit.Cur, ",", limit.Max)
+}
+
+// AppFileLimit returns the limit of open files that UseOneProcessor recorded.
+func AppFileLimit() (limit unix.Rlimit, found bool) {
+	n, _ := fmt.Sscanf(os.Getenv(environ.AppFileLimit), "%d,%d", &limit.Cur, &limit.Max)
+	return limit, n == 2
+}

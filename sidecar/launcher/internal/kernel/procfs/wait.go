@@ -1,0 +1,145 @@
+package procfs
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
+)
+
+// A Wait is the system call in which a thread sleeps.
+type Wait struct {
+	Reads   []int // the descriptors whose input ends it
+	Writes  bool  // it also ends when a descriptor has room for output
+	Timeout bool
+}
+
+// maxWatched limits the memory that is read for the arguments of poll and select.
+const maxWatched = 1 << 16
+
+// A call is a system call with its arguments.
+type call struct {
+	number int
+	args   [6]uint64
+}
+
+// callOf returns false if the thread runs, or may not be inspected; see proc_pid_syscall(5).
+func callOf(tid int) (c call, found bool) {
+	var raw []byte
+	_ = asOwner(uint32(tid), func() (err error) {
+		raw, err = kernelfile.Read("/proc/" + strconv.Itoa(tid) + "/syscall")
+		return err
+	})
+	words := strings.Fields(string(raw))
+	if len(words) <= len(c.args) {
+		return c, false
+	}
+	c.number, _ = strconv.Atoi(words[0])
+	for i := range c.args {
+		c.args[i], _ = strconv.ParseUint(words[1+i], 0, 64)
+	}
+	return c, true
+}
+
+// WaitOf returns false unless the thread waits for input, for a signal, or for another thread.
+func WaitOf(tid int) (w Wait, waits bool) {
+	c, found := callOf(tid)
+	if !found {
+		return w, false
+	}
+	c = withPortableNumber(c)
+	switch a := c.args; c.number {
+	case unix.SYS_READ, unix.SYS_READV, unix.SYS_RECVFROM, unix.SYS_RECVMSG, unix.SYS_ACCEPT, unix.SYS_ACCEPT4:
+		return Wait{Reads: []int{int(int32(a[0]))}}, true
+	case unix.SYS_EPOLL_PWAIT:
+		return epollWait(tid, int(int32(a[0])), int32(a[3]) >= 0)
+	case unix.SYS_EPOLL_PWAIT2:
+		return epollWait(tid, int(int32(a[0])), a[3] != 0)
+	case unix.SYS_PPOLL:
+		return pollWait(tid, a[0], uint32(a[1]), a[2] != 0)
+	case unix.SYS_PSELECT6:
+		return selectWait(tid, uint32(a[0]), a[1], a[2], a[4] != 0)
+	case unix.SYS_FUTEX:
+		return Wait{Timeout: a[3] != 0}, true
+	case unix.SYS_RT_SIGTIMEDWAIT:
+		return Wait{Timeout: a[2] != 0}, true
+	case unix.SYS_RT_SIGSUSPEND:
+		return Wait{}, true
+	}
+	return w, false
+}
+
+func (w *Wait) add(fd int, reads, writes bool) {
+	if w.Writes = w.Writes || writes; reads {
+		w.Reads = append(w.Reads, fd)
+	}
+}
+
+func epollWait(tid, epoll int, timeout bool) (Wait, bool) {
+	w := Wait{Timeout: timeout}
+	var info []byte
+	err := asOwner(uint32(tid), func() (err error) {
+		info, err = kernelfile.Read(infoPath(tid, epoll))
+		return err
+	})
+	for line := range bytes.Lines(info) {
+		if fd, _, ok := parseTarget(line); ok {
+			events, _ := hexAfter(line, "events:")
+			// With EPOLLET, servers register every connection for output, whether they have any or not.
+			w.add(fd, events&unix.EPOLLIN != 0, events&(unix.EPOLLOUT|unix.EPOLLET) == unix.EPOLLOUT)
+		}
+	}
+	return w, err == nil
+}
+
+func pollWait(tid int, at uint64, count uint32, timeout bool) (Wait, bool) {
+	const size = 8 // of struct pollfd
+	w := Wait{Timeout: timeout}
+	if count == 0 || count > maxWatched {
+		return w, count == 0
+	}
+	raw, err := ReadMemory(uint32(tid), at, size*int(count))
+	for ; err == nil && len(raw) >= size; raw = raw[size:] {
+		if fd, events := int32(binary.NativeEndian.Uint32(raw)), binary.NativeEndian.Uint16(raw[4:]); fd >= 0 {
+			w.add(int(fd), events&(unix.POLLIN|unix.EPOLLRDNORM) != 0, events&(unix.POLLOUT|unix.EPOLLWRNORM) != 0)
+		}
+	}
+	return w, err == nil
+}
+
+func selectWait(tid int, count uint32, reads, writes uint64, timeout bool) (Wait, bool) {
+	w := Wait{Timeout: timeout}
+	if count == 0 || count > maxWatched {
+		return w, count == 0
+	}
+	for i, at := range []uint64{reads, writes} {
+		if at == 0 {
+			continue
+		}
+		set, err := ReadMemory(uint32(tid), at, int(count+7)/8)
+		if err != nil {
+			return w, false
+		}
+		for fd := range int(count) {
+			if set[fd/8]&(1<<(fd%8)) != 0 { // both architectures are little endian
+				w.add(fd, i == 0, i == 1)
+			}
+		}
+	}
+	return w, true
+}
+
+// Target returns what a descriptor refers to, such as "pipe:[5]", or "" if that is unknown; see proc_pid_fd(5).
+func Target(pid, fd int) (target string) {
+	_ = asOwner(uint32(pid), func() (err error) {
+		target, err = os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", pid, fd))
+		return err
+	})
+	return target
+}

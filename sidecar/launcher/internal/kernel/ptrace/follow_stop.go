@@ -1,0 +1,322 @@
+package ptrace
+
+import (
+	"slices"
+	"time"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+	"hotupgrade.io/launcher/internal/logging"
+)
+
+// This file handles the stops of followed threads.
+
+const callStop = unix.SIGTRAP | 0x80 // see PTRACE_O_TRACESYSGOOD
+
+// Results that make the kernel repeat a call, and that the app never sees; see linux/errno.h.
+const (
+	restartIfAsked        = -512 // ERESTARTSYS: EINTR after a handler without SA_RESTART
+	restartAlways         = -513 // ERESTARTNOINTR
+	restartWithoutHandler = -514 // ERESTARTNOHAND: EINTR after any handler
+)
+
+// handleStop handles a stop, and lets the thread go on.
+func (f *follower) handleStop(tid int, status unix.WaitStatus) {
+	t := f.threads[tid]
+	if t == nil {
+		t = f.adopt(tid, nil)
+	}
+	signal, request := f.observe(t, status)
+	f.resume(t, request, signal)
+}
+
+// observe handles a stop. It returns the signal that the thread is about to receive, and the request that lets it go on.
+func (f *follower) observe(t *followedThread, status unix.WaitStatus) (signal unix.Signal, request int) {
+	t.isNew, t.beforeTrap = false, t.mayHaveTrapPending(status)
+	switch event := int(status >> 16); {
+	case status.StopSignal() == callStop:
+		if f.observeCall(t) {
+			return 0, unix.PTRACE_CONT
+		}
+	case t.hasHitBreakpoint(status):
+		t.observeBreakpoint()
+	case event == 0:
+		t.repeatInterrupted()
+		signal = f.route(t, status.StopSignal())
+	case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != unix.SIGTRAP: // until SIGCONT
+		return 0, unix.PTRACE_LISTEN
+	case event == unix.PTRACE_EVENT_STOP:
+		t.repeatInterrupted()
+	default:
+		f.observeEvent(t, event)
+	}
+	if f.runsFree(t) {
+		return signal, unix.PTRACE_CONT
+	}
+	return signal, unix.PTRACE_SYSCALL
+}
+
+func (f *follower) observeEvent(t *followedThread, event int) {
+	if event == unix.PTRACE_EVENT_EXEC {
+		t.observeExec()
+	}
+	message, err := unix.PtraceGetEventMsg(t.tid)
+	switch other := int(message); {
+	case err != nil || other == t.tid:
+	case event == unix.PTRACE_EVENT_EXEC: // another thread has called it, and now has the ID of the main thread
+		delete(f.threads, other)
+		t.inCall, t.isMarked = false, false
+	case f.threads[other] == nil && t.process != nil:
+		f.adopt(other, t.process)
+	}
+}
+
+func (f *follower) resume(t *followedThread, request int, signal unix.Signal) {
+	switch {
+	case t.process != nil, t.beforeTrap:
+	case t.inCall: // a detach would interrupt the call, too, and nobody could repeat it
+		t.interruptAtStart()
+	default:
+		request = unix.PTRACE_DETACH
+		t.setBreakpoints(nil)
+		delete(f.threads, t.tid)
+	}
+	// This fails only if the thread was killed.
+	_, _, _ = unix.RawSyscall6(unix.SYS_PTRACE, uintptr(request), uintptr(t.tid), 0, uintptr(signal), 0, 0)
+}
+
+// interruptAtStart makes a stopped thread stop again, without a wait in the call that it may be about to execute.
+func (t *followedThread) interruptAtStart() {
+	t.cutShort = t.inCall
+	_ = unix.PtraceInterrupt(t.tid)
+}
+
+// callInfo is the kernel's struct ptrace_syscall_info.
+type callInfo struct {
+	op   uint8
+	_    [3]byte
+	arch uint32
+	_    [2]uint64
+	// At the start of a call its number, and at its end its result.
+	value uint64
+	args  [6]uint64
+}
+
+// observeCall handles a stop at the start or at the end of a call. It reports whether the thread now rests.
+func (f *follower) observeCall(t *followedThread) (rests bool) {
+	var info callInfo
+	_, _, errno := unix.RawSyscall6(unix.SYS_PTRACE, unix.PTRACE_GET_SYSCALL_INFO, uintptr(t.tid), unsafe.Sizeof(info), uintptr(unsafe.Pointer(&info)), 0, 0)
+	switch {
+	case errno != 0 || info.arch != nativeArch:
+		t.inCall = false
+	case info.op == unix.PTRACE_SYSCALL_INFO_ENTRY:
+		if t.call, t.args, t.inCall, t.cutShort = info.value, info.args, true, false; t.process != nil {
+			f.enter(t)
+		}
+	case info.op == unix.PTRACE_SYSCALL_INFO_EXIT && t.inCall:
+		t.inCall = false
+		f.leave(t, int64(info.value))
+		return t.process != nil && t.process.party.effort == Sparing && t.lending == notLent && t.breakpoints == nil && f.restsAfter(t)
+	}
+	return false
+}
+
+func (f *follower) enter(t *followedThread) {
+	process, party := t.process, t.process.party
+	process.calls++
+	switch {
+	case slices.Contains(party.Marks.Calls, uint32(t.call)):
+		t.isMarked = t.changeRegisters(func(r *unix.PtraceRegs) { *sixthArgument(r) = party.Marks.Value })
+	case party.effort == NextCall && (process.calls > nextCallWithin || slices.Contains(eventWaits, t.call)):
+		t.process = nil
+	case party.effort == WhileCheap && process.calls > freeCalls && !party.budget.take(time.Now()):
+		logging.Event("follows a busy process no longer", "pid", process.pid)
+		t.process = nil // first, because it has stopped already
+		f.letGo(func(other *followedProcess) bool { return other == process })
+	}
+}
+
+func (f *follower) leave(t *followedThread, result int64) {
+	if t.isMarked && slices.Contains(interruptions, -int(result)) { // the kernel may repeat it, behind the breakpoint
+		t.awaits = markedCall
+	} else if t.isMarked || t.awaits == anyCall {
+		t.awaits = nothingAwaited
+	}
+	if t.isMarked {
+		t.isMarked = false
+		n := f.takeNote(t.tid)
+		t.changeRegisters(func(r *unix.PtraceRegs) {
+			if *sixthArgument(r) = t.args[5]; result == restartIfAsked && !t.mayHaveBlocked(n) {
+				setResult(r, restartAlways) // a signal came while it waited for the launcher
+			}
+		})
+		if t.process != nil && n.matters {
+			t.process.calls = 0
+		}
+		if t.process != nil && t.process.party.effort == NextCall {
+			t.process = nil
+		}
+	}
+	if result == -int64(unix.EINTR) && (mayRepeat(t.call, t.args) || t.cutShort && slices.Contains(eventWaits, t.call)) {
+		t.changeRegisters(func(r *unix.PtraceRegs) { setResult(r, restartWithoutHandler) })
+		_ = unix.PtraceInterrupt(t.tid) // the kernel acts on that result only while it looks for signals
+	}
+}
+
+// mayHaveBlocked reports whether a signal may interrupt a marked call without a launcher, too.
+func (t *followedThread) mayHaveBlocked(n note) bool {
+	if t.call != unix.SYS_CONNECT || !n.received {
+		return false
+	}
+	nonblock, _ := procfs.DescriptorFlags(uint32(t.tid), int(int32(t.args[0])))
+	return !nonblock
+}
+
+func (t *followedThread) changeRegisters(change func(*unix.PtraceRegs)) bool {
+	var r unix.PtraceRegs
+	if unix.PtraceGetRegs(t.tid, &r) != nil {
+		return false
+	}
+	change(&r)
+	return unix.PtraceSetRegs(t.tid, &r) == nil
+}
+
+// A few calls fail with EINTR at any stop, and under a tracer also at a signal that the app ignores; see signal(7). A repeated
+// call waits for its whole timeout again. That does no harm on a socket, but it would delay the timers of an event loop. Those
+// expect EINTR.
+var (
+	socketWaits = []uint64{
+		unix.SYS_READ, unix.SYS_READV, unix.SYS_RECVFROM, unix.SYS_RECVMSG, unix.SYS_RECVMMSG, unix.SYS_ACCEPT, unix.SYS_ACCEPT4,
+		unix.SYS_WRITE, unix.SYS_WRITEV, unix.SYS_SENDTO, unix.SYS_SENDMSG, unix.SYS_SENDMMSG, unix.SYS_SENDFILE, unix.SYS_CONNECT,
+	}
+	eventWaits = append([]uint64{unix.SYS_EPOLL_PWAIT2, unix.SYS_RT_SIGTIMEDWAIT, unix.SYS_IO_URING_ENTER}, epollWaits...)
+)
+
+// mayRepeat reports whether a call that failed with EINTR should be repeated if no signal handler runs.
+func mayRepeat(call uint64, args [6]uint64) bool {
+	switch {
+	case slices.Contains(epollWaits, call):
+		return int32(args[3]) < 0
+	case call == unix.SYS_EPOLL_PWAIT2:
+		return args[3] == 0
+	case call == unix.SYS_RT_SIGTIMEDWAIT:
+		return args[2] == 0
+	}
+	return call == unix.SYS_SEMOP || slices.Contains(socketWaits, call)
+}
+
+// A note is what Received has reported of a thread's marked call.
+type note struct{ received, matters bool }
+
+// Received reports that the launcher has received the trapped call of a thread. It matters if the kernel alone would not
+// have done the right thing.
+func Received(tid int, matters bool) {
+	f := &following
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !f.running {
+		return
+	}
+	if f.notes == nil {
+		f.notes = map[int]note{}
+	}
+	f.notes[tid] = note{true, matters}
+}
+
+func (f *follower) takeNote(tid int) note {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	defer delete(f.notes, tid)
+	return f.notes[tid]
+}
+
+const nextCallWithin = 64 // calls; for the effort NextCall
+
+// The effort WhileCheap. An idle runtime makes some hundred calls a second, and a request that calls another server fewer than
+// freeCalls.
+const (
+	freeCalls     = 500  // of a process, from its start and after each call that mattered
+	budgetCalls   = 5000 // of a Party at once
+	budgetASecond = 1000
+)
+
+type budget struct {
+	left float64
+	at   time.Time
+}
+
+func newBudget(now time.Time) budget { return budget{budgetCalls, now} }
+
+func (b *budget) take(now time.Time) bool {
+	b.left, b.at = min(b.left+now.Sub(b.at).Seconds()*budgetASecond, budgetCalls), now
+	if b.left < 1 {
+		return false
+	}
+	b.left--
+	return true
+}
+
+// The effort Sparing. A database that loads or saves its files makes millions of calls, while its clients wait.
+const (
+	bulkCalls   = 5000 // before the first rest
+	sampleCalls = 16   // between two rests
+	otherWeighs = 20   // as much as so many bulk calls, so that the start of an interpreter is no bulk
+	pageWeighs  = 20   // the same for a call of pageWrites. A runtime that loads its code makes none.
+	// A rest lasts so many times as long as the sample before it. On a busy machine, each stop waits for a processor.
+	restRatio        = 10
+	minRest, maxRest = 5 * time.Millisecond, 100 * time.Millisecond
+)
+
+var pageWrites = []uint64{unix.SYS_PWRITE64, unix.SYS_PWRITEV, unix.SYS_SYNC_FILE_RANGE}
+
+var bulk = []uint64{
+	unix.SYS_READ, unix.SYS_PREAD64, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_WRITE, unix.SYS_WRITEV,
+	unix.SYS_LSEEK, unix.SYS_FADVISE64, unix.SYS_FUTEX, unix.SYS_SCHED_YIELD,
+	unix.SYS_MMAP, unix.SYS_MUNMAP, unix.SYS_MPROTECT, unix.SYS_MADVISE, unix.SYS_BRK,
+}
+
+// restsAfter counts the call that has ended, and reports whether the thread now runs free for a while. Any stop ends that.
+func (f *follower) restsAfter(t *followedThread) bool {
+	switch {
+	case t.call == unix.SYS_SOCKET:
+		t.bulk = 0
+	case slices.Contains(pageWrites, t.call):
+		t.bulk += pageWeighs
+	case !slices.Contains(bulk, t.call):
+		t.bulk = max(t.bulk-otherWeighs, 0)
+	default:
+		t.bulk++
+	}
+	if t.bulk < bulkCalls {
+		return false
+	}
+	rest := minRest
+	if sample := time.Since(t.restUntil); sample < maxRest { // otherwise this is its first rest, or it has waited in a call
+		rest = min(max(restRatio*sample, minRest), maxRest)
+	}
+	t.bulk, t.restUntil = bulkCalls-sampleCalls, time.Now().Add(rest)
+	time.AfterFunc(rest, func() {
+		f.add(false, func() {
+			if f.threads[t.tid] == t {
+				_ = unix.PtraceInterrupt(t.tid)
+			}
+		})
+	})
+	return true
+}
+
+// EndRest makes a thread that waits in a trapped call stop at its next call. It has reached a point after which calls matter.
+func EndRest(tid int) {
+	f, done := &following, make(chan struct{})
+	if f.add(false, func() {
+		if t := f.threads[tid]; t != nil && !t.inCall {
+			t.bulk = 0
+			_ = unix.PtraceInterrupt(tid)
+		}
+		close(done)
+	}) {
+		<-done
+	}
+}

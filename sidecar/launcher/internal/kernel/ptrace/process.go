@@ -1,0 +1,220 @@
+package ptrace
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+)
+
+// This file stops all threads of a process, wherever they are.
+
+// allStoppedTimeout is how long the stopped threads wait for the others. A thread in an uninterruptible sleep stops only after it.
+const allStoppedTimeout = 100 * time.Millisecond
+
+// ErrNotNow is returned if a later try to stop the process may succeed.
+var ErrNotNow = errors.New("cannot stop the app now: a thread does not stop, or none is in a system call")
+
+// A Caller executes system calls in another process, and accesses their arguments.
+type Caller interface {
+	Call(nr uintptr, args ...uintptr) (uintptr, error)
+	Read(at uintptr, into []byte) error
+	Write(at uintptr, data []byte) error
+	// Ran reports whether other threads have run since the stop, because a call could not be interrupted. They may have
+	// used, closed or opened descriptors.
+	Ran() bool
+}
+
+// A Process is a process whose threads are all stopped. It is a Caller. The rules for a Thread apply.
+type Process struct {
+	pid      int
+	group    *Group
+	stopped  map[int]unix.WaitStatus // without the caller
+	stopping []int
+	caller   *Thread
+}
+
+// A Group has processes that are stopped at the same time. If a call in one of them is late, all of them run meanwhile.
+type Group struct {
+	processes []*Process
+	ran       bool
+}
+
+// StopProcess stops a process that is in no other Group.
+func StopProcess(pid int) (*Process, error) { return new(Group).Stop(pid) }
+
+// Stop stops all threads of a process. As after SIGSTOP and SIGCONT, most interrupted calls are restarted, and some fail with
+// EINTR; see signal(7). After an error the process runs.
+func (g *Group) Stop(pid int) (*Process, error) {
+	p := &Process{pid: pid, group: g, stopped: map[int]unix.WaitStatus{}}
+	if err := p.stop(); err != nil {
+		return nil, err
+	}
+	g.processes = append(g.processes, p)
+	return p, nil
+}
+
+// Resume resumes all processes.
+func (g *Group) Resume() { g.resumeExcept(nil) }
+
+func (g *Group) resumeExcept(late *Process) {
+	for _, p := range g.processes { // first, because Resume may have to wait
+		p.detachStopped()
+	}
+	for _, p := range g.processes {
+		if p != late {
+			p.Resume()
+		}
+	}
+}
+
+func (p *Process) stop() error {
+	err := p.stopAll()
+	if err == nil {
+		err = p.chooseCaller()
+	}
+	if err != nil {
+		p.Resume()
+	}
+	return err
+}
+
+// runOthers lets all threads except the caller run, until end is called. Another process of the group is stopped again at
+// its next call.
+func (p *Process) runOthers() (end func()) {
+	p.group.ran = true
+	p.detachStopped()
+	p.group.resumeExcept(p)
+	// A thread that does not stop again must not keep the caller from completing or undoing its work.
+	return func() { _ = p.stopAll() }
+}
+
+// stopAll repeats until it finds no new thread, because a running thread may start another.
+func (p *Process) stopAll() error {
+	seen := map[int]bool{}
+	for _, tid := range p.stopping {
+		seen[tid] = true
+	}
+	if p.caller != nil {
+		seen[p.caller.tid] = true
+	}
+	for until := time.Now().Add(allStoppedTimeout); ; {
+		for _, tid := range procfs.Threads(p.pid) {
+			if seen[tid] {
+				continue
+			}
+			seen[tid] = true
+			if _, err := Seize(tid); err == nil {
+				p.stopping = append(p.stopping, tid)
+			} else if !procfs.ThreadEnded(tid) {
+				return err
+			}
+		}
+		if len(p.stopping) == 0 {
+			return nil
+		}
+		for p.collect(); len(p.stopping) > 0; p.collect() {
+			if time.Now().After(until) {
+				return ErrNotNow
+			}
+			if time.Until(until) < allStoppedTimeout-time.Millisecond { // in vfork(2), it waits for a child that may be followed
+				following.serveOthers()
+			}
+			pause(20 * time.Microsecond)
+		}
+	}
+}
+
+// collect records the threads that have stopped. It must not block: the exit of a main thread is reported only after the other
+// threads were reaped.
+func (p *Process) collect() {
+	p.stopping = slices.DeleteFunc(p.stopping, func(tid int) bool {
+		status, err := (&Thread{tid: tid}).waitWith(unix.WNOHANG)
+		if err == nil {
+			p.stopped[tid] = status
+		}
+		return !errors.Is(err, errRunning) || tid == p.pid && procfs.ThreadEnded(tid)
+	})
+}
+
+// chooseCaller finds a thread that is at a call instruction, and is neither receiving a signal nor stopped by one; but see
+// mayPostponeSignal. It takes the main thread only if there is no other, because waiting for that would never end if the process
+// were killed.
+func (p *Process) chooseCaller() error {
+	for _, tid := range slices.Sorted(maps.Keys(p.stopped)) {
+		status, t := p.stopped[tid], &Thread{tid: tid, whileLate: p.runOthers}
+		t.signal = signalOf(status)
+		isInterrupted := isEvent(status) && status.StopSignal() == unix.SIGTRAP
+		if tid == p.pid && len(p.stopped) > 1 || !isInterrupted && !following.mayPostponeSignal(tid, t.signal) {
+			continue
+		}
+		instruction, err := t.findOwnCall()
+		if err != nil {
+			continue
+		}
+		delete(p.stopped, tid)
+		p.caller = t
+		return t.prepare(instruction)
+	}
+	return ErrNotNow
+}
+
+// Call implements Caller.
+func (p *Process) Call(nr uintptr, args ...uintptr) (uintptr, error) {
+	if p.caller == nil { // it has run while a call in another process was late
+		if err := p.stop(); err != nil {
+			return 0, err
+		}
+	}
+	return p.caller.call(nr, args...)
+}
+
+// Ran implements Caller.
+func (p *Process) Ran() bool { return p.group.ran }
+
+// Read implements Caller.
+func (p *Process) Read(at uintptr, into []byte) error {
+	_, err := unix.PtracePeekData(p.caller.tid, at, into)
+	return err
+}
+
+// Write implements Caller. ptrace needs a call for each word, so it is used only where the faster way is not permitted.
+func (p *Process) Write(at uintptr, data []byte) error {
+	if procfs.WriteMemory(uint32(p.caller.tid), uint64(at), data) == nil {
+		return nil
+	}
+	if _, err := unix.PtracePokeData(p.caller.tid, at, data); err != nil {
+		return fmt.Errorf("cannot write to the app's memory: %w", err)
+	}
+	return nil
+}
+
+// Resume lets all threads continue, each with the signal that it was about to receive. A thread can be detached only while it is
+// stopped, so Resume waits for those that are late. The others run meanwhile.
+func (p *Process) Resume() {
+	p.detachStopped()
+	if t := p.caller; t != nil {
+		p.caller, t.whileLate = nil, nil
+		t.Release()
+	}
+	if following.lends { // the follower handles their stops, and they may be waiting for another of its threads
+		p.stopping = nil
+	}
+	for len(p.stopping) > 0 {
+		pause(time.Millisecond)
+		p.collect()
+		p.detachStopped()
+	}
+}
+
+func (p *Process) detachStopped() {
+	for tid, status := range p.stopped {
+		detach(tid, signalOf(status))
+	}
+	clear(p.stopped)
+}

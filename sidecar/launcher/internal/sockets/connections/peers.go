@@ -1,0 +1,202 @@
+package connections
+
+import (
+	"maps"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+)
+
+const (
+	maxPorts        = 64  // the lowest ones are kept, because well-known services have those
+	maxReadsASecond = 200 // reading an address takes longer than the rest of a trapped connect
+	portOfDNS       = 53
+	minCountPause   = 5 * time.Second
+	countPauseRatio = 200 // of the pause to the time that the last count took
+)
+
+// Destinations is where a process generation has connected since its start.
+type Destinations struct {
+	Ports      []uint16 // sorted
+	Kubernetes bool     // the API server is among them
+	Kept       int      // the most outgoing connections that were seen open at a time
+	Connects   int64    // trapped calls of connect whose address was read, except those for DNS and Unix sockets
+}
+
+// Peers records Destinations. A mesh's proxy changes nothing, because the app's socket keeps the original destination.
+// The zero value is ready for use.
+type Peers struct {
+	mu      sync.Mutex
+	seen    Destinations
+	second  int64 // in which reads addresses were read
+	reads   int
+	countAt time.Time // when the next count is due
+	// others has the destinations of other programs, while closed connections count. Otherwise it is nil.
+	others map[netip.AddrPort]bool
+	closed *sockdiag.ClosedWatcher // for the same time
+}
+
+// Seen returns what is known.
+func (p *Peers) Seen() Destinations {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.seen
+}
+
+// Restore sets what an earlier launcher has seen.
+func (p *Peers) Restore(seen Destinations) { p.seen = seen }
+
+// Connects records a call of connect. The function read returns its address, which is invalid for a Unix socket.
+func (p *Peers) Connects(now time.Time, read func() netip.AddrPort) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.second != now.Unix() {
+		p.second, p.reads = now.Unix(), 0
+	}
+	if p.reads++; p.reads > maxReadsASecond {
+		return
+	}
+	if to := read(); to.IsValid() && to.Port() != portOfDNS {
+		if p.seen.Connects++; p.addLocked(to) {
+			p.countAt = time.Time{}
+		}
+	}
+}
+
+// CountClosed makes Count take closed connections for the app's, too, until end is called. Call it before the app starts.
+//
+// An app may register with a service by one short request, and its connect is not trapped. The kernel does not say whose a closed
+// connection was. So a destination does not count if it was used before, or if another program is connected to it.
+func (p *Peers) CountClosed() (end func()) {
+	others := map[netip.AddrPort]bool{}
+	add := func(c sockdiag.Connection) { others[c.Remote] = true }
+	_ = sockdiag.EachConnection(add)
+	sockdiag.EachClosed(add)
+	set := func(to map[netip.AddrPort]bool, watcher *sockdiag.ClosedWatcher) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.closed.Close()
+		p.others, p.closed = to, watcher
+	}
+	set(others, sockdiag.WatchClosed())
+	return func() { set(nil, nil) }
+}
+
+// Count looks at the open connections, unless it has done so recently. That also works if connect is not trapped. If the kernel
+// refuses, a process that has connected anywhere is taken to keep a connection.
+func (p *Peers) Count(find func() Server) {
+	began := time.Now()
+	p.mu.Lock()
+	isDue, withClosed := !began.Before(p.countAt), p.others != nil
+	var ended []sockdiag.Connection
+	if isDue {
+		p.closed.Each(func(c sockdiag.Connection) { ended = append(ended, c) })
+	}
+	p.mu.Unlock()
+	if !isDue {
+		return
+	}
+	server := find()
+	open, foreign, err := server.outgoing()
+	var closed []netip.AddrPort
+	if withClosed {
+		closed = server.closedOutgoing(ended)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.addClosedLocked(closed, foreign)
+	for _, c := range open {
+		p.addLocked(c.Remote)
+	}
+	if p.seen.Kept = max(p.seen.Kept, len(open)); err != nil {
+		p.seen.Kept = max(p.seen.Kept, min(len(p.seen.Ports), 1))
+	}
+	p.countAt = began.Add(max(minCountPause, countPauseRatio*time.Since(began)))
+}
+
+func (p *Peers) addClosedLocked(closed []netip.AddrPort, foreign []sockdiag.Connection) {
+	if p.others == nil {
+		return
+	}
+	for _, c := range foreign {
+		p.others[c.Remote] = true
+	}
+	for _, to := range closed {
+		if !p.others[to] {
+			p.addLocked(to)
+		}
+	}
+}
+
+// addLocked reports whether the port is new. It replaces the slice, so that a copy of Destinations needs no lock.
+func (p *Peers) addLocked(to netip.AddrPort) bool {
+	if !to.IsValid() || to.Port() == 0 {
+		return false
+	}
+	p.seen.Kubernetes = p.seen.Kubernetes || netip.AddrPortFrom(to.Addr().Unmap(), to.Port()) == kubernetesAPI()
+	index, found := slices.BinarySearch(p.seen.Ports, to.Port())
+	if found || index >= maxPorts {
+		return false
+	}
+	ports := slices.Insert(slices.Clone(p.seen.Ports), index, to.Port())
+	p.seen.Ports = ports[:min(len(ports), maxPorts)]
+	return true
+}
+
+// kubernetesAPI returns the address that the kubelet gives to every container. It is invalid outside of a pod.
+var kubernetesAPI = sync.OnceValue(func() netip.AddrPort {
+	ip, _ := netip.ParseAddr(os.Getenv("KUBERNETES_SERVICE_HOST"))
+	port, _ := strconv.ParseUint(os.Getenv("KUBERNETES_SERVICE_PORT"), 10, 16)
+	return netip.AddrPortFrom(ip, uint16(port))
+})
+
+// outgoing returns the connections that the server has opened to others, and those that other programs have.
+func (s Server) outgoing() (own, foreign []sockdiag.Connection, err error) {
+	var open []sockdiag.Connection
+	listening := Listening()
+	err = sockdiag.EachConnection(func(c sockdiag.Connection) {
+		if s.opens(c, listening) {
+			open = append(open, c)
+		}
+	})
+	if len(open) == 0 { // the descriptors of a server without any need not be read
+		return nil, nil, err
+	}
+	held := s.held()
+	for _, c := range open {
+		if held[c.Inode] {
+			own = append(own, c)
+		} else {
+			foreign = append(foreign, c)
+		}
+	}
+	return own, foreign, err
+}
+
+// closedOutgoing returns the destinations of closed connections that the server may have opened. ended: those that a
+// watcher has reported.
+func (s Server) closedOutgoing(ended []sockdiag.Connection) []netip.AddrPort {
+	listening, found := Listening(), map[netip.AddrPort]bool{}
+	add := func(c sockdiag.Connection) {
+		if s.opens(c, listening) && c.Remote.Port() != portOfDNS {
+			found[c.Remote] = true
+		}
+	}
+	sockdiag.EachClosed(add)
+	for _, c := range ended {
+		add(c)
+	}
+	return slices.Collect(maps.Keys(found))
+}
+
+// opens reports whether a connection of the server is neither an accepted one, nor one to the server itself.
+func (s Server) opens(c sockdiag.Connection, listening Endpoints) bool {
+	isLocal := c.Remote.Addr().IsLoopback() || c.Remote.Addr() == c.Local.Addr()
+	isAccepted := listening.hasPort(c.Local.Port()) || s.Endpoints.hasPort(c.Local.Port())
+	return !isAccepted && !(isLocal && s.Endpoints.hasPort(c.Remote.Port()))
+}

@@ -1,0 +1,104 @@
+package connections
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/sockets/sockdiag"
+)
+
+// minAge separates a kept connection from a probe or a single request.
+const minAge = 500 * time.Millisecond
+
+// Usage says where the users with kept connections are during an upgrade.
+type Usage struct {
+	Staying  int // connections in use on the old process
+	Unproven int // those of them on endpoints where the new process has no kept connection
+	Streams  int // those of them that have sent data, and received none, since they were first seen
+	Arrived  int // kept connections on the new process
+
+	UnprovenPorts, ArrivedPorts []uint16 // of those connections, sorted; 0 stands for all Unix sockets
+}
+
+// A Comparison is one look at the two servers of an upgrade.
+type Comparison struct {
+	Old, New Server
+	Flipped  bool          // Old gets no new connections, so all that it has are kept ones
+	MaxIdle  time.Duration // a TCP connection of Old that was silent for longer is not in use
+}
+
+// A UsageMeter remembers when it first saw each connection, because the kernel does not report a connection's age.
+// Measure replaces the map and never changes it, so a copy of the meter can measure without a lock.
+type UsageMeter struct {
+	firstSeen map[uint64]time.Time
+}
+
+// Measure counts the connections. If the kernel refuses, the old process is taken to have a user, so that nothing is proven.
+func (m *UsageMeter) Measure(c Comparison, now time.Time) (u Usage) {
+	ofOld, ofNew := c.Old.held(), c.New.held()
+	seen, staying, streams := map[uint64]time.Time{}, map[Endpoint]int{}, map[Endpoint]int{}
+	isKept := func(inode uint64) bool {
+		first, known := m.firstSeen[inode]
+		if !known {
+			first = now
+		}
+		seen[inode] = first
+		return now.Sub(first) >= minAge
+	}
+	err := c.Old.Endpoints.eachWithSilence(func(inode uint64, at Endpoint, s sockdiag.Silence) {
+		if c.Old.Endpoints[at] && ofOld[inode] && (isKept(inode) || c.Flipped) && s.Idle() <= c.MaxIdle {
+			staying[at]++
+			if since := now.Sub(seen[inode]) - minAge; s.Sent < since && s.Received > since {
+				streams[at]++
+			}
+		}
+	})
+	if err != nil {
+		return Usage{Staying: 1, Unproven: 1}
+	}
+	_ = c.New.Endpoints.each(func(inode uint64, at Endpoint) {
+		if c.New.Endpoints[at] && ofNew[inode] && isKept(inode) {
+			u.ArrivedPorts = withPort(u.ArrivedPorts, at)
+			u.Arrived++
+		}
+	})
+	for at, n := range staying {
+		u.Staying += n
+		if !slices.Contains(u.ArrivedPorts, at.Port) {
+			u.Unproven += n
+			u.Streams += streams[at]
+			u.UnprovenPorts = withPort(u.UnprovenPorts, at)
+		}
+	}
+	m.firstSeen = seen
+	return u
+}
+
+// withPort adds what two processes have in common on one address: the port. Each binds its own name for a Unix path, so all
+// Unix sockets count as one endpoint.
+func withPort(sorted []uint16, at Endpoint) []uint16 {
+	if index, found := slices.BinarySearch(sorted, at.Port); !found {
+		return slices.Insert(sorted, index, at.Port)
+	}
+	return sorted
+}
+
+// eachWithSilence is like each. The kernel has no such times for a Unix socket, so they are 0.
+func (e Endpoints) eachWithSilence(f func(inode uint64, at Endpoint, s sockdiag.Silence)) (err error) {
+	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
+		if e.HasFamily(family) {
+			err = errors.Join(err, sockdiag.EachWithSilence(family, func(inode uint64, port uint16, s sockdiag.Silence) {
+				f(inode, Endpoint{Family: family, Port: port}, s)
+			}))
+		}
+	}
+	if e.HasFamily(unix.AF_UNIX) {
+		err = errors.Join(err, sockdiag.EachUnix(func(inode uint64, name string) {
+			f(inode, Endpoint{Family: unix.AF_UNIX, Name: name}, sockdiag.Silence{})
+		}))
+	}
+	return err
+}

@@ -1,0 +1,164 @@
+package netfd
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"runtime"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/procfs"
+)
+
+// Servers trust a peer based on its address (pg_hba.conf, the protected mode of Redis) or its user (SO_PEERCRED in
+// unix(7)). A connection on behalf of a client must not get more trust than the client itself.
+
+var errWouldGainTrust = errors.New("the server would take it for somebody whom it trusts more")
+
+// ConnectOnBehalf starts to connect the TCP socket fd to the local address of client, which is an accepted connection.
+// The server sees that local address as the source, because using the client's address requires CAP_NET_ADMIN and a
+// return route (IP_TRANSPARENT in ip(7)). The source is a loopback address only if the client's address is one.
+func ConnectOnBehalf(client, fd int) error {
+	to, err := unix.Getsockname(client)
+	if err != nil {
+		return err
+	}
+	from, err := unix.Getpeername(client)
+	if err != nil {
+		return err
+	}
+	if !isLoopback(from) {
+		from = to
+		if isLoopback(to) { // a firewall rule redirected an external client to loopback
+			return errWouldGainTrust
+		}
+	}
+	_ = unix.SetsockoptInt(fd, unix.IPPROTO_IPV6, unix.IPV6_V6ONLY, 0) // an IPv4 client of [::]
+	if err := unix.Bind(fd, AnyPort(from)); err != nil {
+		return err
+	}
+	if err := unix.Connect(fd, to); err != nil && !errors.Is(err, unix.EINPROGRESS) {
+		return err
+	}
+	return nil
+}
+
+// Ends returns the source and the destination of an accepted TCP connection. The source is not valid after a reset.
+func Ends(client int) (source, destination netip.AddrPort) {
+	from, _ := unix.Getpeername(client)
+	to, _ := unix.Getsockname(client)
+	return endOf(from), endOf(to)
+}
+
+func endOf(a unix.Sockaddr) netip.AddrPort {
+	port := 0
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		port = a.Port
+	case *unix.SockaddrInet6:
+		port = a.Port
+	}
+	return netip.AddrPortFrom(ipOf(a), uint16(port))
+}
+
+func isLoopback(a unix.Sockaddr) bool { return ipOf(a).IsLoopback() }
+
+func ipOf(a unix.Sockaddr) netip.Addr {
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		return netip.AddrFrom4(a.Addr)
+	case *unix.SockaddrInet6:
+		return netip.AddrFrom16(a.Addr).Unmap()
+	}
+	return netip.Addr{}
+}
+
+// AnyPort returns the address with port 0, so that bind chooses a free port.
+func AnyPort(a unix.Sockaddr) unix.Sockaddr {
+	switch a := a.(type) {
+	case *unix.SockaddrInet4:
+		return &unix.SockaddrInet4{Addr: a.Addr}
+	case *unix.SockaddrInet6:
+		return &unix.SockaddrInet6{Addr: a.Addr, ZoneId: a.ZoneId}
+	}
+	return a
+}
+
+// ConnectUnixOnBehalf connects the Unix socket fd to path with the user and group of client, which is an accepted
+// connection. If it returns credentials, the caller must send them with all data, because a server may check the
+// credentials of each message (SO_PASSCRED).
+func ConnectUnixOnBehalf(client, fd int, path string, timeout time.Duration) (credentials []byte, err error) {
+	user, err := unix.GetsockoptUcred(client, unix.SOL_SOCKET, unix.SO_PEERCRED)
+	if err != nil {
+		return nil, err
+	}
+	connect := func() error { return unix.Connect(fd, &unix.SockaddrUnix{Name: path}) }
+	if int(user.Uid) == os.Geteuid() && int(user.Gid) == os.Getegid() {
+		return nil, retryWhileFull(timeout, connect)
+	}
+	user.Pid = int32(os.Getpid()) // the launcher may not send the pid of another process
+	return unix.UnixCredentials(user), retryWhileFull(timeout, func() error {
+		return asUser(user, nil, func() error { // the thread is unlocked between attempts
+			procfs.SetFileUser(os.Getuid(), os.Getgid()) // the client passed the permission check when it connected
+			return connect()
+		})
+	})
+}
+
+// DialUnixAs connects to path so that the server sees the credentials user. That user must have permission to connect
+// to the socket at public.
+func DialUnixAs(user procfs.Credentials, public, path string, timeout time.Duration) (*os.File, error) {
+	fd, _, err := openUnix(path)
+	if err != nil {
+		return nil, err
+	}
+	if err := connectUnixAs(fd, user, public, path, timeout); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", path, err), unix.Close(fd))
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
+
+func connectUnixAs(fd int, user procfs.Credentials, public, path string, timeout time.Duration) error {
+	address := &unix.SockaddrUnix{Name: path}
+	if user.UID == os.Geteuid() && user.GID == os.Getegid() {
+		return retryWhileFull(timeout, func() error { return unix.Connect(fd, address) })
+	}
+	return retryWhileFull(timeout, func() error {
+		return asUser(&unix.Ucred{Uid: uint32(user.UID), Gid: uint32(user.GID)}, user.Groups, func() error {
+			if err := unix.Faccessat(unix.AT_FDCWD, public, unix.W_OK, unix.AT_EACCESS); err != nil {
+				return err
+			}
+			procfs.SetFileUser(os.Getuid(), os.Getgid())
+			return unix.Connect(fd, address)
+		})
+	})
+}
+
+// asUser calls do as another user. It changes the credentials of the current thread only.
+func asUser(user *unix.Ucred, userGroups []int, do func() error) error {
+	groups, err := unix.Getgroups()
+	if err != nil {
+		return err
+	}
+	runtime.LockOSThread()
+	uid, gid := os.Geteuid(), os.Getegid()
+	if err := procfs.SetGroups(userGroups); err != nil {
+		runtime.UnlockOSThread()
+		return errors.Join(errWouldGainTrust, err)
+	}
+	err = errors.Join(procfs.SetEffective(unix.SYS_SETRESGID, int(user.Gid)), procfs.SetEffective(unix.SYS_SETRESUID, int(user.Uid)))
+	if err == nil {
+		err = do()
+	} else {
+		err = errors.Join(errWouldGainTrust, err)
+	}
+	// Restore the user first, because only root may change the groups.
+	restoreErr := errors.Join(procfs.SetEffective(unix.SYS_SETRESUID, uid), procfs.SetEffective(unix.SYS_SETRESGID, gid), procfs.SetGroups(groups))
+	if restoreErr == nil {
+		runtime.UnlockOSThread() // otherwise the thread exits with the goroutine
+	}
+	return errors.Join(err, restoreErr)
+}
