@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"go/parser"
 	"go/token"
 	"io/fs"
@@ -17,32 +16,43 @@ import (
 
 const (
 	modulePath = "hotupgrade.io/launcher"
-	layersPage = "internal/README.md" // its table of packages defines the allowed imports
+	layersPage = "internal/README.md" // its table of groups defines the allowed imports
 )
 
-// allowedImports parses the table. Each row has a package, its purpose, and the packages of this module that it
-// imports.
+// ungrouped has the packages that every group may import. They import no other package of this module.
+var ungrouped = []string{"protocol", "logging"}
+
+// allowedImports parses the table. Each row has a group, its job, and the groups that it may import. Those must have a
+// later row, so that no two groups depend on each other.
 func allowedImports(t *testing.T) map[string][]string {
 	t.Helper()
 	raw, err := os.ReadFile(layersPage)
 	if err != nil {
 		t.Fatal(err)
 	}
+	_, table, _ := strings.Cut(string(raw), "| group | its job | may import |\n|---|---|---|\n")
+	table, _, _ = strings.Cut(table, "\n\n")
 	allowed := map[string][]string{}
-	for line := range bytes.Lines(raw) {
-		cells := strings.Split(string(line), "|")
-		if len(cells) != 5 || !strings.HasPrefix(cells[1], " `internal/") {
-			continue
+	for _, row := range slices.Backward(strings.Split(table, "\n")) {
+		cells := strings.Split(strings.NewReplacer("`", "", " ", "").Replace(row), "|")
+		if len(cells) != 5 {
+			t.Fatalf("%s has no table of groups with three columns: %q", layersPage, row)
 		}
-		imports := []string{}
-		for word := range strings.FieldsFuncSeq(cells[3], func(r rune) bool { return r == ',' || r == ' ' }) {
-			if word != "none" {
-				imports = append(imports, "internal/"+strings.Trim(word, "`"))
+		group, imports := cells[1], strings.Split(cells[3], ",")
+		for _, imported := range imports {
+			if _, isBelow := allowed[imported]; !isBelow && imported != "none" {
+				t.Errorf("the table in %s lets %s import %s, which does not stand below it", layersPage, group, imported)
 			}
 		}
-		allowed[strings.Trim(cells[1], " `")] = slices.Sorted(slices.Values(imports))
+		allowed[group] = slices.Concat(imports, ungrouped, []string{group})
 	}
 	return allowed
+}
+
+// groupOf returns "core" for "internal/core/launcher".
+func groupOf(folder string) string {
+	group, _, _ := strings.Cut(strings.TrimPrefix(folder, "internal/"), "/")
+	return group
 }
 
 // importsOf returns the packages of this module that a package imports outside its tests, and whether it has a package
@@ -76,7 +86,7 @@ func importsOf(t *testing.T, folder string) (imports []string, explained bool) {
 	return slices.Sorted(maps.Keys(found)), explained
 }
 
-func TestPackagesImportEachOtherAsTheTableSays(t *testing.T) {
+func TestGroupsImportEachOtherAsTheTableSays(t *testing.T) {
 	var folders []string
 	err := filepath.WalkDir("internal", func(name string, entry fs.DirEntry, err error) error {
 		if err == nil && entry.IsDir() && entry.Name() == "testdata" {
@@ -92,19 +102,23 @@ func TestPackagesImportEachOtherAsTheTableSays(t *testing.T) {
 	}
 	allowed := allowedImports(t)
 	for _, folder := range folders {
-		want, known := allowed[folder]
-		got, explained := importsOf(t, folder)
-		switch {
-		case !known:
-			t.Errorf("%s is missing from the table of packages in %s", folder, layersPage)
-		case !slices.Equal(got, want):
-			t.Errorf("%s imports %q; the table in %s lists %q", folder, got, layersPage, want)
-		case !explained:
+		group := groupOf(folder)
+		if allowed[group] == nil && !slices.Contains(ungrouped, group) {
+			t.Errorf("%s is in none of the groups in %s", folder, layersPage)
+		}
+		imports, explained := importsOf(t, folder)
+		for _, imported := range imports {
+			if !slices.Contains(allowed[group], groupOf(imported)) {
+				t.Errorf("%s imports %s; the table in %s does not allow that", folder, imported, layersPage)
+			}
+		}
+		if !explained {
 			t.Errorf("%s: no comment begins with `Package %s`", folder, path.Base(folder))
 		}
-		delete(allowed, folder)
 	}
-	for folder := range allowed {
-		t.Errorf("the table in %s has a row for %s, which does not exist", layersPage, folder)
+	for group := range allowed {
+		if !slices.ContainsFunc(folders, func(folder string) bool { return groupOf(folder) == group }) {
+			t.Errorf("the table in %s has a row for %s, which has no package", layersPage, group)
+		}
 	}
 }
