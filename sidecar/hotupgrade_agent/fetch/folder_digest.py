@@ -1,4 +1,4 @@
-"""The digest of a folder. The launcher computes the same, in internal/image/artifact/folder_linux.go."""
+"""The digest of a folder. The launcher computes the same, in its artifact/folder_linux.go."""
 
 import hashlib
 import os

@@ -1,7 +1,7 @@
 """The model of a launcher in a pod with a twin: the move between two containers, and the keeper.
 
-It follows package `pairing` in sidecar/launcher/internal/core. The two launchers share the objects of
-their processes, so their link has no delay.
+It follows package `pairing` in sidecar/launcher/internal/core. The two launchers share the
+objects of their processes, so their link has no delay.
 """
 
 import math
