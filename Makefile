@@ -41,7 +41,7 @@ quickstart-delete:  ## deletes that cluster and its registry
 	@deploy/quickstart.sh delete
 
 demo-windows: packages-windows $(VENV)/stamp  ## shows the launcher for Windows, under Wine
-	$(BIN)/python -m tests.functional.windows.demo
+	$(BIN)/python -m tests.functional.launcher.windows.demo
 
 .demo/stamp: pyproject.toml constraints.txt
 	$(PYTHON) -m venv .demo
@@ -98,7 +98,7 @@ fmt: $(VENV)/stamp  ## formats Python and Go
 
 # Without the last option, files with few, long tests would start last.
 PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
-HAND_OVER := tests/functional/agent/test_upgrades.py::test_upgrade_is_committed_without_a_failed_request
+HAND_OVER := tests/functional/agent/upgrade/test_upgrades.py::test_upgrade_is_committed_without_a_failed_request
 test-quick: packages-quick $(VENV)/stamp  ## runs unit, contract and simulated tests and one real upgrade; needs no root and no system package
 	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract tests/simulated
 
@@ -218,7 +218,7 @@ test-release: cluster-build  ## pushes a signed release to a registry on loopbac
 	HOTUPGRADE_PUBLISHED=$(PUBLISHED) $(IN_CLUSTER) -m pytest tests/e2e/test_tutorial.py -m '' --tb=short
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
-	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
+	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/launcher/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
 
 test-model:  ## searches more states of the launcher's model than `make test`
 	$(MODEL_TEST) -v -timeout 1h -run TestEveryInterleaving -deep
@@ -229,7 +229,7 @@ fuzz:  ## runs each fuzz test for FUZZTIME; failing inputs are written to testda
 	  go test -vet=off -run '^$$' -fuzz "^$${found#*:}$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $${found%/*}; done
 
 soak: $(VENV)/stamp  ## checks that 1,000 upgrades leak nothing; prints the launcher's resources before and after
-	UPGRADES=1000 $(BIN)/pytest -s tests/functional/test_launcher_leaks.py
+	UPGRADES=1000 $(BIN)/pytest -s tests/functional/launcher/core/test_leaks.py
 
 conformance: $(VENV)/stamp  ## upgrades well-known servers under load, in an hour; make conformance ONLY="nginx redis", or ONLY=--pools
 	nice $(BIN)/python -m tests.conformance $(ONLY)
@@ -334,7 +334,7 @@ release:  ## pushes images and chart, and writes the files of a release into dis
 	$(PUSH) deploy/release.sh
 
 dockerfiles: $(VENV)/stamp  ## builds the images without docker, on a local base image, and checks them; needs root on Debian
-	$(BIN)/pytest tests/functional/test_dockerfiles.py
+	$(BIN)/pytest tests/functional/deploy/test_dockerfiles.py
 
 # Resolves the images' dependencies with hashes, for the images' version of Python.
 LOCK := .newest/bin/uv pip compile --quiet --generate-hashes --no-annotate --custom-compile-command 'make constraints' --upgrade \

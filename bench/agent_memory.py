@@ -25,10 +25,10 @@ from bench.report import MIB
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_agent.fetch.archive import ZSTD_WINDOW_LOG
 from hotupgrade_api import pod_layout
+from tests.functional.agent.agent_process import Pod
 from tests.functional.agent.app_pod import QUICK
+from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.agent.mounted_secret import secret
-from tests.functional.agent_process import Pod
-from tests.functional.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server
 
 if sys.version_info >= (3, 14):

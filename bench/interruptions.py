@@ -4,7 +4,8 @@
 import tempfile
 from pathlib import Path
 
-from tests.functional.interruptions import ask, request
+from tests.functional.launcher.kernel.interruptions import ask, request
+from tests.functional.launcher.odd import QUICK, upgrade
 from tests.functional.launcher_process import (
     LauncherProcess,
     free_port,
@@ -13,7 +14,6 @@ from tests.functional.launcher_process import (
     started_bare,
     until,
 )
-from tests.functional.odd import QUICK, upgrade
 
 CALLS = ("connect", "unlink", "bind", "setsockopt")
 ROUNDS, SETS = 2000, 10

@@ -11,7 +11,7 @@ from bench.processes import Binaries, build, started
 from bench.report import goal_state, ratio_text
 from tests.conformance import catalogue
 from tests.functional.launcher_process import free_port
-from tests.nginx_config import answering, nginx_config
+from tests.third_party.nginx_config import answering, nginx_config
 
 SETS = 6
 ROUNDS = 20  # a set

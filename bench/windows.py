@@ -10,9 +10,9 @@ from pathlib import Path
 
 from bench.measure import ratio
 from bench.processes import run_load, wait_until_listening
+from tests.functional.launcher.windows import wine
+from tests.functional.launcher.windows.launcher import Shop, server_exe
 from tests.functional.launcher_process import free_port, go_build
-from tests.functional.windows import wine
-from tests.functional.windows.launcher import Shop, server_exe
 
 ROUNDS = 15
 SLICE_SECONDS = 0.5

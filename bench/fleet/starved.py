@@ -11,7 +11,7 @@ from bench.fleet.fleet import Fleet, concurrently
 from bench.fleet.rollout import WINDOW_SECONDS, Events, set_version
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_operator.clients.leader_election import LEASE_SECONDS
-from tests.functional.cgroups import create_cgroup
+from tests.functional.launcher.cgroups import create_cgroup
 
 QUOTA = "10000"  # microseconds of CPU every 100 ms
 NEW_PODS = 500

@@ -2,10 +2,10 @@
 
 from pathlib import Path
 
-from tests.envoy_config import answering as envoy_answering
-from tests.envoy_config import envoy_config
-from tests.nginx_config import answering as nginx_answering
-from tests.nginx_config import nginx_config
+from tests.third_party.envoy_config import answering as envoy_answering
+from tests.third_party.envoy_config import envoy_config
+from tests.third_party.nginx_config import answering as nginx_answering
+from tests.third_party.nginx_config import nginx_config
 
 HAPROXY = """\
 global

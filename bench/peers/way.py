@@ -13,7 +13,7 @@ from bench.peers.usage import ended
 from hotupgrade_agent.probe.probe_socket import marked
 from hotupgrade_api.launcher_messages import ProbeMark
 from hotupgrade_api.resource import Health
-from tests.functional.launcher_commands import Commands
+from tests.functional.launcher.launcher_commands import Commands
 from tests.functional.launcher_process import LauncherProcess
 
 STEP_SECONDS = 15.0

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 from tests.conformance.server import Place
-from tests.envoy_config import address, envoy_config
-from tests.nginx_config import nginx_config
+from tests.third_party.envoy_config import address, envoy_config
+from tests.third_party.nginx_config import nginx_config
 
 NGINX_HTTP = """\
   map $http_upgrade $connection_upgrade {{ default upgrade; '' ''; }}

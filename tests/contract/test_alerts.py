@@ -9,8 +9,8 @@ from hotupgrade_agent.telemetry import metrics as agent_metrics
 from hotupgrade_api.resource_status import MetricPhase, Phase
 from hotupgrade_operator.model.standing import Standing
 from hotupgrade_operator.telemetry import metrics as operator_metrics
-from tests.monitoring_config import ROOT, RULES, alerts, load
-from tests.prometheus_tools import run
+from tests.third_party.monitoring_config import ROOT, RULES, alerts, load
+from tests.third_party.prometheus_tools import run
 
 TESTS = sorted((ROOT / "tests/contract/alerts").glob("*.yaml"))
 REASONS = (ROOT / "docs/reasons.md").read_text()

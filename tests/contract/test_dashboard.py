@@ -8,8 +8,8 @@ import pytest
 import yaml
 
 from deploy.monitoring.dashboard import encoded
-from tests.monitoring_config import RULES
-from tests.prometheus_tools import run
+from tests.third_party.monitoring_config import RULES
+from tests.third_party.prometheus_tools import run
 
 CHECKED_IN = (RULES / "dashboard.json").read_text()
 DASHBOARD: dict[str, Any] = json.loads(CHECKED_IN)

@@ -8,9 +8,9 @@ import yaml
 
 from hotupgrade_api.pod_layout import METRICS_PORT_NAME
 from hotupgrade_api.resource import LABEL_NAME
-from tests import monitoring_config
-from tests.monitoring_config import MONITORING, RULES, load
-from tests.prometheus_tools import run
+from tests.third_party import monitoring_config
+from tests.third_party.monitoring_config import MONITORING, RULES, load
+from tests.third_party.prometheus_tools import run
 from tools.chart import Object, objects, one
 
 pytestmark = pytest.mark.needs("Helm")

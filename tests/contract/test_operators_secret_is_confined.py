@@ -3,7 +3,7 @@
 import pytest
 
 from tests.admission import Policy, Request
-from tests.operator_secrets import OWN, REFUSED, changed
+from tests.bad_input.operator_secrets import OWN, REFUSED, changed
 from tools.chart import NAMESPACE, Object, objects
 
 pytestmark = pytest.mark.needs("Helm")

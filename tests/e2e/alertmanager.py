@@ -8,11 +8,11 @@ from typing import Any
 
 import yaml
 
-from tests import monitoring_config
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e.cluster import Cluster
 from tests.e2e.daemon import running
 from tests.e2e.http_endpoint import Endpoint
+from tests.third_party import monitoring_config
 
 ADDRESS = f"{NODE_ADDRESS}:9093"
 PROGRAM = "prometheus-alertmanager"  # as Debian names it

@@ -23,7 +23,7 @@ from tests.e2e.whole_image import (
     until_upgraded,
 )
 from tests.e2e.workload import response
-from tests.functional.cgroups import ROOT
+from tests.functional.launcher.cgroups import ROOT
 from tests.functional.launcher_process import go_server
 
 

@@ -4,8 +4,8 @@ from contextlib import contextmanager
 from functools import partial
 
 from tests.e2e.daemon import running
+from tests.functional.launcher.sockets.unix_clients import connects
 from tests.functional.launcher_process import go_build
-from tests.functional.unix_clients import connects
 
 PLUGINS = "/var/lib/kubelet/device-plugins"  # the cluster has its own /var/lib
 

@@ -14,14 +14,14 @@ from typing import Any
 
 import yaml
 
-from tests import monitoring_config
 from tests.cluster.layout import NODE_ADDRESS
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.daemon import running
 from tests.e2e.discovery import targets
 from tests.e2e.http_endpoint import Endpoint
 from tests.e2e.release import PROTECTED_PORT
-from tests.protected_prometheus import Protection, protect
+from tests.third_party import monitoring_config
+from tests.third_party.protected_prometheus import Protection, protect
 
 ADDRESS = f"{NODE_ADDRESS}:9090"  # pods reach it, too
 SCRAPED = "scraped"  # not every app: a scrape is a kept connection, which changes an upgrade

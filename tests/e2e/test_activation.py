@@ -13,7 +13,7 @@ from tests.e2e.local_load import LocalLoad
 from tests.e2e.manifests import GO, PORT, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.workload import Workload, response
-from tests.functional.datagrams import Traffic
+from tests.functional.launcher.sockets.datagrams import Traffic
 
 INHERITS = dataclasses.replace(GO, arguments=("fd:3",))
 HTTP = {"name": "http", "address": f"tcp://0.0.0.0:{PORT}"}

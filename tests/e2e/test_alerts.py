@@ -5,7 +5,6 @@ from dataclasses import dataclass
 
 import pytest
 
-from tests import monitoring_config
 from tests.e2e.agent import agent_process
 from tests.e2e.alertmanager import Alert, Alertmanager
 from tests.e2e.artifacts import Artifacts
@@ -13,6 +12,7 @@ from tests.e2e.manifests import GO, Options, giving_up_soon
 from tests.e2e.namespace import Namespace
 from tests.e2e.prometheus import Prometheus
 from tests.e2e.workload import Workload
+from tests.third_party import monitoring_config
 
 UNREACHABLE = "HotUpgradeAgentUnreachable"  # on a busy machine, also while an agent starts
 

@@ -26,7 +26,7 @@ from tests.e2e.prometheus import (
 )
 from tests.e2e.release import GATE_PORT
 from tests.e2e.workload import Workload, response
-from tests.protected_prometheus import PASSWORD
+from tests.third_party.protected_prometheus import PASSWORD
 
 REQUESTS = 'http_requests_total{namespace="$(namespace)", pod=~"$(pods)"'
 ERROR_RATE: Object = {

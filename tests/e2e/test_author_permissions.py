@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 
 from hotupgrade_api.resource import ANNOTATION_REQUEST, TEMPLATE_KIND, TEMPLATE_PLURAL
+from tests.bad_input.wrong_input import GATEWAY, ISTIO, changed
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.wrong_input import GATEWAY, ISTIO, changed
 
 WRITER = "writer"  # may only write HotUpgrades
 OWNER = "owner"  # has all other permissions, too

@@ -8,13 +8,7 @@ from functools import partial
 import pytest
 
 from hotupgrade_api.resource import ANNOTATION_REQUEST
-from tests.e2e.artifacts import Artifacts
-from tests.e2e.cluster import Object
-from tests.e2e.load import Load
-from tests.e2e.manifests import GO
-from tests.e2e.namespace import Namespace
-from tests.e2e.workload import Workload, response
-from tests.wrong_input import (
+from tests.bad_input.wrong_input import (
     IMMUTABLE,
     NO_ROUTE,
     NO_WORKLOAD,
@@ -26,6 +20,12 @@ from tests.wrong_input import (
     Wrong,
     changed,
 )
+from tests.e2e.artifacts import Artifacts
+from tests.e2e.cluster import Object
+from tests.e2e.load import Load
+from tests.e2e.manifests import GO
+from tests.e2e.namespace import Namespace
+from tests.e2e.workload import Workload, response
 
 UNUSED_PORT = 9090  # nothing listens there in the artifact server's pod
 

@@ -11,7 +11,7 @@ from tests.e2e.manifests import GO
 from tests.e2e.namespace import Namespace
 from tests.e2e.prometheus import Prometheus
 from tests.e2e.workload import Workload
-from tests.monitoring_config import RULES
+from tests.third_party.monitoring_config import RULES
 
 pytestmark = pytest.mark.long
 

@@ -1,7 +1,7 @@
 """`kubectl hotupgrade lint` accepts what kubectl and the API server accept.
 
-tests/unit/kubectl runs the linter with the same texts. Other tests check with tests/wrong_input.py
-that both refuse the same.
+tests/unit/kubectl runs the linter with the same texts. Other tests check with
+tests/bad_input/wrong_input.py that both refuse the same.
 """
 
 import json
@@ -12,12 +12,12 @@ import pytest
 from hotupgrade_kubectl.lint.document import documents
 from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_kubectl.lint.linter import lint
+from tests.bad_input.manifest_texts import ACCEPTED, REFUSED, WHOLE
+from tests.bad_input.wrong_input import changed
 from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
-from tests.manifest_texts import ACCEPTED, REFUSED, WHOLE
-from tests.wrong_input import changed
 
 ARTIFACT: Object = {
     "version": "1.8.2",

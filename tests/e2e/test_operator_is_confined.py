@@ -12,7 +12,7 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.kube.single_pod import detaching
-from tests import operator_secrets as secrets
+from tests.bad_input import operator_secrets as secrets
 from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.cluster import Object

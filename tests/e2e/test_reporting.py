@@ -12,7 +12,7 @@ from tests.e2e.followed_image import FOLLOWS, followed, set_image
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
 from tests.e2e.registry import Registry
 from tests.e2e.release import DEPLOYMENT_NAME, RECEIVER_PORT
-from tests.receiver import SIGNING_SECRET, Receiver, receiver
+from tests.functional.network.receiver import SIGNING_SECRET, Receiver, receiver
 
 
 @pytest.fixture

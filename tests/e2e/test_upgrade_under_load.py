@@ -5,6 +5,7 @@ import pytest
 from tests.cluster import versions
 from tests.cluster.images.artifacts import other_version
 from tests.cluster.node import RUNC
+from tests.contract.pod_security import violations
 from tests.e2e.agent import generations
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.load import Load
@@ -12,7 +13,6 @@ from tests.e2e.manifests import GO, MOVE, NGINX, Options, Server
 from tests.e2e.namespace import Namespace
 from tests.e2e.pod import Pod
 from tests.e2e.workload import Workload, response
-from tests.pod_security import violations
 
 REQUESTS = 20_000
 NGINX_OLD, NGINX_NEW = versions.NGINX, other_version(versions.NGINX)

@@ -6,8 +6,8 @@ from contextlib import contextmanager
 
 from playwright.sync_api import Page, expect, sync_playwright
 
-from tests import chromium
 from tests.functional.kubectl.plugin import PLUGIN
+from tests.third_party import chromium
 
 expect.set_options(timeout=chromium.TIMEOUT_MS)
 

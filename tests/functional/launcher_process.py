@@ -18,14 +18,15 @@ from pathlib import Path
 from typing import Any, Self
 
 from hotupgrade_demo.ports import free_run
-from tests.functional.launcher_commands import Commands
+from tests.functional.launcher.launcher_commands import Commands
 
 ROOT = Path(__file__).resolve().parent.parent.parent
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "hotupgrade" / "tests"
-ODD_SERVERS = ROOT / "tests/functional/servers/odd"
+SERVERS = ROOT / "tests/functional/servers"
+ODD_SERVERS = SERVERS / "odd"
 FILTERED = (sys.executable, str(ODD_SERVERS / "filtered.py"))  # starts a command under a filter
 LAUNCHER = "sidecar/launcher"
-# make race: launchers run with Go's race detector. test_launcher_leaks allows for its memory.
+# make race: launchers run with Go's race detector. test_leaks.py allows for its memory.
 RACE = bool(os.environ.get("RACE"))
 # make test-kernels: the machine is emulated. Tests wait longer and do less.
 SLOWDOWN = int(os.environ.get("SLOWDOWN") or 1)

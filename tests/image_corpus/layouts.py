@@ -16,7 +16,7 @@ from tests.cluster.images import debian
 from tests.cluster.images.catalogue import BUSYBOX
 from tests.cluster.images.layer import Entry, Layer, cached_layer, tree, write_layer
 from tests.conformance.pins import DOTNET, Conda, Debian, publish_dotnet
-from tests.installed import installed
+from tests.third_party.installed import installed
 
 APPS = Path(__file__).parent / "apps"
 USER = 1000

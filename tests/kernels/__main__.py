@@ -12,22 +12,22 @@ from tests.functional.launcher_process import CACHE, ROOT
 from tests.kernels import debian, guest, programs
 from tests.kernels.architectures import AMD64, ARM64, Architecture
 
-FUNCTIONAL = "tests/functional/test_launcher"
+LAUNCHER = "tests/functional/launcher"
 INJECTED_CALLS = "tests/kernels/test_injected_calls.py"
 SERVERS = "tests/kernels/test_servers.py"  # the launcher traces an app only from Linux 5.19
 # The launcher changes registers for these. They need only Python.
 TRAPPED_CALLS = (
-    f"{FUNCTIONAL}_interruptions.py::test_no_call_is_trapped_before_or_after_an_upgrade",
-    f"{FUNCTIONAL}_interruptions.py::test_calls_that_an_upgrade_traps_are_repeated_after_a_signal",
-    f"{FUNCTIONAL}_own_servers.py::test_each_version_connects_to_its_own_servers",
+    f"{LAUNCHER}/kernel/test_interruptions.py::test_no_call_is_trapped_before_or_after_an_upgrade",
+    f"{LAUNCHER}/kernel/test_interruptions.py::test_calls_that_an_upgrade_traps_are_repeated_after_a_signal",
+    f"{LAUNCHER}/sockets/test_own_servers.py::test_each_version_connects_to_its_own_servers",
 )
 # These use programs of the host.
 HOST_TESTS = (
     "tests/kernels/test_pod_memory.py",
     "tests/kernels/test_self_test.py",
-    f"{FUNCTIONAL}_upgrades.py::test_no_request_fails_during_upgrades[go]",
-    f"{FUNCTIONAL}_memory.py",
-    f"{FUNCTIONAL}_limits.py::test_launcher_survives_the_process_limit_and_upgrades_later",
+    f"{LAUNCHER}/core/test_upgrades.py::test_no_request_fails_during_upgrades[go]",
+    f"{LAUNCHER}/kernel/test_memory.py",
+    f"{LAUNCHER}/kernel/test_limits.py::test_launcher_survives_the_process_limit_and_upgrades_later",
 )
 
 

@@ -10,9 +10,9 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from tests.functional.launcher_process import CACHE, go_build, go_server
-from tests.installed import installed
 from tests.kernels import debian
 from tests.kernels.architectures import AMD64, Architecture
+from tests.third_party.installed import installed
 
 BUSYBOX = "/bin/busybox"  # of busybox-static
 SUCCESS = "exit code of the guest: 0"  # see init

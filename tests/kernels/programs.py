@@ -5,8 +5,8 @@ import subprocess
 from pathlib import Path
 
 from tests.functional.launcher_process import LAUNCHER, ROOT
-from tests.installed import installed
 from tests.kernels.architectures import Architecture
+from tests.third_party.installed import installed
 
 # The tests of these packages make another process execute system calls.
 GO_PACKAGES = {"ptrace": "internal/kernel/ptrace", "moving": "internal/app/moving"}

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY
-from tests.functional.cgroups import new_cgroup, remove_cgroup
+from tests.functional.launcher.cgroups import new_cgroup, remove_cgroup
 from tests.functional.launcher_process import (
     LauncherProcess,
     free_port,

@@ -11,7 +11,8 @@ from pathlib import Path
 import pytest
 
 from tests.functional.conftest import folder as folder  # noqa: PLC0414 (a fixture)
-from tests.functional.launcher_pair import children, living, pod
+from tests.functional.launcher.gap.stop_first import Agent
+from tests.functional.launcher.launcher_pair import children, living, pod
 from tests.functional.launcher_process import (
     DEADLINE_SECONDS,
     ROOT,
@@ -20,7 +21,6 @@ from tests.functional.launcher_process import (
     listens,
     until,
 )
-from tests.functional.stop_first import Agent
 from tests.kernels.programs import NEXT_VERSION, built
 
 HOST = "127.0.0.1"

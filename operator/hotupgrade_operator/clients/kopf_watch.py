@@ -1,6 +1,6 @@
 """The lists and watches of one kind, as kopf gets them from its session.
 
-They rely on how kopf reads a response: see tests/functional/test_kopf_session.py.
+They rely on how kopf reads a response: see tests/functional/operator/clients/test_kopf_session.py.
 """
 
 import asyncio

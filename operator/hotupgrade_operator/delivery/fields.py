@@ -43,7 +43,7 @@ _LASTING = Checked("lasting_volumes")
 _SETTINGS = Honoured("e2e/test_fresh_settings.py")
 _COMPARED = Checked("required_restart", "e2e/test_image_contents.py")
 _PROBED = Honoured("unit/operator/kube/test_default_probes.py")
-_ASKED = Checked("probes", "functional/agent/test_grpc_and_exec_probes.py")
+_ASKED = Checked("probes", "functional/agent/probe/test_grpc_and_exec_probes.py")
 _STOPPED = Checked("termination", "unit/operator/delivery/test_termination.py")
 _WORKLOAD: Mapping[str, Verdict] = {
     "template": _PARTS,
@@ -109,11 +109,11 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "ports": Checked("ports", "e2e/test_upgrade_under_load.py"),
         "resources": Checked("devices", "e2e/test_memory_limit.py"),
         "volumeDevices": Checked("devices"),
-        "resizePolicy": Honoured("functional/test_resizes.py"),
+        "resizePolicy": Honoured("functional/operator/clients/test_resizes.py"),
         "restartPolicy": _NOT_INJECTED,
         "restartPolicyRules": Checked("twin", "test_kubelet_that_goes_by_the_exit_code_sees_each"),
-        "workingDir": Honoured("functional/test_launcher_folders.py"),
-        "stdin stdinOnce tty": Honoured("functional/test_launcher_terminal.py"),
+        "workingDir": Honoured("functional/launcher/core/test_folders.py"),
+        "stdin stdinOnce tty": Honoured("functional/launcher/kernel/test_terminal.py"),
         "name securityContext terminationMessagePath terminationMessagePolicy": _SAME_CONTAINER,
     },
     "Probe": {
@@ -121,7 +121,7 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "exec": _ASKED,
         "initialDelaySeconds timeoutSeconds periodSeconds": _PROBED,
         "successThreshold": Honoured("test_success_threshold_takes_as_long_as_the_kubelets"),
-        "failureThreshold": Honoured("functional/agent/test_liveness.py"),
+        "failureThreshold": Honoured("functional/agent/probe/test_liveness.py"),
         "terminationGracePeriodSeconds": NoConcern("it applies when the kubelet ends a container"),
     },
     "HTTPGetAction": {"httpHeaders path scheme": _PROBED, "host port protocol": _ASKED},
@@ -145,7 +145,9 @@ _ROWS: Mapping[str, Mapping[str, Verdict]] = {
         "name": _SAME_POD,
         "configMap secret projected downwardAPI": _SETTINGS,
         "gitRepo image": Checked("fetched_volumes"),
-        "emptyDir ephemeral": Checked("failed_in_pod", "functional/agent/test_conflicts.py"),
+        "emptyDir ephemeral": Checked(
+            "failed_in_pod", "functional/agent/upgrade/test_conflicts.py"
+        ),
         " ".join(NETWORK_VOLUMES): _LASTING,
         "persistentVolumeClaim hostPath csi flexVolume awsElasticBlockStore azureDisk cinder fc "
         "flocker gcePersistentDisk iscsi photonPersistentDisk portworxVolume rbd scaleIO storageos "

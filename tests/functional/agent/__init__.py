@@ -1,0 +1,1 @@
+"""The agent with a real launcher and real servers. The tests send the operator's commands."""

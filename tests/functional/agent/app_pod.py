@@ -4,7 +4,7 @@ import urllib.request
 from dataclasses import dataclass
 from typing import Any
 
-from tests.functional.agent_process import Pod
+from tests.functional.agent.agent_process import Pod
 
 
 @dataclass

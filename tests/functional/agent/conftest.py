@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.functional.agent.app_pod import AppPod
-from tests.functional.artifact_server import Artifacts
+from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server, listens, until
 
 

@@ -12,7 +12,7 @@ from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from tests.functional.kubectl.plugin import KUBECONFIG, SPEC, Front, Object, Plugin
 from tests.functional.launcher_process import free_port
-from tests.functional.operator_parts import until
+from tests.functional.operator.operator_parts import until
 
 
 @pytest.fixture

@@ -7,8 +7,8 @@ import pytest
 from playwright.async_api import async_playwright, expect
 
 from hotupgrade_demo.kinds import kind_of
-from tests import chromium
 from tests.functional.kubectl.web_page import Guarded, put_pods, put_state, served
+from tests.third_party import chromium
 from tests.worlds.analysed_upgrade import NEW
 
 MARKUP = '<img src="/x" onerror="document.title=1"><b>bold</b>'

@@ -13,7 +13,7 @@ from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_operator.certs import issuer
 from tests.functional.kubectl.plugin import KUBECONFIG
 from tests.functional.launcher_process import free_port
-from tests.functional.tls import server_pem
+from tests.functional.network.tls import server_pem
 
 VERSION = "client.authentication.k8s.io/v1"
 

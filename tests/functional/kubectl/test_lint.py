@@ -9,9 +9,9 @@ import msgspec
 import pytest
 
 from hotupgrade_demo.kinds import kind_of
+from tests.bad_input.manifest_texts import WHOLE
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Object, Plugin, linted
-from tests.functional.operator_parts import until
-from tests.manifest_texts import WHOLE
+from tests.functional.operator.operator_parts import until
 from tests.worlds import gateway_world
 
 

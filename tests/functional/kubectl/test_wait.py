@@ -11,7 +11,7 @@ from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
-from tests.functional.operator_parts import until
+from tests.functional.operator.operator_parts import until
 from tests.worlds.held_workloads import deployment
 
 WAIT = ("status", "web", "--wait", "--namespace", "default", "--timeout", "1")

@@ -7,7 +7,7 @@ import yaml
 from hotupgrade_kubectl.lint.document import documents
 from hotupgrade_kubectl.lint.finding import Finding
 from hotupgrade_kubectl.lint.linter import lint
-from tests import wrong_input
+from tests.bad_input import wrong_input
 from tests.unit.kubectl.seen import ARTIFACT
 
 Object = dict[str, Any]

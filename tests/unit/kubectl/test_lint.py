@@ -5,7 +5,8 @@ from typing import Any
 import pytest
 
 from hotupgrade_kubectl.lint.finding import Severity
-from tests import wrong_input
+from tests.bad_input import wrong_input
+from tests.bad_input.wrong_input import OF_CLUSTER, OF_OPERATOR, OF_RULES, OF_STRUCTURE, Wrong
 from tests.unit.kubectl.linted import (
     HTTP,
     REF,
@@ -15,7 +16,6 @@ from tests.unit.kubectl.linted import (
     findings,
     hot_upgrade,
 )
-from tests.wrong_input import OF_CLUSTER, OF_OPERATOR, OF_RULES, OF_STRUCTURE, Wrong
 
 
 def test_what_the_cluster_takes_has_no_finding() -> None:

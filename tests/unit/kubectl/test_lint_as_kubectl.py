@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_kubectl.lint.finding import Severity
-from tests.manifest_texts import ACCEPTED, REFUSED, WHOLE, Refused
+from tests.bad_input.manifest_texts import ACCEPTED, REFUSED, WHOLE, Refused
 from tests.unit.kubectl.linted import of_text
 
 

@@ -1,0 +1,1 @@
+"""The agent downloads, verifies and unpacks artifacts from each kind of source."""

@@ -1,0 +1,1 @@
+"""The pod's store: what a new pod finds there, and a store that is damaged or full."""

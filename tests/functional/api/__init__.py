@@ -1,0 +1,1 @@
+"""The HTTP server that operator and agent share, with clients that misbehave."""

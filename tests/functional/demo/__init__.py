@@ -1,0 +1,1 @@
+"""The demo, and tests that run operator, agents and launchers together with its parts."""

@@ -1,0 +1,1 @@
+"""What users install: the images, the Python package, and the quick start."""

@@ -1,0 +1,1 @@
+"""The chat example, and a sample of the well-known proxies."""

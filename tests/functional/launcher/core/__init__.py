@@ -1,0 +1,1 @@
+"""The start, the weights and the end of processes, and the launcher's own replacement."""

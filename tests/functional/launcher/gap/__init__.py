@@ -1,0 +1,1 @@
+"""Upgrades in which the old process stops first, while clients wait."""

@@ -1,0 +1,1 @@
+"""The launcher and hotupgrade-update on a Linux host without Kubernetes."""

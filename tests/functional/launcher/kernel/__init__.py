@@ -1,0 +1,1 @@
+"""Trapped calls, users, terminals and limits: where the launcher depends on the kernel."""

@@ -1,0 +1,1 @@
+"""The operator and its parts, against servers on loopback."""

@@ -1,0 +1,1 @@
+"""The webhooks, called as the API server calls them."""

@@ -1,0 +1,51 @@
+"""A held workload is restored. Its HotUpgrade does not exist yet, or has lost its status."""
+
+import base64
+import json
+
+import jsonpatch
+import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestClient, TestServer
+
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.held_rollout import HeldRollout
+from hotupgrade_operator.kube.hold import read_hold
+from tests.functional.operator.operator_parts import embedded_api
+from tests.worlds import velero
+from tests.worlds.held_workloads import deployment, replica_set
+
+V2 = StartedVersion(revision="r2", image="web:2", replaces="web:1")
+
+
+@pytest.mark.parametrize(
+    ("stored", "image"), [([], "web:1"), ([V2], "web:2"), ([V2, StartedVersion()], "web:1")]
+)
+async def test_first_pod_gets_the_version_that_had_the_data(stored, image):
+    async with embedded_api() as (server, api):
+        body = deployment("web:2", held=True)
+        body["spec"]["selector"] = {"matchLabels": {"app": "web"}}
+        await server.put(kind_of("deployments"), "default", body)
+        rollout = HeldRollout(api, "Deployment", enabled=True)
+        for started in stored:
+            hold = read_hold(await rollout.read("default", "web"))
+            await rollout.store("default", "web", hold, (), started, goes_back=not started.revision)
+        backup = velero.from_backup(await rollout.read("default", "web"))
+        restored = await server.put(kind_of("deployments"), "restored", backup)
+        made = {"kind": "ReplicaSet", **replica_set("b", "web:2", 1)}
+        made["metadata"]["ownerReferences"][0]["uid"] = restored["metadata"]["uid"]
+        after = await admitted(ControllerWebhook(Cluster(api)), made)
+    assert after["spec"]["template"]["spec"]["containers"][0]["image"] == image
+
+
+async def admitted(webhook, made):
+    app = web.Application()
+    app.router.add_post("/", webhook.review)
+    request = {"uid": "1", "namespace": "restored", "operation": "CREATE", "object": made}
+    async with TestClient(TestServer(app, host="127.0.0.1")) as client:
+        answer = (await (await client.post("/", json={"request": request})).json())["response"]
+    assert answer["allowed"]
+    return jsonpatch.apply_patch(made, json.loads(base64.b64decode(answer.get("patch", "W10="))))

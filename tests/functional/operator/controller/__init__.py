@@ -1,0 +1,1 @@
+"""The parts of a reconcile that observe, act and report."""

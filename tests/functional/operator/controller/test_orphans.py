@@ -1,0 +1,188 @@
+"""Pods of a HotUpgrade that is gone: what they hold for it is taken back."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+
+import msgspec
+import pytest
+
+from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress, RollbackRequest
+from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
+from hotupgrade_api.resource import ANNOTATION_INJECTED
+from hotupgrade_api.stop_first import Permit, StopProgress
+from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
+from hotupgrade_demo.api_server import ApiServer
+from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.clients.agents import AgentUnreachable
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.pod_cache import PodCache
+from hotupgrade_operator.controller.orphans import OrphanCleanup
+from hotupgrade_operator.kube.enlargement import ANNOTATION, Enlargement, enlarge
+from tests.functional.operator.operator_parts import embedded_api, until
+from tests.worlds.resized_world import container
+from tests.worlds.twin_world import launchers
+from tests.worlds.world import NOW, pod
+
+NEW = "0123456789abcdef"
+TWIN_NOTES = {
+    ANNOTATION_INJECTED: '{"container":"web","twin":"web-twin"}',
+    ANNOTATION_TWIN: f'{{"revision":"{NEW}","upgrade":"i"}}',
+    ANNOTATION_CHANGES: '{"at":"2026-01-01T00:00:00Z","nextImage":"web:2@sha256:2"}',
+}
+
+
+@dataclass
+class Agents:
+    """By address: what each says; None: it is silent. asked: whom, in order."""
+
+    said: dict[str, AgentStatus | None]
+    asked: list[str] = field(default_factory=list)
+
+    async def status(self, address: str, pod_uid: str) -> AgentStatus:
+        self.asked.append(address)
+        answer = self.said[address]
+        if answer is None:
+            raise AgentUnreachable(f"cannot reach the agent at {address}: refused")
+        return answer
+
+    async def roll_back(self, address: str, command: RollbackRequest) -> None:
+        answer = self.said[address]
+        assert answer is not None
+        assert answer.progress is not None
+        assert (command.id, command.hot_upgrade_uid) == (answer.progress.id, "u")
+        ended = msgspec.structs.replace(answer.progress, state=PodState.FAILED)
+        self.said[address] = msgspec.structs.replace(answer, progress=ended, revision="image")
+
+
+def says(state: PodState | None) -> AgentStatus:
+    idle = pod("web").agent
+    assert idle is not None
+    if state is None:
+        return idle
+    progress = Progress(id="i", revision=NEW, state=state, weight=100)
+    return msgspec.structs.replace(idle, progress=progress, revision=NEW)
+
+
+@asynccontextmanager
+async def released(
+    note: Enlargement | None = None, *, twin: bool = False, **said: AgentStatus | None
+) -> AsyncIterator[tuple[OrphanCleanup, Agents, ApiServer]]:
+    """Pods of these names, whose label says that they run the new revision. note: what was added to
+    their memory. twin: each has one with the new image, and half of the CPU."""
+    async with embedded_api() as (server, api):
+        agents, pods = Agents({}), PodCache(api)
+        for number, (name, answer) in enumerate(said.items(), 1):
+            agents.said[f"10.0.0.{number}:9440"] = answer
+            labels = {"hotupgrade.io/name": "web", "hotupgrade.io/revision": NEW}
+            annotations = {ANNOTATION: msgspec.json.encode(note).decode()} if note else {}
+            memory = msgspec.to_builtins(note.enlarged) if note else {}
+            resources = {kind: {"memory": amount} for kind, amount in memory.items()}
+            body = {
+                "metadata": {"name": name, "labels": labels, "annotations": annotations},
+                "spec": {
+                    "initContainers": [{"name": "hotupgrade-agent"}],
+                    "containers": [{"name": "web", "resources": resources}],
+                },
+                "status": {"podIP": f"10.0.0.{number}", "phase": "Running"},
+            }
+            if twin:
+                annotations |= TWIN_NOTES
+                half = {"image": "web:1", "resources": {"requests": {"cpu": "50m"}}}
+                body["spec"]["containers"] = [{"name": n, **half} for n in ("web", "web-twin")]
+            await server.put(kind_of("pods"), "app", body)
+        watch = asyncio.create_task(pods.run())
+        await until(pods.synced.is_set)
+        yield OrphanCleanup(Cluster(api, resizes_pods=True), agents, pods), agents, server
+        watch.cancel()
+        await asyncio.gather(watch, return_exceptions=True)
+
+
+def label(server: ApiServer, name: str) -> str:
+    found = server.get("pods", "app", name)
+    assert found is not None
+    return str(found["metadata"]["labels"]["hotupgrade.io/revision"])
+
+
+async def test_pod_that_holds_goes_back_and_its_label_says_so() -> None:
+    async with released(held=says(PodState.HOLDING), idle=says(None)) as (cleanup, agents, server):
+        assert await cleanup.clean_up("app", "web") is True
+        assert await cleanup.clean_up("app", "web") is None
+        assert (label(server, "held"), label(server, "idle")) == ("image", "image")
+        asked = len(agents.asked)
+        assert await cleanup.clean_up("app", "web") is None
+        assert len(agents.asked) == asked  # each is asked until it is done with
+
+
+async def test_pod_that_is_on_its_way_ends_by_itself() -> None:
+    async with released(moving=says(PodState.WATCHING)) as (cleanup, agents, _):
+        assert await cleanup.clean_up("app", "web") is True
+        agents.said["10.0.0.1:9440"] = says(PodState.COMMITTED)
+        assert await cleanup.clean_up("app", "web") is None
+
+
+@pytest.mark.parametrize(
+    ("state", "permit", "awaits", "after"),
+    [
+        (PodState.STAGED, Permit.STAGE, None, PodState.FAILED),
+        (PodState.STAGED, Permit.WITHDRAW, None, PodState.FAILED),
+        (PodState.STOPPED, Permit.STOP, None, PodState.FAILED),
+        (PodState.STARTING, Permit.START, Role.APP, PodState.FAILED),
+        (PodState.STOPPED, Permit.START, None, PodState.STOPPED),
+    ],
+)
+async def test_pod_that_stops_first_is_not_left_waiting_for_the_operator(
+    state: PodState, permit: Permit, awaits: Role | None, after: PodState
+) -> None:
+    stop = StopProgress(permit=permit)
+    progress = Progress(id="i", revision=NEW, state=state, awaits=awaits, stop_first=stop)
+    waits = msgspec.structs.replace(says(state), progress=progress)
+    async with released(web=waits) as (cleanup, agents, _):
+        assert await cleanup.clean_up("app", "web") is True
+        assert agents.said["10.0.0.1:9440"].progress.state is after
+
+
+async def test_silent_agent_is_asked_again_without_haste() -> None:
+    async with released(silent=None) as (cleanup, _, _):
+        assert await cleanup.clean_up("app", "web") is False
+
+
+async def test_enlarged_container_gets_its_memory_back_when_one_process_is_left() -> None:
+    idle = says(None)
+    assert idle.launcher is not None
+    process = ProcessGeneration(number=1, state=ProcessState.SERVING)
+    two = msgspec.structs.replace(idle.launcher, generations=[process, process])
+    draining = msgspec.structs.replace(idle, launcher=two)
+    note = enlarge(container(), 200 << 20, NOW)
+    async with released(note, web=draining) as (cleanup, agents, server):
+
+        def limit() -> str:
+            found = server.get("pods", "app", "web")
+            assert found is not None
+            return str(found["spec"]["containers"][0]["resources"]["limits"]["memory"])
+
+        assert await cleanup.clean_up("app", "web") is True
+        assert limit() == "200Mi"
+        agents.said["10.0.0.1:9440"] = idle
+        assert await cleanup.clean_up("app", "web") is None
+        assert limit() == "100Mi"
+
+
+async def test_app_in_the_twin_gets_its_image_and_then_its_cpu_back() -> None:
+    returning = says(PodState.RETURNING)
+    progress = msgspec.structs.replace(returning.progress, awaits=Role.APP)
+    waits = msgspec.structs.replace(returning, progress=progress, launchers=launchers(Role.TWIN))
+    async with released(twin=True, web=waits) as (cleanup, agents, server):
+
+        def containers() -> list[tuple[str, str]]:
+            found = server.get("pods", "app", "web")["spec"]["containers"]
+            return [(each["image"], each["resources"]["requests"]["cpu"]) for each in found]
+
+        assert await cleanup.clean_up("app", "web") is True
+        assert containers() == [("web:2@sha256:2", "50m"), ("web:1", "50m")]
+        done = msgspec.structs.replace(says(PodState.COMMITTED), launchers=launchers(Role.APP))
+        agents.said["10.0.0.1:9440"] = done
+        assert await cleanup.clean_up("app", "web") is True
+        assert await cleanup.clean_up("app", "web") is None
+        assert containers() == [("web:2@sha256:2", "100m"), ("web:1", "0m")]

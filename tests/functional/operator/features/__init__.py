@@ -1,0 +1,1 @@
+"""Routes, analysis, NetworkPolicies and autoscalers. A release works without them."""

@@ -1,0 +1,266 @@
+"""The operator's NetworkPolicies against an API server."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+import pytest
+from kubernetes.aio import client
+
+from hotupgrade_api import resource
+from hotupgrade_api.agent_messages import ReachRequest
+from hotupgrade_api.resource import EgressPort, EgressRule, NetworkPolicyMode
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_demo.api_server import ApiServer
+from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.clients.pod_cache import PodCache
+from hotupgrade_operator.model.actions import StartUpgrade
+from hotupgrade_operator.model.observation import UNREAD, Observation
+from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
+from hotupgrade_operator.networkpolicy.own_policies import MANAGED_BY, MANAGER
+from hotupgrade_operator.rollout import plan
+from hotupgrade_operator.rollout.decision import Goal
+from hotupgrade_operator.rollout.plan import Plan
+from hotupgrade_operator.wanted.find import find_wanted
+from tests.functional.operator.kopf_parts import watched_by_kopf
+from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
+from tests.worlds import world
+
+MANAGE = resource.NetworkPolicy(
+    mode=NetworkPolicyMode.MANAGE,
+    egress=[EgressRule(cidr="10.9.0.0/16", ports=[EgressPort(port=80)])],
+)
+REFUSED = "cannot connect to a:80: refused"
+
+
+@dataclass
+class Agents:
+    """Each answers the same. asked: at which address."""
+
+    answer: str | None = ""
+    asked: list[str] = field(default_factory=list)
+
+    async def reach(self, address: str, request: ReachRequest) -> str | None:
+        assert request.artifact == world.GOOD
+        self.asked.append(address)
+        return self.answer
+
+
+@dataclass(frozen=True)
+class Cluster:
+    server: ApiServer
+    network: NetworkPolicyController
+    agents: Agents
+    api: client.ApiClient
+
+    async def put(self, plural: str, namespace: str, name: str, **parts: Any) -> None:
+        metadata = {"name": name, **parts.pop("metadata", {})}
+        await self.server.put(kind_of(plural), namespace, {"metadata": metadata, **parts})
+
+    async def deny(self, direction: str, namespace: str = "app") -> None:
+        spec = {"podSelector": {}, "policyTypes": [direction]}
+        await self.put("networkpolicies", namespace, f"deny-{direction.lower()}", spec=spec)
+
+    def ours(self) -> list[str]:
+        """The directions of those that the operator made."""
+        return sorted(
+            direction
+            for policy in self.server.all("networkpolicies")
+            if policy["metadata"].get("labels", {}).get(MANAGED_BY) == MANAGER
+            for direction in policy["spec"]["policyTypes"]
+        )
+
+
+@asynccontextmanager
+async def cluster(
+    answer: str | None = "", trouble: Trouble | None = None, **values: str
+) -> AsyncIterator[Cluster]:
+    async with embedded_api(trouble) as (server, api):
+        configured = settings(POD_LABELS="part=operator", **values)
+        pods, agents = PodCache(api, configured.served_namespaces), Agents(answer)
+        found = Cluster(server, NetworkPolicyController(api, agents, pods, configured), agents, api)
+        for name in ("app", configured.namespace):
+            labels = {"kubernetes.io/metadata.name": name}
+            await found.put("namespaces", "", name, metadata={"labels": labels})
+        await found.put(
+            "pods",
+            configured.namespace,
+            configured.pod_name,
+            metadata={"labels": {"part": "operator"}},
+            status={"podIP": "10.0.1.1", "phase": "Running"},
+        )
+        agent = {
+            "name": "hotupgrade-agent",
+            "ports": [{"name": "hotupgrade", "containerPort": 9440}],
+        }
+        await found.put(
+            "pods",
+            "app",
+            "web-1",
+            metadata={"labels": {"hotupgrade.io/name": "web"}},
+            spec={"initContainers": [agent]},
+            status={"podIP": "10.0.0.1", "phase": "Running"},
+        )
+        watch = asyncio.create_task(pods.run())
+        await until(pods.synced.is_set)
+        try:
+            yield found
+        finally:
+            watch.cancel()
+            await asyncio.gather(watch, return_exceptions=True)
+
+
+def seen(asked: resource.NetworkPolicy) -> Observation:
+    spec = world.spec(world.GOOD, network_policy=asked)
+    status = HotUpgradeStatus()
+    return Observation("app", "web", "u", 1, spec, status, (world.pod("web-1"),), trust="t")
+
+
+def made(observed: Observation) -> Plan:
+    return plan.make(find_wanted(observed, world.NOW), world.NOW)
+
+
+def starts(found: Plan) -> bool:
+    return any(isinstance(action, StartUpgrade) for action in found.actions)
+
+
+async def test_nothing_is_created_or_tried_if_no_policy_selects_the_pods() -> None:
+    async with cluster() as there:
+        await there.deny("Ingress", namespace="other")
+        observed = seen(MANAGE)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert starts(found)
+        assert found.network is not None
+        assert found.network.reason == "NoPolicies"
+        assert (there.ours(), there.agents.asked) == ([], [])
+
+
+async def test_egress_is_allowed_while_a_pod_fetches_and_ingress_always() -> None:
+    async with cluster() as there:
+        await there.deny("Ingress")
+        await there.deny("Egress")
+        observed = seen(MANAGE)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert starts(found)
+        assert (there.ours(), there.agents.asked) == (["Egress", "Ingress"], ["10.0.0.1:9440"])
+        writes = there.server.writes["networkpolicies"]
+        await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert there.server.writes["networkpolicies"] == writes
+        await there.network.prepare(
+            find_wanted(observed, world.NOW), replace(made(observed), actions=())
+        )
+        assert there.ours() == ["Ingress"]
+
+
+async def test_paths_are_opened_without_a_right_in_other_namespaces() -> None:
+    trouble = Trouble(roles={"app", "system"})
+    async with cluster(trouble=trouble, SERVED_NAMESPACES="app") as there:
+        await there.deny("Ingress")
+        await there.deny("Egress")
+        observed = seen(MANAGE)
+        assert starts(await there.network.prepare(find_wanted(observed, world.NOW), made(observed)))
+        assert (there.ours(), trouble.forbidden) == (["Egress", "Ingress"], set())
+
+
+async def test_upgrade_waits_until_the_pod_reaches_the_host() -> None:
+    async with cluster(answer=REFUSED) as there:
+        await there.deny("Egress")
+        observed = seen(MANAGE)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert not starts(found)
+        assert there.ours() == ["Egress"]
+        assert found.network is not None
+        assert (found.network.reason, found.network.blocking) == ("HostUnreachable", True)
+        there.agents.answer = ""
+        assert starts(await there.network.prepare(find_wanted(observed, world.NOW), made(observed)))
+
+
+async def test_mode_verify_creates_no_policy_and_reports_the_blocked_path() -> None:
+    async with cluster(answer=None) as there:
+        await there.deny("Egress")
+        observed = seen(resource.NetworkPolicy())
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert not starts(found)
+        assert there.ours() == []
+        assert found.network is not None
+        assert "NetworkPolicy app/deny-egress" in found.network.message
+
+
+@pytest.mark.parametrize("mode", [NetworkPolicyMode.IGNORE, NetworkPolicyMode.VERIFY])
+async def test_another_mode_deletes_the_policies_of_mode_manage(mode: NetworkPolicyMode) -> None:
+    async with cluster() as there:
+        await there.deny("Ingress")
+        observed = seen(MANAGE)
+        await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert there.ours() == ["Ingress"]
+        other = seen(resource.NetworkPolicy(mode=mode))
+        assert starts(await there.network.prepare(find_wanted(other, world.NOW), made(other)))
+        assert there.ours() == []
+
+
+async def test_denied_policy_delays_upgrades_and_is_reported() -> None:
+    async with cluster(trouble=Trouble(denied={"networkpolicies"})) as there:
+        await there.deny("Egress")
+        observed = seen(MANAGE)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        assert not starts(found)
+        assert found.network is not None
+        assert (found.network.reason, found.network.blocking) == ("CannotOpen", True)
+        assert "denied" in found.network.message
+
+
+async def test_rollback_continues_if_the_api_server_does_not_return_policies() -> None:
+    async with cluster(trouble=Trouble(silent={"networkpolicies"})) as there:
+        observed = seen(MANAGE)
+        back = replace(made(observed), goal=Goal.ROLL_BACK)
+        found = await there.network.prepare(find_wanted(observed, world.NOW), back)
+        assert found.actions == back.actions
+        assert found.network is not None
+        assert found.network.reason == "CannotLook"
+
+
+async def test_unreadable_spec_changes_no_policy() -> None:
+    async with cluster() as there:
+        await there.deny("Ingress")
+        observed = seen(MANAGE)
+        await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        broken = replace(observed, spec=UNREAD, unreadable="cannot read spec")
+        await there.network.prepare(find_wanted(broken, world.NOW), made(broken))
+        assert there.ours() == ["Ingress"]
+
+
+async def test_policies_are_deleted_with_their_hot_upgrade_only() -> None:
+    async with cluster() as there:
+        await there.deny("Ingress")
+        observed = seen(MANAGE)
+        await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        await there.network.delete_policies("app", "other")
+        assert there.ours() == ["Ingress"]
+        await there.network.delete_policies("app", "web")
+        assert there.ours() == []
+        assert there.server.get("networkpolicies", "app", "deny-ingress")
+
+
+async def test_changed_policy_wakes_its_namespace_and_an_own_policy_its_hot_upgrade() -> None:
+    async with cluster() as there:
+        await there.deny("Ingress")
+        observed = seen(MANAGE)
+        await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
+        async with watched_by_kopf(there.api, {"network": there.network}) as found:
+            woken = found.queue
+            await until(lambda: bool(woken.added))
+            assert (woken.added, woken.namespaces) == ([("app", "web")], {"app"})
+            await there.deny("Egress", namespace="other")
+            await until(lambda: woken.namespaces == {"app", "other"})
+            assert woken.added == [("app", "web")]
+
+
+async def test_watch_continues_after_an_invalid_response() -> None:
+    async with cluster(trouble=Trouble(garbled={"networkpolicies"})) as there:
+        await there.deny("Ingress")
+        async with watched_by_kopf(there.api, {"network": there.network}) as found:
+            await until(lambda: found.queue.namespaces == {"app"})
+            await there.deny("Egress", namespace="other")
+            await until(lambda: found.queue.namespaces == {"app", "other"})
