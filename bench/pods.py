@@ -15,7 +15,7 @@ from bench.followed_image import ways
 from bench.processes import Memory, larger, memory
 from bench.report import MIB, machine
 from hotupgrade_kubectl.lint import enabling
-from hotupgrade_operator.kube.limit_range import sum_of_containers
+from hotupgrade_operator.objects.kube.limit_range import sum_of_containers
 from tests.cluster.layout import DATA_VARIABLE, Layout
 from tests.e2e.cluster import WAIT_SECONDS, Cluster
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace

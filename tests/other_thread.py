@@ -7,7 +7,7 @@ from typing import Any
 
 import uvloop
 
-from hotupgrade_operator.concurrency.tasks import run_in_loop
+from hotupgrade_operator.runtime.tasks import run_in_loop
 
 
 async def run_in_thread(work: Callable[[], Coroutine[Any, Any, None]]) -> None:

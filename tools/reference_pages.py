@@ -12,7 +12,7 @@ from hotupgrade_api import documented, metrics_page, reference
 from hotupgrade_api.documented import Schema
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.spec import HotUpgradeSpec
-from hotupgrade_operator.telemetry import metrics as operator_metrics
+from hotupgrade_operator.runtime import metrics as operator_metrics
 from tools import rolling_causes
 
 ROOT = Path(__file__).resolve().parents[1]

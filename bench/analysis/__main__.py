@@ -6,8 +6,8 @@ from collections.abc import Callable
 from bench.analysis import latency, resources
 from bench.analysis.latency import Windows
 from hotupgrade_api.analysis import RankTest
-from hotupgrade_operator.analysis import rank_test
-from hotupgrade_operator.analysis.evaluation import Outcome
+from hotupgrade_operator.features.analysis import rank_test
+from hotupgrade_operator.features.analysis.evaluation import Outcome
 
 SEED, UPGRADES = 1, 1000
 RISES = (0, 25, 50, 100, 200)  # percent

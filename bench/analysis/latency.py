@@ -15,7 +15,7 @@ import random
 from dataclasses import dataclass
 from itertools import pairwise
 
-from hotupgrade_operator.analysis.rank_test import SAMPLES
+from hotupgrade_operator.features.analysis.rank_test import SAMPLES
 
 LOAD, LOAD_CORRELATION, NODE, NOISE, SPIKES = 0.15, 0.95, 0.10, 0.20, 0.03
 WARM_UP = (2.0, 1.3)  # the first samples of a new process, as factors

@@ -12,9 +12,9 @@ from collections.abc import Iterator
 
 from hotupgrade_api.analysis import ProcessComparison
 from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
-from hotupgrade_operator.analysis import processes
-from hotupgrade_operator.analysis.evaluation import Outcome
-from hotupgrade_operator.analysis.processes import PodSample
+from hotupgrade_operator.features.analysis import processes
+from hotupgrade_operator.features.analysis.evaluation import Outcome
+from hotupgrade_operator.features.analysis.processes import PodSample
 
 INTERVAL, MEASUREMENTS, LIFE = 30, 11, 86400.0
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from bench.processes import ROOT
-from hotupgrade_operator.settings import PREFIX
+from hotupgrade_operator.runtime.settings import PREFIX
 
 IMAGE_PYTHON = ROOT / ".fleet" / "bin" / "python"  # made by `make bench-fleet`
 

@@ -10,7 +10,7 @@ from bench.fleet import workloads
 from bench.fleet.fleet import Fleet, concurrently
 from bench.fleet.rollout import WINDOW_SECONDS, Events, set_version
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.clients.leader_election import LEASE_SECONDS
+from hotupgrade_operator.replica.leader_election import LEASE_SECONDS
 from tests.functional.launcher.cgroups import create_cgroup
 
 QUOTA = "10000"  # microseconds of CPU every 100 ms

@@ -8,7 +8,7 @@ import msgspec
 from hotupgrade_api.artifact import IMAGE_REVISION, Artifact
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME, LABEL_REVISION
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 
 Object = dict[str, Any]
 

@@ -12,9 +12,10 @@ import uvloop
 from hotupgrade_api import program_version
 from hotupgrade_api.log_lines import log_to_stderr
 from hotupgrade_api.plain_text import plain
-from hotupgrade_operator import handlers, uninstall  # noqa: F401  (registers the handlers)
-from hotupgrade_operator.replica import CannotStart, LeaseLost, Replica
-from hotupgrade_operator.settings import Settings, SettingsError
+from hotupgrade_operator import handlers  # noqa: F401  (registers the handlers)
+from hotupgrade_operator.controller import uninstall
+from hotupgrade_operator.replica.serve import CannotStart, LeaseLost, Replica
+from hotupgrade_operator.runtime.settings import Settings, SettingsError
 
 
 def main() -> None:

@@ -22,7 +22,7 @@ from hotupgrade_demo.kubelet import Kubelet
 from hotupgrade_demo.manifests import KUBECONFIG, NAME, OPERATOR, USER, deployment, replica_set
 from hotupgrade_demo.pods import NAMESPACE, DemoPod
 from hotupgrade_demo.ports import Ports
-from hotupgrade_operator.settings import PREFIX
+from hotupgrade_operator.runtime.settings import PREFIX
 
 PODS = 3
 FIRST_IMAGE = "web:v1"

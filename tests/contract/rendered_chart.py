@@ -3,7 +3,7 @@
 from typing import Any
 
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.settings import PREFIX
+from hotupgrade_operator.runtime.settings import PREFIX
 from tests.admission import Policy, Request
 from tools.chart import NAMESPACE, Object, objects, one
 

@@ -7,8 +7,8 @@ import pytest
 
 from hotupgrade_agent.telemetry import metrics as agent_metrics
 from hotupgrade_api.resource_status import MetricPhase, Phase
-from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.telemetry import metrics as operator_metrics
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.runtime import metrics as operator_metrics
 from tests.third_party.monitoring_config import ROOT, RULES, alerts, load
 from tests.third_party.prometheus_tools import run
 

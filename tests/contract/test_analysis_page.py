@@ -9,9 +9,9 @@ import yaml
 from hotupgrade_api.analysis import ProcessComparison, RankTest
 from hotupgrade_api.resource import Analysis, Metric, Step
 from hotupgrade_api.resource_status import MetricPhase
-from hotupgrade_operator.analysis.evaluation import STABLE, UPDATE
-from hotupgrade_operator.analysis.queries import VARIABLES
-from hotupgrade_operator.validation.spec import spec_problem
+from hotupgrade_operator.features.analysis.evaluation import STABLE, UPDATE
+from hotupgrade_operator.features.analysis.queries import VARIABLES
+from hotupgrade_operator.release.validation.spec import spec_problem
 from tests.unit.kubectl.linted import of_text
 from tests.worlds.world import GOOD, spec
 

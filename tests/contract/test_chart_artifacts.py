@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from hotupgrade_agent.certificate import make_pem
-from hotupgrade_operator.settings import MOST_CA_BYTES, PREFIX, Settings, SettingsError
+from hotupgrade_operator.runtime.settings import MOST_CA_BYTES, PREFIX, Settings, SettingsError
 from tests.contract.rendered_chart import environment
 from tools.chart import parsed, render
 

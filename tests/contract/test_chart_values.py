@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from hotupgrade_operator.limits.agent_resources import DEFAULT
+from hotupgrade_operator.runtime.agent_resources import DEFAULT
 from tools import chart_defaults
 from tools.chart import CHART, parsed, render
 

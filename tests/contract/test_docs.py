@@ -11,9 +11,9 @@ import yaml
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.lint.finding import Severity
-from hotupgrade_operator.model.condition import ConditionType, PreflightCheck, Reason
-from hotupgrade_operator.model.delivery import Cause
-from hotupgrade_operator.model.standing import REPORTED
+from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.standing import REPORTED
 from tests.contract.surface.reasons import reasons
 from tests.unit.kubectl.linted import of_text
 

@@ -1,4 +1,4 @@
-"""delivery/fields.py has a verdict for every field that Kubernetes knows."""
+"""release/delivery/fields.py has a verdict for every field that Kubernetes knows."""
 
 import json
 import re
@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-from hotupgrade_operator.delivery.fields import FIELDS, Checked, NoConcern
-from hotupgrade_operator.delivery.table import ALONE, CHECKS, POD_CHECKS
-from hotupgrade_operator.kube.field_names import TYPES
+from hotupgrade_operator.objects.kube.field_names import TYPES
+from hotupgrade_operator.release.delivery.fields import FIELDS, Checked, NoConcern
+from hotupgrade_operator.release.delivery.table import ALONE, CHECKS, POD_CHECKS
 
 TESTS = Path(__file__).parents[1]
 SCHEMAS = Path(str(files("kubernetes_validate"))) / "kubernetes-json-schema"

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.admission.controller_webhook import DELETE_SECONDS
+from hotupgrade_operator.admission.holds.controller_webhook import DELETE_SECONDS
 from hotupgrade_operator.admission.webhook import RECREATE_PATH
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR

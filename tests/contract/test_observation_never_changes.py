@@ -26,7 +26,7 @@ def last_name(node):
     ("names", "files"),
     [
         # find.py only adds what a lost status knew, before anything is decided.
-        ({"seen", "observed"}, {"controller/observer.py", "wanted/find.py"}),
+        ({"seen", "observed"}, {"controller/observe/observer.py", "release/wanted/find.py"}),
         ({"agent"}, set()),
         ({"wanted"}, set()),
     ],
@@ -41,8 +41,8 @@ def test_who_makes_changed_copies(calls, names, files):
 def test_who_builds_them(calls):
     built = {(last_name(call.func), file) for file, call in calls}
     assert {each for each in built if each[0] in ("Observation", "Wanted", "AssessedPod")} == {
-        ("Observation", "controller/observer.py"),
-        ("Observation", "routers/controller.py"),  # of a HotUpgrade that was deleted
-        ("Wanted", "wanted/find.py"),
-        ("AssessedPod", "wanted/pods.py"),
+        ("Observation", "controller/observe/observer.py"),
+        ("Observation", "features/routes/controller.py"),  # of a HotUpgrade that was deleted
+        ("Wanted", "release/wanted/find.py"),
+        ("AssessedPod", "release/wanted/pods.py"),
     }

@@ -4,7 +4,7 @@ import pytest
 
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.scaled_object import PAUSED
+from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED
 from tests.admission import Policy
 from tests.contract.rendered_chart import policy, refusals
 from tests.worlds.autoscaled_world import decoded, horizontal, patched, scaled

@@ -7,13 +7,13 @@ from hotupgrade_api.image_copy import POD_SETTINGS
 from hotupgrade_api.init_run import NAME_PREFIX
 from hotupgrade_api.pod_layout import STORE_MEMORY_VOLUME, STORE_VOLUME
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.admission.image_container import (
+from hotupgrade_operator.admission.injection.file_containers import (
     image_container,
     init_copy,
     with_store_memory,
 )
-from hotupgrade_operator.kube.env_expansion import references
-from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldRecord
+from hotupgrade_operator.objects.kube.env_expansion import references
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, HoldRecord
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
 from tools.chart import Object, objects

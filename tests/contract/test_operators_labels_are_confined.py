@@ -3,9 +3,9 @@
 import pytest
 
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.admission.hold import AlsoHeld, hold
-from hotupgrade_operator.kube.replica_set_templates import changed_replica_sets
-from hotupgrade_operator.settings import PREFIX, Settings
+from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
+from hotupgrade_operator.objects.records.replica_set_templates import changed_replica_sets
+from hotupgrade_operator.runtime.settings import PREFIX, Settings
 from tests.admission import Request
 from tests.contract.rendered_chart import HOT, OPERATOR, environment, policy, refusals
 from tests.worlds.held_workloads import changed, deployment, replica_set

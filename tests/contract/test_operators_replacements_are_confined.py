@@ -6,9 +6,13 @@ import pytest
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube import single_pod
-from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.kube.single_pod import DELETION_COST, LABEL_DETACHED, TEMPLATE_GENERATION
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.objects.records import single_pod
+from hotupgrade_operator.objects.records.single_pod import (
+    DELETION_COST,
+    LABEL_DETACHED,
+    TEMPLATE_GENERATION,
+)
 from tests.contract.rendered_chart import HOT, policy, refusals
 from tools.chart import objects
 

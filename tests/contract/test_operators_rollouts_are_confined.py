@@ -7,7 +7,7 @@ import pytest
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD, LABEL_NAME
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.replica_set_templates import changed_replica_sets
+from hotupgrade_operator.objects.records.replica_set_templates import changed_replica_sets
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR, policy, refusals
 from tests.worlds.held_workloads import changed, deployment, held_by_field, replica_set

@@ -3,8 +3,8 @@
 import pytest
 
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
-from hotupgrade_operator.kube.inspection import Question, with_keys
+from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
+from hotupgrade_operator.objects.records.inspection import Question, with_keys
 from tests.admission import Request, as_sent
 from tests.contract.rendered_chart import HOT, OPERATOR, policy, refusals
 from tests.worlds.world import world

@@ -15,11 +15,13 @@ import pytest
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.wire import whole
 from hotupgrade_kubectl.objects.pod import Pod
-from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.json_patch import Metadata
-from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.traffic import gateway_types, istio_types, original_weights
-from hotupgrade_operator.wanted import drift
+from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.gateway import types as gateway_types
+from hotupgrade_operator.features.routes.istio import types as istio_types
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.kube.json_patch import Metadata
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.wanted import drift
 from tests.contract.releases import RELEASED, forgotten
 from tests.worlds import gateway_world, mesh_world
 from tests.worlds.routed_world import RoutedWorld

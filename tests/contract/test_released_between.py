@@ -12,8 +12,11 @@ import pytest
 from hotupgrade_agent.store import Store
 from hotupgrade_api.wire import whole
 from hotupgrade_kubectl.objects.pod import Pod
-from hotupgrade_operator.admission import restored_pod
-from hotupgrade_operator.kube.replica_set_templates import active_replica_set, stored_replica_sets
+from hotupgrade_operator.admission.injection import restored_pod
+from hotupgrade_operator.objects.records.replica_set_templates import (
+    active_replica_set,
+    stored_replica_sets,
+)
 from tests.contract.releases import RELEASED, forgotten
 
 

@@ -15,9 +15,9 @@ from hotupgrade_api.init_run import CONSENT_FILE, RESULTS, container_name
 from hotupgrade_api.stop_first import GAP_FILE, Gap
 from hotupgrade_api.wire import whole
 from hotupgrade_kubectl.objects.pod import Pod
-from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldState, read_hold
-from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.replica_set_sizes import scaled_replica_sets
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, HoldState, read_hold
+from hotupgrade_operator.objects.replica_set_sizes import scaled_replica_sets
 from tests.contract.releases import RELEASED, forgotten
 
 GAPS, HALTS = ("gap-path", "gap-image", "init-run"), ("halt-path", "halt-image")

@@ -10,14 +10,16 @@ from hotupgrade_agent.fetch.recorded_program import recorded_program
 from hotupgrade_agent.store import Store
 from hotupgrade_api.revision import restart_of
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.enlargement import ANNOTATION, Memory
-from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldState
-from hotupgrade_operator.kube.horizontal_pod_autoscaler import HorizontalPodAutoscaler
-from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.pod import Pod
-from hotupgrade_operator.kube.scaled_object import ScaledObject
-from hotupgrade_operator.kube.twin_pod import read_twin_pod
-from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
+    HorizontalPodAutoscaler,
+)
+from hotupgrade_operator.features.autoscalers.scaled_object import ScaledObject
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.enlargement import ANNOTATION, Memory
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, HoldState
+from hotupgrade_operator.objects.twin_pod import read_twin_pod
+from hotupgrade_operator.objects.workload_reader import read_workload
 from tests.contract.releases import RELEASED, forgotten
 
 LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"

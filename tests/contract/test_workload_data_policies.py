@@ -7,8 +7,8 @@ import pytest
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
-from hotupgrade_operator.kube import data_version
-from hotupgrade_operator.kube.hold import ANNOTATION_GUARDED
+from hotupgrade_operator.objects.records import data_version
+from hotupgrade_operator.objects.records.hold import ANNOTATION_GUARDED
 from tests.admission import Request
 from tests.contract.rendered_chart import OPERATOR, policy
 from tests.worlds.held_workloads import changed, deployment, replica_set, template

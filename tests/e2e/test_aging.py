@@ -6,8 +6,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from hotupgrade_operator.certs.certificates import Identity, renew
-from hotupgrade_operator.certs.issuer import DAY, LEAF_LIFE
+from hotupgrade_operator.clients.certs.certificates import Identity, renew
+from hotupgrade_operator.clients.certs.issuer import DAY, LEAF_LIFE
 from tests.e2e import followed_image, whole_image
 from tests.e2e.agent import SECRET
 from tests.e2e.app import FIRST, SECOND, App, pushed

@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from hotupgrade_operator.kube.scaled_object import PAUSED
+from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object
 from tests.e2e.external_metric import NAME, ExternalMetric, external_metric

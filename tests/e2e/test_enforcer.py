@@ -6,8 +6,8 @@ from dataclasses import dataclass
 import msgspec
 import pytest
 
-from hotupgrade_operator.networkpolicy import types
-from hotupgrade_operator.networkpolicy.decision import (
+from hotupgrade_operator.features.network_policies import types
+from hotupgrade_operator.features.network_policies.connections import (
     Allowed,
     Connection,
     Decisions,

@@ -7,8 +7,12 @@ import pytest
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.admission.inspection_pod import LAUNCHER, Surroundings, inspection_pod
-from hotupgrade_operator.kube.inspection import LABEL, Question
+from hotupgrade_operator.admission.injection.inspection_pod import (
+    LAUNCHER,
+    Surroundings,
+    inspection_pod,
+)
+from hotupgrade_operator.objects.records.inspection import LABEL, Question
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.image import Image
 from tests.cluster.images.layer import layer_of, program, write_layer

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from hotupgrade_api.image_copy import POD_SETTINGS, SET_BY_POD
-from hotupgrade_operator.admission.image_container import (
+from hotupgrade_operator.admission.injection.file_containers import (
     READS_ALL,
     image_container,
     variables_set_by_pod,

@@ -3,8 +3,8 @@
 import pytest
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.kube.revision_labels import REVISION_HASH
-from hotupgrade_operator.kube.single_pod import is_detached
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
+from hotupgrade_operator.objects.records.single_pod import is_detached
 from tests.e2e.app import FIRST, SECOND, App, pushed
 from tests.e2e.commands import plugin
 from tests.e2e.registry import pull_secret

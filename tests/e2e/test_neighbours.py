@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.kube.inspection import LABEL
+from hotupgrade_operator.objects.records.inspection import LABEL
 from tests.cluster.images import names
 from tests.e2e import neighbours
 from tests.e2e.ledger import NAME, LedgerImages

@@ -5,7 +5,7 @@ import pytest
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.pod_layout import AGENT_PORT
 from hotupgrade_api.resource_status import Condition
-from hotupgrade_operator.networkpolicy.own_policies import MANAGED_BY, MANAGER
+from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
 from tests.cluster.images import names
 from tests.cluster.images.catalogue import ARTIFACTS_PORT
 from tests.e2e import artifacts as served

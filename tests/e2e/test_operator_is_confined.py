@@ -10,8 +10,8 @@ from hotupgrade_api.resource import (
     LABEL_NAME,
     LABEL_REVISION,
 )
-from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.kube.single_pod import detaching
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.objects.records.single_pod import detaching
 from tests.bad_input import operator_secrets as secrets
 from tests.cluster.images import names
 from tests.e2e import manifests

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.networkpolicy.own_policies import MANAGED_BY, MANAGER
+from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
 from tests.e2e.cluster import Object
 from tests.e2e.namespace import AS_OPERATOR, Namespace
 

@@ -8,7 +8,7 @@ import json
 import pytest
 
 from hotupgrade_api.resource import LABEL_NAME, LABEL_REVISION
-from hotupgrade_operator.traffic.original_weights import ANNOTATION
+from hotupgrade_operator.features.routes.original_weights import ANNOTATION
 from tests.e2e.cluster import Object
 from tests.e2e.namespace import AS_OPERATOR, Namespace
 

@@ -6,8 +6,8 @@ from decimal import Decimal
 
 import pytest
 
-from hotupgrade_operator.kube.enlargement import ANNOTATION
-from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.records.enlargement import ANNOTATION
 from tests.cluster.images import names
 from tests.e2e.artifacts import Artifacts
 from tests.e2e.cluster import Cluster, Object, until

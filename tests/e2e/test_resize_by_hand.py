@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from tests.e2e import manifests
 from tests.e2e.manifests import GO, Options
 from tests.e2e.whole_image import containers, deployed, release, set_image, until_upgraded

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_NAME
-from hotupgrade_operator.kube.hold import ANNOTATION_GUARDED
+from hotupgrade_operator.objects.records.hold import ANNOTATION_GUARDED
 from tests.cluster.images.artifacts import artifact
 from tests.cluster.images.layer import program
 from tests.e2e.app import FIRST, SECOND, App, pushed

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 import pytest
 
 from hotupgrade_api.twin import ANNOTATION_TWIN
-from hotupgrade_operator.admission.image_container import image_checker
+from hotupgrade_operator.admission.injection.file_containers import image_checker
 from tests.cluster.images import names
 from tests.e2e import manifests
 from tests.e2e.cluster import Object

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 from hotupgrade_operator import handlers
 from hotupgrade_operator.admission.webhook import Webhook
-from hotupgrade_operator.certs.certificates import renew
+from hotupgrade_operator.clients.certs.certificates import renew
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.concurrency.precedence import Precedence
-from hotupgrade_operator.leader import Leader
-from hotupgrade_operator.settings import PREFIX, Settings
+from hotupgrade_operator.replica.leader import Leader
+from hotupgrade_operator.runtime.precedence import Precedence
+from hotupgrade_operator.runtime.settings import PREFIX, Settings
 from tests.simulation.kubernetes.admission import OPERATOR, WORKLOADS
 from tests.simulation.kubernetes.api_client import ApiClient, Response, Watch
 from tests.simulation.kubernetes.api_server import BY_PLURAL

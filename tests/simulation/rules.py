@@ -4,8 +4,8 @@ tests/stories/judge.py has the others: one writer, no old version on new data, a
 """
 
 from hotupgrade_api import clock
-from hotupgrade_operator.admission.inject import is_injected
-from hotupgrade_operator.admission.record import record_of
+from hotupgrade_operator.admission.injection.inject import is_injected
+from hotupgrade_operator.objects.records.injection_record import record_of
 from tests.e2e.ledger import NAME
 from tests.simulation.kubernetes.admission import CONTROLLER, OPERATOR, WORKLOADS
 from tests.simulation.kubernetes.api_server import is_ready, is_terminating, rolling_limits

@@ -1,7 +1,7 @@
 """Pure: a line of the timeline for a change of an object, with what a reader needs of it."""
 
 from hotupgrade_api.resource import LABEL_HELD, LABEL_REVISION
-from hotupgrade_operator.kube.hold import ANNOTATION_STATE
+from hotupgrade_operator.objects.records.hold import ANNOTATION_STATE
 from tests.simulation.kubernetes.api_server import is_ready, is_terminating
 
 

@@ -7,8 +7,8 @@ from typing import TypeVar
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import ANNOTATION_REQUEST, LABEL_HELD
-from hotupgrade_operator.admission.record import record_of
-from hotupgrade_operator.admission.restored_pod import named_version
+from hotupgrade_operator.admission.injection.restored_pod import named_version
+from hotupgrade_operator.objects.records.injection_record import record_of
 from tests.cluster.api import ApiUnreachable
 from tests.e2e.cluster import WAIT_SECONDS, Object
 from tests.e2e.ledger import MIGRATION, NAME, container_change, hot_upgrade, workload

@@ -8,7 +8,7 @@ import msgspec
 from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec, WorkloadRef
-from hotupgrade_operator.admission.injection import Injection
+from hotupgrade_operator.admission.injection.inputs import Injection
 
 WORKLOAD = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
 Pod = dict[str, Any]

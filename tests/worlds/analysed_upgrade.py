@@ -16,10 +16,10 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import Condition, MetricPhase
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.analysis.evaluation import Evaluation, Outcome
-from hotupgrade_operator.analysis.metric_status import Measurement
-from hotupgrade_operator.analysis.queries import MetricQuery
-from hotupgrade_operator.model.actions import Action
+from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
+from hotupgrade_operator.features.analysis.metric_status import Measurement
+from hotupgrade_operator.features.analysis.queries import MetricQuery
+from hotupgrade_operator.release.model.actions import Action
 from tests.worlds.world import GOOD, World, world
 
 NEW = revision_of(GOOD)

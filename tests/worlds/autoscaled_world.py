@@ -9,14 +9,16 @@ import msgspec
 
 from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.autoscaler import Autoscaler
-from hotupgrade_operator.kube.horizontal_pod_autoscaler import HorizontalPodAutoscaler
-from hotupgrade_operator.kube.scaled_object import PAUSED, ScaledObject
-from hotupgrade_operator.model.actions import Action, HoldAutoscaler, ReleaseAutoscaler
-from hotupgrade_operator.model.autoscaler_view import AutoscalerView, observed
-from hotupgrade_operator.model.second_process import has_two_processes
-from hotupgrade_operator.rollout.held_autoscalers import with_held_autoscalers
-from hotupgrade_operator.rollout.plan import Plan
+from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
+from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
+from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
+    HorizontalPodAutoscaler,
+)
+from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED, ScaledObject
+from hotupgrade_operator.features.autoscalers.view import AutoscalerView, observed
+from hotupgrade_operator.release.model.actions import Action, HoldAutoscaler, ReleaseAutoscaler
+from hotupgrade_operator.release.model.second_process import has_two_processes
+from hotupgrade_operator.release.rollout.plan import Plan
 from tests.worlds.world import World, world
 
 Object = dict[str, Any]

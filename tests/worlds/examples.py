@@ -15,12 +15,12 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of, revision_of
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube.pod_template import WorkloadSpec
-from hotupgrade_operator.model.observation import Observation, PodObservation
-from hotupgrade_operator.model.wanted import AssessedPod
-from hotupgrade_operator.wanted.pods import assess
+from hotupgrade_operator.objects.kube.pod_template import WorkloadSpec
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.wanted import AssessedPod
+from hotupgrade_operator.release.wanted.pods import assess
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
 GOOD = Artifact(source=Source(http=HttpSource(url="http://a/2")), sha256="2" * 64, version="2")

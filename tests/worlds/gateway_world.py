@@ -10,12 +10,12 @@ from hotupgrade_api.resource import (
     LABEL_REVISION,
 )
 from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRouting
-from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.model.traffic_view import CANARY, STABLE
-from hotupgrade_operator.traffic.gateway_route import GatewayRoute
-from hotupgrade_operator.traffic.gateway_types import HttpRoute, Service
-from hotupgrade_operator.traffic.gateway_weights import TrackServices
-from hotupgrade_operator.traffic.original_weights import ANNOTATION
+from hotupgrade_operator.features.routes.gateway.patches import TrackServices
+from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
+from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
+from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.objects.kube.json_patch import Patch
 from tests.worlds.routed_world import Object, RoutedWorld, upgrading
 
 TRACKS = {STABLE: "web-stable", CANARY: "web-canary"}

@@ -5,9 +5,9 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.kube.hold import ANNOTATION_HOLD, HoldRecord
-from hotupgrade_operator.kube.revision_labels import REVISION_HASH
-from hotupgrade_operator.kube.template_image import digest_without_image
+from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, HoldRecord
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
+from hotupgrade_operator.objects.template_image import digest_without_image
 
 Object = dict[str, Any]
 REVISION = "deployment.kubernetes.io/revision"

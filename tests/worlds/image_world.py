@@ -9,14 +9,14 @@ import msgspec
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.image_copy import Brought
 from hotupgrade_api.resource import Artifact, OciSource, Source
-from hotupgrade_operator.kube.image_container import ImageContainer, pull_problem
-from hotupgrade_operator.kube.pod_template import Container
-from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.actions import AddImageContainer, PodAction, StartUpgrade
-from hotupgrade_operator.model.image_source import TAG as TAG_OF_REF
-from hotupgrade_operator.model.image_source import image_source
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records.image_container import ImageContainer, pull_problem
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.actions import AddImageContainer, PodAction, StartUpgrade
+from hotupgrade_operator.release.model.image_source import TAG as TAG_OF_REF
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.examples import template_of
 from tests.worlds.world import World, world
 

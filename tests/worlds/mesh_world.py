@@ -12,10 +12,10 @@ from hotupgrade_api.traffic_routing import (
     TrafficRouting,
     VirtualServiceRef,
 )
-from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.traffic.istio_route import IstioRoute
-from hotupgrade_operator.traffic.istio_types import DestinationRule, VirtualService
-from hotupgrade_operator.traffic.original_weights import ANNOTATION
+from hotupgrade_operator.features.routes.istio.route import IstioRoute
+from hotupgrade_operator.features.routes.istio.types import DestinationRule, VirtualService
+from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.objects.kube.json_patch import Patch
 from tests.worlds.routed_world import Object, RoutedWorld, upgrading
 
 ROUTING = TrafficRouting(

@@ -8,9 +8,9 @@ import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
 from hotupgrade_api.launcher_messages import LauncherStatus, Mode
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.controller.agent_poller import AgentPoller
-from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
+from hotupgrade_operator.objects.pod import Pod
 
 LAUNCHER = LauncherStatus(sequence=1, mode=Mode.TRANSPARENT)
 

@@ -12,9 +12,9 @@ from hotupgrade_api.launcher_messages import (
     ProcessGeneration,
     ProcessState,
 )
-from hotupgrade_operator.kube.enlargement import Container, enlarge
-from hotupgrade_operator.model.actions import Action, Enlarge, GiveBack, StartUpgrade
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.objects.records.enlargement import Container, enlarge
+from hotupgrade_operator.release.model.actions import Action, Enlarge, GiveBack, StartUpgrade
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.world import World
 
 MIB = 1 << 20

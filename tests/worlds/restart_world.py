@@ -7,12 +7,12 @@ import msgspec
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.restart import ObjectChanges, RestartOn, Values
 from hotupgrade_api.revision import restart_of
-from hotupgrade_operator.kube.env_expansion import Variable
-from hotupgrade_operator.kube.hold import Hold, HoldRecord, HoldState
-from hotupgrade_operator.kube.pod_template import Container
-from hotupgrade_operator.kube.template_settings import TemplateSettings
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.actions import StartUpgrade
+from hotupgrade_operator.objects.kube.env_expansion import Variable
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.records.hold import Hold, HoldRecord, HoldState
+from hotupgrade_operator.objects.template_settings import TemplateSettings
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.actions import StartUpgrade
 from tests.worlds.examples import template_of
 from tests.worlds.image_world import ImageWorld
 from tests.worlds.world import world

@@ -10,8 +10,13 @@ from hotupgrade_api.resource import (
     Strategy,
 )
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.model.traffic_view import CANARY, STABLE, ObservedRoute, TrafficView
+from hotupgrade_operator.features.routes.observed_route import (
+    CANARY,
+    STABLE,
+    ObservedRoute,
+    TrafficView,
+)
+from hotupgrade_operator.objects.kube.json_patch import Patch
 from tests.worlds.image_world import ImageWorld
 from tests.worlds.world import GOOD, World, spec, world
 

@@ -7,10 +7,10 @@ import msgspec
 from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.refusal import is_new
 from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_operator.controller import agent_commands
-from hotupgrade_operator.kube.image_container import ImageContainer
-from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.actions import (
+from hotupgrade_operator.controller.act import agent_commands
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records.image_container import ImageContainer
+from hotupgrade_operator.release.model.actions import (
     AddImageContainer,
     Adopt,
     PodAction,
@@ -22,9 +22,9 @@ from hotupgrade_operator.model.actions import (
     SetWeight,
     StartUpgrade,
 )
-from hotupgrade_operator.model.observation import PodObservation
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.examples import is_bad
 from tests.worlds.stopping_agents import StoppingAgents
 

@@ -7,13 +7,18 @@ import msgspec
 
 from hotupgrade_api.revision import revision_of
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.admission.boot_config import boot_config
-from hotupgrade_operator.kube import single_pod
-from hotupgrade_operator.kube.hold import FREE, Hold, HoldRecord, HoldState
-from hotupgrade_operator.kube.pod_template import Container
-from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.actions import AttachPods, ReplaceMissed, ReplacePods, SingleWay
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.admission.injection.boot_config import boot_config
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records import single_pod
+from hotupgrade_operator.objects.records.hold import FREE, Hold, HoldRecord, HoldState
+from hotupgrade_operator.release.model.actions import (
+    AttachPods,
+    ReplaceMissed,
+    ReplacePods,
+    SingleWay,
+)
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.examples import BAD, pod, template_of
 from tests.worlds.simulated_pods import SimulatedPods
 

@@ -6,7 +6,7 @@ from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.handoff import Handoff
 from hotupgrade_api.resource import Pause, Step, Strategy
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.world import GOOD, World, world
 
 NEW = revision_of(GOOD)

@@ -9,7 +9,7 @@ from hotupgrade_api.handoff import Handoff, Overlap
 from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState, SocketStatus
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.strategy import EarlyStart, Strategy
-from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.objects.workload_reader import read_workload
 from tests.worlds.image_world import image_world
 
 EARLY = Strategy(early_start=EarlyStart(first_wave_seconds=0))

@@ -12,11 +12,11 @@ from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import Artifact, OciSource, Source
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ANNOTATION_CHANGES, Launchers, Pairing, Part, Role, annotation_of
-from hotupgrade_operator.kube.image_container import ImageContainer
-from hotupgrade_operator.kube.pod import Pod
-from hotupgrade_operator.kube.timestamps import format_time, seconds_since
-from hotupgrade_operator.kube.twin_pod import read_twin_pod
-from hotupgrade_operator.model.actions import (
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.image_container import ImageContainer
+from hotupgrade_operator.objects.twin_pod import read_twin_pod
+from hotupgrade_operator.release.model.actions import (
     AddImageContainer,
     ChangeImage,
     CheckImage,

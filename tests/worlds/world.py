@@ -11,9 +11,9 @@ from hotupgrade_api.resource import Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.wire import whole
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.kube.timestamps import format_time
-from hotupgrade_operator.model.actions import (
+from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.actions import (
     Action,
     AttachPods,
     HoldAutoscaler,
@@ -26,9 +26,9 @@ from hotupgrade_operator.model.actions import (
     StartRollingUpdate,
     StoreVersion,
 )
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.rollout import plan
-from hotupgrade_operator.status.render import render
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.status.render import render
 from tests.worlds.examples import BAD, GOOD, NOW, pod, spec
 from tests.worlds.simulated_agents import SimulatedAgents
 from tests.worlds.simulated_workload import SimulatedWorkload

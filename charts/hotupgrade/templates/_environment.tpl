@@ -1,4 +1,4 @@
-{{/* The operator's settings, which hotupgrade_operator/settings.py reads. */}}
+{{/* The operator's settings, which hotupgrade_operator/runtime/settings.py reads. */}}
 {{- define "hotupgrade.environment" -}}
 - name: HOTUPGRADE_OPERATOR_NAMESPACE
   valueFrom: {fieldRef: {fieldPath: metadata.namespace}}

@@ -61,7 +61,7 @@ dyn(object.metadata).?managedFields.orValue([]).size() > 0 &&
 {{- end }}
 
 {{/* Whether the kubelet may put a variable's value into the text that the argument gives. That is
-$(NAME) after an even number of other $, as in kube/env_expansion.py. `contains` costs less. */}}
+$(NAME) after an even number of other $, as in objects/kube/env_expansion.py. `contains` costs less. */}}
 {{- define "hotupgrade.expands" -}}
 ({{ . }}.contains('$(') && {{ . }}.matches('(^|[^$])([$][$])*[$][(][^)]*[)]'))
 {{- end }}

@@ -75,7 +75,7 @@ spec:
     message: {{ $advice | quote }}
   {{- end }}
   {{- if eq $kind "StatefulSet" }}
-  # A running pod stays, because its successor would be refused. As may_delete in admission/held_controllers.py.
+  # A running pod stays, because its successor would be refused. As may_delete in admission/holds/held_controllers.py.
   - expression: >-
       request.operation != 'DELETE' || variables.rejected.size() == 0 ||
       has(oldObject.metadata.deletionTimestamp) ||

@@ -21,7 +21,7 @@
 {{- range $part := list "agent" "operator" }}
 {{- $resources := (get $.Values $part).resources | default dict }}
 {{- if eq $part "agent" }}
-{{- /* For a part that is null, the operator uses the defaults of limits/agent_resources.py. */}}
+{{- /* For a part that is null, the operator uses the defaults of runtime/agent_resources.py. */}}
 {{- $resources = merge (deepCopy $resources) (fromYaml "{requests: {cpu: 20m, memory: 40Mi}, limits: {cpu: 200m, memory: 96Mi}}") }}
 {{- end }}
 {{- range $kind, $amounts := $resources }}

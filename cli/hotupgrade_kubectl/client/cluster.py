@@ -31,8 +31,8 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.kube.node import NODES, NodeObject
-from hotupgrade_operator.kube.resource import (
+from hotupgrade_operator.objects.kube.node import NODES, NodeObject
+from hotupgrade_operator.objects.kube.resource import (
     CLAIMS,
     EVENTS,
     HOT_UPGRADES,
@@ -40,8 +40,8 @@ from hotupgrade_operator.kube.resource import (
     Resource,
     workloads,
 )
-from hotupgrade_operator.kube.workload import Claim, Workload
-from hotupgrade_operator.kube.workload_reader import read_workload
+from hotupgrade_operator.objects.workload import Claim, Workload
+from hotupgrade_operator.objects.workload_reader import read_workload
 
 T = TypeVar("T")
 

@@ -13,7 +13,7 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import network
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.enabling import Object
-from hotupgrade_operator.networkpolicy.types import POLICIES
+from hotupgrade_operator.features.network_policies.types import POLICIES
 
 MANAGED = "The operator adds a policy that opens it: spec.networkPolicy.mode is Manage."
 BY_HAND = (

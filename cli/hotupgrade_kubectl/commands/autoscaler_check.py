@@ -12,20 +12,25 @@ from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import pods
 from hotupgrade_kubectl.lint.template import Object, pod_of
-from hotupgrade_operator.admission.inject import inject, without_injection
-from hotupgrade_operator.kube.dry_run import plain_pod, to_inject
-from hotupgrade_operator.kube.limit_range import LIMIT_RANGES, Range, ranges_of, with_defaults
-from hotupgrade_operator.kube.pod_template import Template
-from hotupgrade_operator.kube.qos import COMPUTE
-from hotupgrade_operator.kube.resource import PODS
-from hotupgrade_operator.kube.resource_autoscaler import (
+from hotupgrade_operator.admission.injection.inject import inject, without_injection
+from hotupgrade_operator.features.autoscalers.misreadings import misreadings, pod_size
+from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     ResourceAutoscaler,
     StoredAutoscaler,
     StoredHorizontal,
     StoredScaledObject,
 )
-from hotupgrade_operator.limits.agent_resources import DEFAULT, AgentResources, Amounts
-from hotupgrade_operator.model.autoscaler_reading import misreadings, pod_size
+from hotupgrade_operator.objects.kube.dry_run import plain_pod, to_inject
+from hotupgrade_operator.objects.kube.limit_range import (
+    LIMIT_RANGES,
+    Range,
+    ranges_of,
+    with_defaults,
+)
+from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.objects.kube.qos import COMPUTE
+from hotupgrade_operator.objects.kube.resource import PODS
+from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources, Amounts
 
 UNCHECKED = "The condition Preflight will show whether the added containers mislead an autoscaler."
 

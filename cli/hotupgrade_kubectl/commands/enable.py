@@ -33,13 +33,13 @@ from hotupgrade_kubectl.lint import enabling, pods
 from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
 from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
-from hotupgrade_operator.admission.eligibility import NotInjected
-from hotupgrade_operator.delivery.facts import scope_of
-from hotupgrade_operator.kube.node import kernels_for
-from hotupgrade_operator.kube.pod_template import Container, Template
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.model.delivery import OVERLAPPING
+from hotupgrade_operator.admission.injection.eligibility import NotInjected
+from hotupgrade_operator.objects.kube.node import kernels_for
+from hotupgrade_operator.objects.kube.pod_template import Container, Template
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.delivery.facts import scope_of
+from hotupgrade_operator.release.model.delivery import OVERLAPPING
 
 ARCHITECTURE = "kubernetes.io/arch"
 NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?")  # of an object, and a label's value

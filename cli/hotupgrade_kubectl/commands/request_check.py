@@ -7,15 +7,15 @@ import msgspec
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.request import Request, Verb
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.model.condition import Reason
-from hotupgrade_operator.model.image_source import followed_scope
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.resolution import Refusal, Resolution
-from hotupgrade_operator.model.revisions import last_accepted, target_of
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout.requests import handle
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.image_source import followed_scope
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import Refusal, Resolution
+from hotupgrade_operator.release.model.revisions import last_accepted, target_of
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.requests import handle
 
 
 def refusal(request: Request, hot_upgrade: HotUpgrade, now: datetime) -> str:

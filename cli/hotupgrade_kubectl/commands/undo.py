@@ -8,10 +8,10 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
-from hotupgrade_operator.kube.app_container import app_container
-from hotupgrade_operator.model.image_source import follows_workload
-from hotupgrade_operator.rollout import stable_versions
-from hotupgrade_operator.rollout.stable_versions import StableVersion
+from hotupgrade_operator.objects.kube.app_container import app_container
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.rollout import stable_versions
+from hotupgrade_operator.release.rollout.stable_versions import StableVersion
 
 
 async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: float) -> None:

@@ -26,12 +26,12 @@ from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.linter import hot_upgrades
 from hotupgrade_kubectl.lint.pods import Planned, plan, workload_of
 from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.admission.eligibility import NotInjected
-from hotupgrade_operator.kube.hold import HOLD_FIELDS
-from hotupgrade_operator.kube.pod_template import Template
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.delivery import Delivery
-from hotupgrade_operator.validation.workload import APPS
+from hotupgrade_operator.admission.injection.eligibility import NotInjected
+from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.validation.workload import APPS
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.

@@ -13,16 +13,16 @@ from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.lint.pods import Planned, plan
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.overlap import ALLOW, lasting_mounts
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube import service_mesh
-from hotupgrade_operator.kube.default_probes import NO_PROBE, startup
-from hotupgrade_operator.kube.pod_template import Container, Probe, Template
-from hotupgrade_operator.model.condition import PreflightCheck
-from hotupgrade_operator.model.delivery import Cause, Delivery, Finding, Obstacle, Way
-from hotupgrade_operator.model.identity import KUBERNETES
-from hotupgrade_operator.model.image_source import TAG, follows_workload, image_source
+from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
+from hotupgrade_operator.objects.kube import service_mesh
+from hotupgrade_operator.objects.kube.pod_template import Container, Probe, Template
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.overlap_checks import ALLOW, lasting_mounts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.model.delivery import Cause, Delivery, Finding, Obstacle, Way
+from hotupgrade_operator.release.model.identity import KUBERNETES
+from hotupgrade_operator.release.model.image_source import TAG, follows_workload, image_source
 
 Object = dict[str, Any]
 

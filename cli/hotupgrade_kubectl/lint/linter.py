@@ -28,10 +28,10 @@ from hotupgrade_kubectl.lint import (
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_operator.analysis import cel
-from hotupgrade_operator.kube.hot_upgrade import check_spec_size
-from hotupgrade_operator.kube.labels import is_domain
-from hotupgrade_operator.validation.spec import decode_problem, spec_problem
+from hotupgrade_operator.features.analysis import cel
+from hotupgrade_operator.objects.hot_upgrade import check_spec_size
+from hotupgrade_operator.objects.kube.labels import is_domain
+from hotupgrade_operator.release.validation.spec import decode_problem, spec_problem
 
 
 @cache

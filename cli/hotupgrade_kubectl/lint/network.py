@@ -12,8 +12,19 @@ from hotupgrade_api.pod_layout import AGENT_PORT
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.template import Object, without_nulls
-from hotupgrade_operator.networkpolicy.decision import Connection, Decisions, Endpoint, PodEndpoint
-from hotupgrade_operator.networkpolicy.types import API_VERSION, KIND, Metadata, Policy, Spec
+from hotupgrade_operator.features.network_policies.connections import (
+    Connection,
+    Decisions,
+    Endpoint,
+    PodEndpoint,
+)
+from hotupgrade_operator.features.network_policies.types import (
+    API_VERSION,
+    KIND,
+    Metadata,
+    Policy,
+    Spec,
+)
 
 NAMESPACE = "hotupgrade-system"
 OPERATOR = PodEndpoint(

@@ -13,8 +13,8 @@ import jsonschema
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.kube import labels
-from hotupgrade_operator.kube.labels import FORM, is_key, is_value
+from hotupgrade_operator.objects.kube import labels
+from hotupgrade_operator.objects.kube.labels import FORM, is_key, is_value
 
 _TEXT = {"type": "string"}
 _TEXTS = {"type": "object", "additionalProperties": _TEXT}

@@ -19,21 +19,21 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import Object, pod_of, without_nulls
-from hotupgrade_operator.admission.eligibility import NotInjected, port_conflict
-from hotupgrade_operator.admission.inject import inject
-from hotupgrade_operator.admission.injection import Injection
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.overlap import scratch_volumes
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube.default_probes import NO_PROBE
-from hotupgrade_operator.kube.node import kernels_for
-from hotupgrade_operator.kube.pod_template import Container, Template
-from hotupgrade_operator.kube.workload import Claim, Workload
-from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.model.delivery import Delivery
-from hotupgrade_operator.model.image_source import image_source
-from hotupgrade_operator.model.image_view import ImageView
-from hotupgrade_operator.validation.workload import (
+from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
+from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.admission.injection.inputs import Injection
+from hotupgrade_operator.objects.default_probes import NO_PROBE
+from hotupgrade_operator.objects.kube.node import kernels_for
+from hotupgrade_operator.objects.kube.pod_template import Container, Template
+from hotupgrade_operator.objects.workload import Claim, Workload
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.overlap_checks import scratch_volumes
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.validation.workload import (
     ARTIFACT_VARIABLE,
     WORKLOADS,
     can_replace,

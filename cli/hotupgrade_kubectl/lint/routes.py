@@ -9,13 +9,15 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.traffic import gateway_weights, istio_weights, services
-from hotupgrade_operator.traffic.gateway_types import GROUP as GATEWAY_GROUP
-from hotupgrade_operator.traffic.gateway_types import HttpRoute, Service
-from hotupgrade_operator.traffic.gateway_weights import TrackServices
-from hotupgrade_operator.traffic.istio_types import GROUP as ISTIO_GROUP
-from hotupgrade_operator.traffic.istio_types import VirtualService
-from hotupgrade_operator.traffic.route_errors import RouteMismatch
+from hotupgrade_operator.features.routes.gateway import patches as gateway_patches
+from hotupgrade_operator.features.routes.gateway import services
+from hotupgrade_operator.features.routes.gateway.patches import TrackServices
+from hotupgrade_operator.features.routes.gateway.types import GROUP as GATEWAY_GROUP
+from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
+from hotupgrade_operator.features.routes.istio import patches as istio_patches
+from hotupgrade_operator.features.routes.istio.types import GROUP as ISTIO_GROUP
+from hotupgrade_operator.features.routes.istio.types import VirtualService
+from hotupgrade_operator.features.routes.route_errors import RouteMismatch
 
 AT: Path = ("spec", "trafficRouting")
 
@@ -38,7 +40,7 @@ def _http_route(hot_upgrade: Document, named: GatewayAPI, rest: Index) -> list[F
     try:
         route = msgspec.convert(without_nulls(found.value), HttpRoute)
         tracks = TrackServices(named.stable_service, named.canary_service)
-        gateway_weights.splits(route, tracks, named.route.rules)
+        gateway_patches.splits(route, tracks, named.route.rules)
     except (RouteMismatch, msgspec.ValidationError) as error:
         return [found.finding(("spec", "rules"), str(error))]
     return []
@@ -68,7 +70,7 @@ def _virtual_service(hot_upgrade: Document, named: Istio, rest: Index) -> list[F
         return [_not_here(hot_upgrade, f"VirtualService {name}")]
     try:
         service = msgspec.convert(without_nulls(found.value), VirtualService)
-        istio_weights.splits(service, named.virtual_service.routes)
+        istio_patches.splits(service, named.virtual_service.routes)
     except (RouteMismatch, msgspec.ValidationError) as error:
         return [found.finding(("spec", "http"), str(error))]
     return []

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from hotupgrade_kubectl.lint.finding import Path
-from hotupgrade_operator.analysis.cel import Kind, compile
+from hotupgrade_operator.features.analysis.cel import Kind, compile
 
 Schema = dict[str, Any]
 

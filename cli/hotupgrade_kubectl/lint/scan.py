@@ -14,10 +14,10 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, unprobed, with_other_overlap
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.pods import Planned
-from hotupgrade_operator.delivery.cluster import owner
-from hotupgrade_operator.kube.node import NodeObject
-from hotupgrade_operator.model.delivery import Finding, Way
-from hotupgrade_operator.networkpolicy import types as policy_types
+from hotupgrade_operator.features.network_policies import types as policy_types
+from hotupgrade_operator.objects.kube.node import NodeObject
+from hotupgrade_operator.release.delivery.cluster_checks import owner
+from hotupgrade_operator.release.model.delivery import Finding, Way
 
 WAYS = {
     Way.SIDE_BY_SIDE: "side by side",

@@ -13,8 +13,8 @@ from hotupgrade_api.structural_schema import structural
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.kube.pod_template import Template, VolumeSource
-from hotupgrade_operator.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.pod_template import Template, VolumeSource
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
 
 Object = dict[str, Any]
 

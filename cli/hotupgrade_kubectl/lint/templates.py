@@ -9,13 +9,13 @@ from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Severity
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.validation.analysis import ANY_HOSTS, metrics_problem
-from hotupgrade_operator.validation.analysis_templates import (
+from hotupgrade_operator.features.analysis.templates import (
     TemplateError,
     expanded,
     metrics_of,
     template_names,
 )
+from hotupgrade_operator.features.analysis.validation import ANY_HOSTS, metrics_problem
 
 # Stand for what a HotUpgrade gives. The value fits into a query and into a condition.
 SOME_VALUE = "1.0"

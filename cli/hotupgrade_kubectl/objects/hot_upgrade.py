@@ -7,12 +7,16 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.model.condition import ConditionType, is_true
-from hotupgrade_operator.model.observation import UNREAD
-from hotupgrade_operator.model.revisions import version_name, wanted_artifact, wanted_revision
-from hotupgrade_operator.rollout import requests
-from hotupgrade_operator.validation.spec import decode_problem
-from hotupgrade_operator.wanted.spec import accepted_spec
+from hotupgrade_operator.release.model.condition import ConditionType, is_true
+from hotupgrade_operator.release.model.observation import UNREAD
+from hotupgrade_operator.release.model.revisions import (
+    version_name,
+    wanted_artifact,
+    wanted_revision,
+)
+from hotupgrade_operator.release.rollout import requests
+from hotupgrade_operator.release.validation.spec import decode_problem
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 
 
 class _Annotations(msgspec.Struct, frozen=True):

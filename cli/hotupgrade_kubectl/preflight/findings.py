@@ -7,12 +7,12 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.model.condition import PreflightCheck
-from hotupgrade_operator.status.preflight import template_findings
-from hotupgrade_operator.wanted import drift
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.status.preflight import template_findings
+from hotupgrade_operator.release.wanted import drift
 
 # Checks that need the agents, or all NetworkPolicies of the namespaces: only the operator runs
 # them.

@@ -16,17 +16,18 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.kube.resource import SERVICES, Resource
-from hotupgrade_operator.model.condition import PreflightCheck
-from hotupgrade_operator.model.traffic_view import CANARY, STABLE
-from hotupgrade_operator.status.preflight import route_finding
-from hotupgrade_operator.traffic import gateway_types, istio_types
-from hotupgrade_operator.traffic.gateway_route import GatewayRoute
-from hotupgrade_operator.traffic.gateway_types import HttpRoute, Service
-from hotupgrade_operator.traffic.gateway_weights import TrackServices
-from hotupgrade_operator.traffic.istio_route import IstioRoute
-from hotupgrade_operator.traffic.istio_types import DestinationRule, VirtualService
-from hotupgrade_operator.traffic.route_errors import not_found
+from hotupgrade_operator.features.routes.gateway import types as gateway_types
+from hotupgrade_operator.features.routes.gateway.patches import TrackServices
+from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
+from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
+from hotupgrade_operator.features.routes.istio import types as istio_types
+from hotupgrade_operator.features.routes.istio.route import IstioRoute
+from hotupgrade_operator.features.routes.istio.types import DestinationRule, VirtualService
+from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.route_errors import not_found
+from hotupgrade_operator.objects.kube.resource import SERVICES, Resource
+from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.status.preflight import route_finding
 
 T = TypeVar("T")
 

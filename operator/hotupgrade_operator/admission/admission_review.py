@@ -9,7 +9,7 @@ from aiohttp import web
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain
-from hotupgrade_operator.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object
 
 MAX_WARNING_CHARACTERS = 250
 

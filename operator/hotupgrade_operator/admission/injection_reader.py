@@ -11,29 +11,41 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.admission.boot_config import boot_config, started_in, unknown_to_status
-from hotupgrade_operator.admission.eligibility import app_image, is_member, replica_set_to_look_up
-from hotupgrade_operator.admission.injection import NO_RESTART, Injection
-from hotupgrade_operator.admission.twin import RESIZES_WHOLE_PODS, TwinSupport, Version
-from hotupgrade_operator.clients.api_call import api_call
-from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.admission.injection.boot_config import (
+    boot_config,
+    started_in,
+    unknown_to_status,
+)
+from hotupgrade_operator.admission.injection.eligibility import (
+    app_image,
+    is_member,
+    replica_set_to_look_up,
+)
+from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
+from hotupgrade_operator.admission.injection.twin_container import (
+    RESIZES_WHOLE_PODS,
+    TwinSupport,
+    Version,
+)
+from hotupgrade_operator.clients.api.call import api_call
+from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.concurrency.tasks import SharedCalls
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.limit_range import Range
-from hotupgrade_operator.kube.ownership import workloads_of
-from hotupgrade_operator.kube.resource import ObjectKey
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.kube.workload_reader import read_spec
-from hotupgrade_operator.model.delivery import Delivery
-from hotupgrade_operator.model.image_source import follows_workload
-from hotupgrade_operator.model.image_view import ImageView
-from hotupgrade_operator.model.observation import UNREAD
-from hotupgrade_operator.settings import Settings
-from hotupgrade_operator.validation.workload import APPS
-from hotupgrade_operator.wanted.spec import spec_for_new_pod
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.kube.limit_range import Range
+from hotupgrade_operator.objects.kube.ownership import workloads_of
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_spec
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.observation import UNREAD
+from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_operator.release.wanted.spec_in_force import spec_for_new_pod
+from hotupgrade_operator.runtime.settings import Settings
+from hotupgrade_operator.runtime.tasks import SharedCalls
 
 log = logging.getLogger("hotupgrade.operator")
 

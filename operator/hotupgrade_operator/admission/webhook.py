@@ -16,7 +16,6 @@ from aiohttp.typedefs import Handler
 from hotupgrade_api import clock, tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.admission import inject, restored_pod, twin
 from hotupgrade_operator.admission.admission_review import (
     Name,
     Request,
@@ -24,23 +23,24 @@ from hotupgrade_operator.admission.admission_review import (
     denied,
     read_request,
 )
-from hotupgrade_operator.admission.app_command import CommandUnknown
-from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
-from hotupgrade_operator.admission.eligibility import NotInjected
+from hotupgrade_operator.admission.holds.controller_webhook import ControllerWebhook
+from hotupgrade_operator.admission.holds.recreated_workload import RecreationWebhook
+from hotupgrade_operator.admission.holds.rollout_webhook import RolloutWebhook
+from hotupgrade_operator.admission.injection import inject, restored_pod, twin_container
+from hotupgrade_operator.admission.injection.app_command import CommandUnknown
+from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
-from hotupgrade_operator.admission.record import annotations_of, record_of
-from hotupgrade_operator.admission.recreated_workload import RecreationWebhook
-from hotupgrade_operator.admission.rollout_webhook import RolloutWebhook
-from hotupgrade_operator.certs.certificates import Identity
+from hotupgrade_operator.clients.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
-from hotupgrade_operator.concurrency.precedence import Precedence
-from hotupgrade_operator.kube.dry_run import ANNOTATION_TRIAL
-from hotupgrade_operator.kube.resource import Object
-from hotupgrade_operator.limits.http_server import HttpServer, Limits, start_server
-from hotupgrade_operator.model.image_source import follows_workload
-from hotupgrade_operator.settings import Settings
-from hotupgrade_operator.telemetry import metrics
+from hotupgrade_operator.objects.kube.dry_run import ANNOTATION_TRIAL
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.injection_record import annotations_of, record_of
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.http_server import HttpServer, Limits, start_server
+from hotupgrade_operator.runtime.precedence import Precedence
+from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -149,7 +149,7 @@ class Webhook:
         name = pod["metadata"]["labels"][LABEL_NAME]
         without_spec = not_member = False
         try:
-            is_whole = inject.is_injected(pod) and twin.has_first_image(pod)
+            is_whole = inject.is_injected(pod) and twin_container.has_first_image(pod)
             if is_whole and inject.trusts(pod, self._ca_bundle):
                 support = await self._reader.twin_support(request.namespace)
                 if inject.fits(pod, support.limit_ranges):

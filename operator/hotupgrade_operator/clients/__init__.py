@@ -1,1 +1,1 @@
-"""Calls to the API server and to the agents. A call to the API server fails with ApiError only."""
+"""Calls to other programs. A reconcile reaches the API server through cluster.py."""

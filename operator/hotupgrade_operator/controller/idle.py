@@ -10,19 +10,19 @@ from dataclasses import dataclass, replace
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.controller.observer import Observer
-from hotupgrade_operator.kube.resource import ObjectKey
-from hotupgrade_operator.model.agent_activity import is_idle
-from hotupgrade_operator.model.condition import ConditionType, NetworkCondition, Reason
-from hotupgrade_operator.model.observation import Observation, PodObservation
-from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.rollout import plan as planner
-from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.status.render import render
-from hotupgrade_operator.wanted.find import find_wanted
-from hotupgrade_operator.ways import wrong_image
-from hotupgrade_operator.ways.rolling import Replacement
+from hotupgrade_operator.controller.observe.observer import Observer
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.release.model.agent_activity import is_idle
+from hotupgrade_operator.release.model.condition import ConditionType, NetworkCondition, Reason
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import plan as planner
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.render import render
+from hotupgrade_operator.release.wanted.find import find_wanted
+from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways.rolling import Replacement
 
 IDLE_RECONCILES = 2  # in a row make it idle: the watches may be behind at the first one
 CONFIRM_SECONDS = 3.0  # until the second one

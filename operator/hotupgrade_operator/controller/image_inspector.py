@@ -7,16 +7,16 @@ import msgspec
 
 from hotupgrade_api import clock
 from hotupgrade_api.image_status import ImageConfig
-from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
-from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
+from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.kube.inspection import InspectionPod, Question, failure
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.settings import Settings
-from hotupgrade_operator.wanted import inspections
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.records.inspection import InspectionPod, Question, failure
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted import inspections
+from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")
 

@@ -1,5 +1,5 @@
-"""Makes the dry runs and the trials by which wanted/injection.py decides, and replaces pods that
-cannot start because of the injection."""
+"""Makes the dry runs and the trials by which release/wanted/injection.py decides, and replaces pods
+that cannot start because of the injection."""
 
 import hashlib
 import logging
@@ -7,22 +7,22 @@ from dataclasses import dataclass, field, replace
 
 from hotupgrade_api import clock
 from hotupgrade_api.injection_status import InjectionCheck
-from hotupgrade_operator.admission.inject import is_injected
-from hotupgrade_operator.admission.inspection_pod import Surroundings, inspection_pod
-from hotupgrade_operator.admission.record import record_of
-from hotupgrade_operator.clients.api_error import ApiError
+from hotupgrade_operator.admission.injection.inject import is_injected
+from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
+from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.kube.dry_run import DryRun, plain_pod, to_inject
-from hotupgrade_operator.kube.hold import HOLD_FIELDS
-from hotupgrade_operator.kube.inspection import LABEL, STUCK_SECONDS, Question
-from hotupgrade_operator.kube.resource import Object, ObjectKey
-from hotupgrade_operator.model.image_source import follows_workload
-from hotupgrade_operator.model.injection_view import InjectionView
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.settings import Settings
-from hotupgrade_operator.wanted.injection import lacks_pods, refusal, stuck_pods
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_inject
+from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.objects.records.injection_record import record_of
+from hotupgrade_operator.objects.records.inspection import LABEL, STUCK_SECONDS, Question
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.injection_view import InjectionView
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted.injection import lacks_pods, refusal, stuck_pods
+from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")
 

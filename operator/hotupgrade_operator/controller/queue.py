@@ -10,11 +10,11 @@ from typing import Protocol
 
 from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
-from hotupgrade_operator.clients.api_error import ApiError
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.concurrency.tasks import NamespaceLimit
-from hotupgrade_operator.kube.resource import ObjectKey
-from hotupgrade_operator.telemetry import metrics
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.tasks import NamespaceLimit
 
 log = logging.getLogger("hotupgrade.operator")
 

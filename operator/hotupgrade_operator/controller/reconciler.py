@@ -6,7 +6,7 @@ from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.controller.executor import Executor
+from hotupgrade_operator.controller.act.executor import Executor
 from hotupgrade_operator.controller.idle import (
     BLOCKED_SECONDS,
     IdleTracker,
@@ -14,32 +14,32 @@ from hotupgrade_operator.controller.idle import (
     nothing_to_do,
     waits_for_pods,
 )
-from hotupgrade_operator.controller.observer import Observer
-from hotupgrade_operator.kube.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.kube.resource import ObjectKey
-from hotupgrade_operator.measuring.runner import QueryRunner
-from hotupgrade_operator.model.actions import AgentCommand, PublishRevision
-from hotupgrade_operator.model.agent_activity import acts_on_fetches
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.revisions import stable
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
-from hotupgrade_operator.reporting.metrics import hot_upgrade_metrics
-from hotupgrade_operator.reporting.reporter import Reporter
-from hotupgrade_operator.rollout import plan as planner
-from hotupgrade_operator.rollout.decision import Goal
-from hotupgrade_operator.rollout.held_autoscalers import with_held_autoscalers
-from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.rollout.waves import first_wave_left
-from hotupgrade_operator.status.render import render
-from hotupgrade_operator.status.second_hot_upgrade import is_second, second_status
-from hotupgrade_operator.telemetry import metrics
-from hotupgrade_operator.telemetry.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
-from hotupgrade_operator.wanted.find import find_wanted
-from hotupgrade_operator.wanted.inspections import command_is_due
-from hotupgrade_operator.ways.keeper import unused_checks
-from hotupgrade_operator.ways.missed_injection import replaceable
-from hotupgrade_operator.ways.side_by_side import inspection_waits
+from hotupgrade_operator.controller.observe.observer import Observer
+from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
+from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
+from hotupgrade_operator.features.reporting.reporter import Reporter
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.release.model.actions import AgentCommand, PublishRevision
+from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import stable
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import plan as planner
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.waves import first_wave_left
+from hotupgrade_operator.release.status.render import render
+from hotupgrade_operator.release.status.second_hot_upgrade import is_second, second_status
+from hotupgrade_operator.release.wanted.find import find_wanted
+from hotupgrade_operator.release.wanted.inspections import command_is_due
+from hotupgrade_operator.release.ways.keeper import unused_checks
+from hotupgrade_operator.release.ways.missed_injection import replaceable
+from hotupgrade_operator.release.ways.side_by_side import inspection_waits
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
 COMMAND_SECONDS = 0.1  # the same while a release waits for the image's command

@@ -6,8 +6,8 @@ from typing import get_args
 
 from hotupgrade_agent.telemetry import metrics as agent_metrics
 from hotupgrade_api.metrics_page import page
-from hotupgrade_operator.model.actions import Action
-from hotupgrade_operator.telemetry import metrics as operator_metrics
+from hotupgrade_operator.release.model.actions import Action
+from hotupgrade_operator.runtime import metrics as operator_metrics
 
 ROW = re.compile(r"^\| `(\S+)` \| (\w+) \| (.*?) \|", re.M)
 

@@ -9,8 +9,8 @@ from hotupgrade_agent import store
 from hotupgrade_agent.server import server
 from hotupgrade_api import launcher_messages, pod_layout, request, resource, store_records
 from hotupgrade_operator.admission import webhook
-from hotupgrade_operator.certs.certificates import Identity
-from hotupgrade_operator.traffic import original_weights
+from hotupgrade_operator.clients.certs.certificates import Identity
+from hotupgrade_operator.features.routes import original_weights
 from tests.functional.launcher_process import ROOT
 
 

@@ -4,11 +4,11 @@ from collections.abc import Iterator
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Phase
-from hotupgrade_operator.model.condition import ConditionType, PreflightCheck, Reason
-from hotupgrade_operator.model.delivery import Cause
-from hotupgrade_operator.model.standing import Standing
-from hotupgrade_operator.status.events import EventReason
-from hotupgrade_operator.status.pod_problems import PROBLEMS
+from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.status.events import EventReason
+from hotupgrade_operator.release.status.pod_problems import PROBLEMS
 
 
 def lines() -> Iterator[str]:

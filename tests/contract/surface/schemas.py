@@ -16,10 +16,11 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes
 from hotupgrade_kubectl.objects.hot_upgrade import Metadata
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event
-from hotupgrade_operator.kube.enlargement import Enlargement
-from hotupgrade_operator.kube.horizontal_pod_autoscaler import OriginalPolicies
-from hotupgrade_operator.kube.scaled_object import OriginalPause
-from hotupgrade_operator.traffic import gateway_types, istio_types
+from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import OriginalPolicies
+from hotupgrade_operator.features.autoscalers.scaled_object import OriginalPause
+from hotupgrade_operator.features.routes.gateway import types as gateway_types
+from hotupgrade_operator.features.routes.istio import types as istio_types
+from hotupgrade_operator.objects.records.enlargement import Enlargement
 from tools.reference_pages import PROTOCOLS
 
 LOWER_BOUNDS = ("minimum", "exclusiveMinimum", "minLength", "minItems")

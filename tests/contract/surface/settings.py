@@ -9,7 +9,7 @@ import yaml
 
 from hotupgrade_agent.settings import Settings as AgentSettings
 from hotupgrade_api import pod_layout
-from hotupgrade_operator.settings import Settings as OperatorSettings
+from hotupgrade_operator.runtime.settings import Settings as OperatorSettings
 from tests.functional.launcher_process import ROOT
 
 NEEDED = dict.fromkeys(

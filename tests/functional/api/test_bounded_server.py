@@ -14,7 +14,7 @@ from aiohttp.http import HttpProcessingError
 from hotupgrade_agent.certificate import server_context
 from hotupgrade_api.bounded_server import COLLECT_AFTER, READ_BYTES, BoundedServer
 from hotupgrade_api.server_options import server_options
-from hotupgrade_operator.limits.memory import GC_THRESHOLD
+from hotupgrade_operator.runtime.memory import GC_THRESHOLD
 from tests.functional.launcher_process import free_port
 from tests.functional.network.tls import PEM, client_context
 

@@ -12,7 +12,7 @@ import aiohttp
 import pytest
 
 from hotupgrade_operator.admission.webhook import HOLD_PATH, PATH
-from hotupgrade_operator.telemetry.server import Readiness, serve
+from hotupgrade_operator.runtime.metrics_server import Readiness, serve
 from tests.functional.agent.agent_process import Pod
 from tests.functional.launcher_process import free_port, go_server
 from tests.functional.network.tls import client_context

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from hotupgrade_api.memory_budget import estimate
 from hotupgrade_operator.admission.webhook import MAX_BODY_BYTES, MAX_MEMORY_BYTES, PATH
-from hotupgrade_operator.limits.http_server import Limits, start_server
+from hotupgrade_operator.runtime.http_server import Limits, start_server
 from tests.functional.agent.agent_process import Pod
 from tests.functional.launcher_process import free_port, go_server, until
 from tests.functional.network.tls import client_context, is_open

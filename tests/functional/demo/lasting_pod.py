@@ -16,8 +16,8 @@ from hotupgrade_demo.kubelet import Kubelet
 from hotupgrade_demo.load import request
 from hotupgrade_demo.manifests import KUBECONFIG, NAME, OPERATOR, hot_upgrade
 from hotupgrade_demo.pods import NAMESPACE, DemoPod
-from hotupgrade_operator.certs.certificates import Identity, client_context, renew
-from hotupgrade_operator.clients.agents import Agents
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.certs.certificates import Identity, client_context, renew
 from tests.functional.launcher_process import launcher_binary
 
 SYSTEM, SECRET = "hotupgrade-system", "hotupgrade-ca"

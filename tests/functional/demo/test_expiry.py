@@ -16,10 +16,10 @@ from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.manifests import hot_upgrade
 from hotupgrade_demo.ports import Ports
-from hotupgrade_operator.certs.certificates import CA_TERM, renew
-from hotupgrade_operator.certs.issuer import CA_LIFE, LEAF_LIFE
-from hotupgrade_operator.clients.agents import AgentUnreachable
-from hotupgrade_operator.settings import PREFIX
+from hotupgrade_operator.clients.agents.client import AgentUnreachable
+from hotupgrade_operator.clients.certs.certificates import CA_TERM, renew
+from hotupgrade_operator.clients.certs.issuer import CA_LIFE, LEAF_LIFE
+from hotupgrade_operator.runtime.settings import PREFIX
 from tests.functional.demo.lasting_pod import SECRET, SYSTEM, aged, lasting_pod
 from tests.functional.launcher_process import free_port
 from tests.functional.network.relay import relay_to

@@ -13,10 +13,10 @@ from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_kubectl.client.api_request import CannotReach, get
 from hotupgrade_kubectl.client.mirror import Mirror
-from hotupgrade_operator.clients.agents import AgentUnreachable
-from hotupgrade_operator.clients.object_client import ObjectClient, ObjectList
-from hotupgrade_operator.clients.watch import WatchExpired, events
-from hotupgrade_operator.kube.resource import PODS
+from hotupgrade_operator.clients.agents.client import AgentUnreachable
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
+from hotupgrade_operator.clients.api.watch import WatchExpired, events
+from hotupgrade_operator.objects.kube.resource import PODS
 from tests.functional.demo.lasting_pod import aged, lasting_pod
 from tests.functional.launcher_process import free_port
 from tests.functional.network.relay import relay_to

@@ -8,8 +8,8 @@ import yaml
 from aiohttp import web
 
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.admission.inject import inject
-from hotupgrade_operator.limits.agent_resources import read
+from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.runtime.agent_resources import read
 from tests.functional.kubectl.plugin import Front, Plugin
 from tests.worlds.admitted_pods import what
 from tests.worlds.resource_autoscalers import (

@@ -10,7 +10,7 @@ from aiohttp import web
 from hotupgrade_api import tls
 from hotupgrade_kubectl.client.api_request import get
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
-from hotupgrade_operator.certs import issuer
+from hotupgrade_operator.clients.certs import issuer
 from tests.functional.kubectl.plugin import KUBECONFIG
 from tests.functional.launcher_process import free_port
 from tests.functional.network.tls import server_pem

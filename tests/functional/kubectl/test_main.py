@@ -98,7 +98,7 @@ async def test_status_imports_no_slow_module_that_it_does_not_need(plugin: Plugi
             "aiohttp.web",
             "hotupgrade_kubectl.commands.lint_command",
             "hotupgrade_kubectl.dashboard",
-            "hotupgrade_operator.rollout.plan",
+            "hotupgrade_operator.release.rollout.plan",
             "prometheus_client",
         }
     )

@@ -9,7 +9,7 @@ import yaml
 
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.rollout.requests import MOST_CHARACTERS
+from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
 from tests.functional.operator.operator_parts import until
 from tests.worlds.held_workloads import deployment

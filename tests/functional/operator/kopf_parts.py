@@ -11,8 +11,8 @@ from kubernetes.aio import client
 
 from hotupgrade_operator import handlers  # noqa: F401  (registers the handlers)
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.kopf_session import KopfSession
-from hotupgrade_operator.kube.resource import ObjectKey
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.replica.kopf_session import KopfSession
 from tests.functional.operator.operator_parts import settings
 
 

@@ -13,17 +13,17 @@ from kubernetes.aio import client
 
 from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.allowed_requests import AllowedHosts
-from hotupgrade_operator.clients.event_recorder import EventRecorder
-from hotupgrade_operator.clients.secret_reader import SecretReader
-from hotupgrade_operator.measuring.measurer import Measurer
-from hotupgrade_operator.measuring.runner import QueryRunner
-from hotupgrade_operator.outbound.sender import Sender
-from hotupgrade_operator.reporting.log_reader import LogReader
-from hotupgrade_operator.reporting.notifier import Notifier
-from hotupgrade_operator.reporting.reporter import Reporter
-from hotupgrade_operator.reporting.tracer import Tracer
-from hotupgrade_operator.settings import Settings
+from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
+from hotupgrade_operator.clients.outbound.sender import Sender
+from hotupgrade_operator.features.analysis.measurer import Measurer
+from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
+from hotupgrade_operator.features.reporting.log_reader import LogReader
+from hotupgrade_operator.features.reporting.notifier import Notifier
+from hotupgrade_operator.features.reporting.reporter import Reporter
+from hotupgrade_operator.features.reporting.tracer import Tracer
+from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
+from hotupgrade_operator.runtime.settings import Settings
 from tests.functional.launcher_process import free_port
 
 

@@ -14,7 +14,7 @@ from aiohttp import web
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.manifests import KUBECONFIG, OPERATOR
-from hotupgrade_operator.settings import PREFIX
+from hotupgrade_operator.runtime.settings import PREFIX
 from tests.functional.launcher_process import free_port
 from tests.functional.operator.operator_parts import Trouble
 from tests.functional.operator.webhook_client import Asked

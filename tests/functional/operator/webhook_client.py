@@ -14,10 +14,10 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_HOT_UPGRADE_UID
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.admission.webhook import PATH, Webhook
-from hotupgrade_operator.certs.rotation import CertificateRotation
-from hotupgrade_operator.clients.certificate_store import CertificateStore
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.concurrency.precedence import Precedence
+from hotupgrade_operator.runtime.precedence import Precedence
 from tests.functional.operator.operator_parts import embedded_api, settings
 
 NAME = "hotupgrade-operator.system.svc"

@@ -9,10 +9,10 @@ import jsonpatch
 import msgspec
 
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD, LABEL_NAME
-from hotupgrade_operator.admission.held_controllers import may_delete
-from hotupgrade_operator.kube import data_version
-from hotupgrade_operator.kube.hold import read_hold
-from hotupgrade_operator.kube.template_image import image_of
+from hotupgrade_operator.admission.holds.held_controllers import may_delete
+from hotupgrade_operator.objects.records import data_version
+from hotupgrade_operator.objects.records.hold import read_hold
+from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"

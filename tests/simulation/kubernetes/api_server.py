@@ -9,7 +9,7 @@ from datetime import timedelta
 from hotupgrade_api import clock
 from hotupgrade_demo.kinds import KINDS, Kind
 from hotupgrade_demo.object_store import Change, ObjectStore, merge
-from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from tests.simulation.kubernetes.admission import WORKLOADS, Admission, Refusal, Write
 from tests.simulation.timing import Delay
 

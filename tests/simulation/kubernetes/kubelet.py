@@ -7,7 +7,7 @@ import asyncio
 from contextlib import suppress
 
 from hotupgrade_api import clock
-from hotupgrade_operator.kube.labels import node_name
+from hotupgrade_operator.objects.kube.labels import node_name
 from tests.simulation.kubernetes.admission import KUBELET, Refusal
 from tests.simulation.kubernetes.api_server import is_terminating
 from tests.simulation.kubernetes.pod_status import Slot, is_sidecar, pod_status

@@ -1,7 +1,7 @@
 """What the kubelet knows of a container, and the status of a pod that it makes of that."""
 
 from hotupgrade_api import clock
-from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import format_time
 
 
 class Slot:

@@ -1,7 +1,7 @@
 """The controllers of StatefulSets and DaemonSets, with their default strategies."""
 
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.kube.labels import node_name
+from hotupgrade_operator.objects.kube.labels import node_name
 from tests.simulation.kubernetes.admission import CONTROLLER
 from tests.simulation.kubernetes.api_server import (
     TEMPLATE_GENERATION,

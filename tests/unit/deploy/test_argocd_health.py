@@ -6,8 +6,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy
-from hotupgrade_operator.kube.pod_template import Container
-from hotupgrade_operator.kube.workload import Workload
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.workload import Workload
 from tests.unit.deploy.argocd import ROOT, run, shipped
 from tests.worlds.examples import template_of
 from tests.worlds.followed_image import rejected

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from hotupgrade_operator.kube.hold import Hold, HoldState, metadata_patch
+from hotupgrade_operator.objects.records.hold import Hold, HoldState, metadata_patch
 from tests.unit.deploy.argocd import ROOT, run
 
 SCRIPTS = yaml.safe_load((ROOT / "deploy/argocd/workloads.yaml").read_text())["data"]

@@ -8,7 +8,7 @@ import msgspec
 
 from hotupgrade_api.resource import Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.analysis.evaluation import Outcome
+from hotupgrade_operator.features.analysis.evaluation import Outcome
 from tests.worlds.analysed_upgrade import MEASURE, watched
 from tests.worlds.restart_world import restart_world
 from tests.worlds.world import BAD, GOOD, World, spec, world

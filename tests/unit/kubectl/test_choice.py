@@ -13,8 +13,8 @@ from hotupgrade_kubectl.lint import enabling, pods
 from hotupgrade_kubectl.lint.choice import SHORT_WINDOW, Options, chosen, for_workloads, revised
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.scan import scan
-from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.model.delivery import Way
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.model.delivery import Way
 from tests.unit.kubectl.linted import deployment
 
 APP = {"name": "web", "image": "web:1", "command": ["/app/server"]}

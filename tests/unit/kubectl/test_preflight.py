@@ -16,8 +16,8 @@ from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.output import preflight_lines as preflight_text
 from hotupgrade_kubectl.preflight import findings as preflight
-from hotupgrade_operator.kube.workload import Workload
-from hotupgrade_operator.kube.workload_reader import read_spec
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_spec
 from tests.unit.kubectl.seen import GENERATION, hot_upgrade, pod
 
 FOUND = [

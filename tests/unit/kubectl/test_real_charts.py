@@ -13,16 +13,16 @@ from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_kubectl.lint.enabling import new_spec
-from hotupgrade_operator.admission.eligibility import NotInjected
-from hotupgrade_operator.admission.hold import AlsoHeld, hold
-from hotupgrade_operator.admission.inject import inject
-from hotupgrade_operator.admission.record import record_of
-from hotupgrade_operator.delivery.facts import Facts
-from hotupgrade_operator.delivery.pods import no_init_run, no_restart
-from hotupgrade_operator.delivery.table import delivery
-from hotupgrade_operator.kube.field_names import changed_fields
-from hotupgrade_operator.kube.workload_reader import read_workload
-from hotupgrade_operator.model.observation import PodObservation
+from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
+from hotupgrade_operator.admission.injection.eligibility import NotInjected
+from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.objects.kube.field_names import changed_fields
+from hotupgrade_operator.objects.records.injection_record import record_of
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.pod_checks import no_init_run, no_restart
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.admitted_pods import what
 from tests.worlds.chart_shapes import ALL, CHARTS
 from tests.worlds.examples import facts_of, pod

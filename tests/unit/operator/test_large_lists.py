@@ -9,13 +9,15 @@ import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.admission import agent_user
-from hotupgrade_operator.admission.removal import without_injection
-from hotupgrade_operator.kube import default_probes, limit_range, service_mesh
-from hotupgrade_operator.kube.json_patch import Metadata
-from hotupgrade_operator.networkpolicy import decision, types
-from hotupgrade_operator.traffic import istio_types, istio_weights
-from hotupgrade_operator.traffic.original_weights import ANNOTATION
+from hotupgrade_operator.admission.injection import agent_user
+from hotupgrade_operator.admission.injection.removal import without_injection
+from hotupgrade_operator.features.network_policies import connections, types
+from hotupgrade_operator.features.routes.istio import patches as istio_patches
+from hotupgrade_operator.features.routes.istio import types as istio_types
+from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.objects import default_probes
+from hotupgrade_operator.objects.kube import limit_range, service_mesh
+from hotupgrade_operator.objects.kube.json_patch import Metadata
 from tests.worlds import mesh_world
 
 MANY = 50_000
@@ -75,10 +77,10 @@ def test_routes_of_a_virtual_service_are_found_and_restored() -> None:
     record["web"] = {"destinationRule": "web", "weights": dict.fromkeys(NAMES, (100, 0))}
     metadata = Metadata(name="web", annotations={ANNOTATION: json.dumps(record)})
     service = istio_types.VirtualService(metadata, istio_types.ServiceSpec(routes))
-    found = istio_weights.splits(service, NAMES)
+    found = istio_patches.splits(service, NAMES)
     assert [split.name for split in found] == NAMES
-    assert istio_weights.conflict(service, found, "web") == ""
-    patch = istio_weights.restore(service, "web")
+    assert istio_patches.conflict(service, found, "web") == ""
+    patch = istio_patches.restore(service, "web")
     assert patch is not None
     assert sum(each["path"].endswith("/weight") for each in patch.operations) == 2 * MANY
 
@@ -86,6 +88,8 @@ def test_routes_of_a_virtual_service_are_found_and_restored() -> None:
 def test_named_ports_of_a_network_policy_are_compared_with_those_of_a_pod() -> None:
     rule = types.IngressRule(ports=tuple(types.Port(port=name) for name in NAMES))
     policy = types.Policy(types.Metadata("shop", "web"), types.Spec(ingress=(rule,)))
-    pod = decision.PodEndpoint("shop", {}, ports=tuple(decision.NamedPort(n, 80) for n in NAMES))
-    connection = decision.Connection(decision.Endpoint(), decision.Endpoint(pod=pod), 81)
-    assert decision.Decisions([policy]).decide(connection).allowed is decision.Allowed.NO
+    pod = connections.PodEndpoint(
+        "shop", {}, ports=tuple(connections.NamedPort(n, 80) for n in NAMES)
+    )
+    connection = connections.Connection(connections.Endpoint(), connections.Endpoint(pod=pod), 81)
+    assert connections.Decisions([policy]).decide(connection).allowed is connections.Allowed.NO

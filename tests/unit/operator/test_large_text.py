@@ -18,18 +18,22 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.json_input import pruned
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import OciSource, Source
-from hotupgrade_operator import allowed_requests
-from hotupgrade_operator.admission.launcher_command import RUN
-from hotupgrade_operator.admission.removal import without_injection
-from hotupgrade_operator.analysis import cel
-from hotupgrade_operator.analysis.queries import RevisionPods, substitute, unknown_variables
-from hotupgrade_operator.kube.env_expansion import Environment, Variable
-from hotupgrade_operator.kube.image_container import pull_problem
-from hotupgrade_operator.kube.labels import is_key, is_value
-from hotupgrade_operator.kube.quantity import parse_quantity
-from hotupgrade_operator.model.image_source import name_with_digest
-from hotupgrade_operator.validation.artifact import is_folder_path, is_object_name
-from hotupgrade_operator.validation.handoff import activation_problem
+from hotupgrade_operator.admission.injection.launcher_command import RUN
+from hotupgrade_operator.admission.injection.removal import without_injection
+from hotupgrade_operator.features.analysis import cel
+from hotupgrade_operator.features.analysis.queries import (
+    RevisionPods,
+    substitute,
+    unknown_variables,
+)
+from hotupgrade_operator.objects.kube.env_expansion import Environment, Variable
+from hotupgrade_operator.objects.kube.labels import is_key, is_value
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.records.image_container import pull_problem
+from hotupgrade_operator.release.model.image_source import name_with_digest
+from hotupgrade_operator.release.validation.artifact import is_folder_path, is_object_name
+from hotupgrade_operator.release.validation.handoff import activation_problem
+from hotupgrade_operator.runtime import allowed_requests
 
 MB = 1 << 20
 LAUNCHER = " ".join(RUN)

@@ -11,7 +11,7 @@ import pytest
 
 from hotupgrade_api.agent_messages import HealthDefault
 from hotupgrade_api.pod_layout import ENV_DEFAULT_HEALTH
-from hotupgrade_operator.kube import default_probes
+from hotupgrade_operator.objects import default_probes
 from tests.functional.agent.agent_process import Pod
 from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server, until, versions

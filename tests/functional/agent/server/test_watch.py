@@ -9,8 +9,8 @@ import msgspec
 import pytest
 
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, RollbackRequest
-from hotupgrade_operator.clients.agents import Agents, AgentUnreachable
-from hotupgrade_operator.model.agent_activity import skipped_states
+from hotupgrade_operator.clients.agents.client import Agents, AgentUnreachable
+from hotupgrade_operator.release.model.agent_activity import skipped_states
 from tests.functional.agent.agent_process import POD_UID
 from tests.functional.agent.app_pod import AppPod
 from tests.functional.agent.artifact_server import Artifacts

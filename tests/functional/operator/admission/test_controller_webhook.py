@@ -4,7 +4,7 @@ import pytest
 from aiohttp import web
 from aiohttp.test_utils import TestClient, TestServer
 
-from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
+from hotupgrade_operator.admission.holds.controller_webhook import ControllerWebhook
 from hotupgrade_operator.clients.cluster import Cluster
 from tests.functional.operator.operator_parts import Trouble, embedded_api
 

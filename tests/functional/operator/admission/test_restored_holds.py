@@ -10,10 +10,10 @@ from aiohttp.test_utils import TestClient, TestServer
 
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.admission.controller_webhook import ControllerWebhook
+from hotupgrade_operator.admission.holds.controller_webhook import ControllerWebhook
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.held_rollout import HeldRollout
-from hotupgrade_operator.kube.hold import read_hold
+from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
+from hotupgrade_operator.objects.records.hold import read_hold
 from tests.functional.operator.operator_parts import embedded_api
 from tests.worlds import velero
 from tests.worlds.held_workloads import deployment, replica_set

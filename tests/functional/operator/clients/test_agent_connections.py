@@ -14,17 +14,17 @@ import uvloop
 
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api import tls
-from hotupgrade_operator.certs.certificates import client_context, renew
-from hotupgrade_operator.clients import agent_connection
-from hotupgrade_operator.clients.agent_connection import (
+from hotupgrade_operator.clients.agents import connection as agent_connection
+from hotupgrade_operator.clients.agents.connection import (
     MAX_BYTES,
     MAX_TOTAL_BYTES,
     CannotExchange,
     LargeAnswers,
     connect,
 )
-from hotupgrade_operator.clients.agent_connections import AgentConnections, KeptConnections
-from hotupgrade_operator.limits.memory import DEFAULT_LIMIT_BYTES
+from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections
+from hotupgrade_operator.clients.certs.certificates import client_context, renew
+from hotupgrade_operator.runtime.memory import DEFAULT_LIMIT_BYTES
 from tests.functional.operator.operator_parts import until
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"

@@ -17,7 +17,7 @@ import asyncio
 from contextlib import suppress
 from aiohttp import ClientProxyConnectionError
 from kubernetes.aio import client
-from hotupgrade_operator.clients.api_client import load_configuration
+from hotupgrade_operator.clients.api.configuration import load_configuration
 
 async def main():
     await load_configuration()

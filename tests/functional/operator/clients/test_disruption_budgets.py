@@ -4,7 +4,7 @@ from contextlib import asynccontextmanager
 
 from aiohttp import web
 
-from hotupgrade_operator.clients.disruption_budgets import DisruptionBudgets
+from hotupgrade_operator.clients.kinds.disruption_budgets import DisruptionBudgets
 from tests.functional.operator.operator_parts import Trouble, embedded_api
 
 WEB = [{"app": "web", "team": "a"}]

@@ -2,8 +2,8 @@
 
 import pytest
 
-from hotupgrade_operator.clients.event_recorder import EventRecorder
-from hotupgrade_operator.kube.hot_upgrade import Event
+from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
+from hotupgrade_operator.objects.hot_upgrade import Event
 from tests.functional.operator.operator_parts import Trouble, embedded_api
 from tests.worlds.world import NOW
 

@@ -11,7 +11,7 @@ from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_HELD
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.deployment_controller import DeploymentController
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.held_rollout import HeldRollout
+from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from tests.functional.operator.operator_parts import embedded_api
 from tests.worlds.held_workloads import deployment, held_by_field, images, replica_set
 

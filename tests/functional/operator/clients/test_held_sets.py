@@ -3,8 +3,8 @@
 import pytest
 
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.revision_writers import RevisionLabelWriter
-from hotupgrade_operator.kube.revision_labels import REVISION_HASH
+from hotupgrade_operator.clients.kinds.revision_writers import RevisionLabelWriter
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from tests.functional.operator.operator_parts import embedded_api
 from tests.worlds.held_workloads import HELD, changed, revision
 

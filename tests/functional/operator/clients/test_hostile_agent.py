@@ -12,8 +12,8 @@ from aiohttp import web
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api import tls
 from hotupgrade_api.agent_messages import AgentStatus
-from hotupgrade_operator.certs.certificates import client_context, renew
-from hotupgrade_operator.clients.agents import Agents, AgentUnreachable
+from hotupgrade_operator.clients.agents.client import Agents, AgentUnreachable
+from hotupgrade_operator.clients.certs.certificates import client_context, renew
 from tests.functional.launcher_process import free_port
 
 DEEP = b'{"podUid":"p","x":' + b"[" * 5_000 + b"]" * 5_000 + b"}"

@@ -34,10 +34,10 @@ from aiohttp.typedefs import Handler
 from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients import api_call
-from hotupgrade_operator.clients.api_error import ApiError
-from hotupgrade_operator.clients.list_watch import FIRST_PAUSE_SECONDS
-from hotupgrade_operator.kube.resource import HOT_UPGRADES, workloads
+from hotupgrade_operator.clients.api import call
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.list_watch import FIRST_PAUSE_SECONDS
+from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, workloads
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until
 from tests.functional.operator.operator_process import Operator, operator
@@ -217,7 +217,7 @@ class Paging(Trouble):
 async def test_pages_get_smaller_and_a_list_that_has_expired_begins_again(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.setattr(api_call, "MAX_ANSWER_BYTES", LARGE)
+    monkeypatch.setattr(call, "MAX_ANSWER_BYTES", LARGE)
     async with embedded_api(Paging()) as (server, api):
         for name in "abc":
             await server.put(KIND, "default", {"metadata": {"name": name}})

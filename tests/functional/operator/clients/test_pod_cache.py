@@ -14,16 +14,16 @@ from kubernetes.aio import client
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.api_error import ApiError
-from hotupgrade_operator.clients.list_watch import (
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.list_watch import (
     FIRST_PAUSE_SECONDS,
     MAX_PAUSE_SECONDS,
     next_pause,
 )
-from hotupgrade_operator.clients.object_client import ObjectClient, ObjectList
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.clients.watch import Event, WatchExpired, WatchTimeout, events
-from hotupgrade_operator.kube import resource
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
+from hotupgrade_operator.clients.api.watch import Event, WatchExpired, WatchTimeout, events
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube import resource
 from tests.functional.network.raw_server import answer, serving
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.clients.secret_reader import (
+from hotupgrade_operator.clients.kinds.secret_reader import (
     CACHE_SECONDS,
     MAX_BYTES,
     Secret,

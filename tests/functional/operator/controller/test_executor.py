@@ -13,16 +13,17 @@ from hotupgrade_api.stop_first import Permit
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.certs.rotation import CertificateRotation
-from hotupgrade_operator.clients.agents import Agents
-from hotupgrade_operator.clients.certificate_store import CertificateStore
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.agents.token_review import TokenReviews
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.clients.token_review import TokenReviews
-from hotupgrade_operator.controller.executor import MAX_CONCURRENT, Executor
-from hotupgrade_operator.kube.ownership import TEMPLATE_HASH
-from hotupgrade_operator.kube.single_pod import DELETION_COST, is_detached
-from hotupgrade_operator.model.actions import (
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act.executor import MAX_CONCURRENT, Executor
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.objects.records.single_pod import DELETION_COST, is_detached
+from hotupgrade_operator.release.model.actions import (
     PublishRevision,
     ReplaceMissed,
     RollBack,
@@ -31,10 +32,9 @@ from hotupgrade_operator.model.actions import (
     StartRollingUpdate,
     StoreVersion,
 )
-from hotupgrade_operator.model.wanted import Wanted
-from hotupgrade_operator.routers.controller import RouteController
-from hotupgrade_operator.telemetry import metrics
-from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted.find import find_wanted
+from hotupgrade_operator.runtime import metrics
 from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.worlds.world import pod, world
 

@@ -15,11 +15,11 @@ from hotupgrade_api.stop_first import Permit, StopProgress
 from hotupgrade_api.twin import ANNOTATION_CHANGES, ANNOTATION_TWIN, Role
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.agents import AgentUnreachable
+from hotupgrade_operator.clients.agents.client import AgentUnreachable
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.controller.orphans import OrphanCleanup
-from hotupgrade_operator.kube.enlargement import ANNOTATION, Enlargement, enlarge
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act.orphans import OrphanCleanup
+from hotupgrade_operator.objects.records.enlargement import ANNOTATION, Enlargement, enlarge
 from tests.functional.operator.operator_parts import embedded_api, until
 from tests.worlds.resized_world import container
 from tests.worlds.twin_world import launchers

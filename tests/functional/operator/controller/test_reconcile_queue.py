@@ -7,23 +7,23 @@ from datetime import UTC, datetime
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.certs.rotation import CertificateRotation
-from hotupgrade_operator.clients.agents import Agents
-from hotupgrade_operator.clients.certificate_store import CertificateStore
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.agents.token_review import TokenReviews
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.clients.token_review import TokenReviews
-from hotupgrade_operator.controller.executor import Executor
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act.executor import Executor
 from hotupgrade_operator.controller.idle import CONFIRM_SECONDS, IDLE_RECONCILES, POLL_SECONDS
-from hotupgrade_operator.controller.observer import Observer
+from hotupgrade_operator.controller.observe.observer import Observer
 from hotupgrade_operator.controller.queue import (
     MAX_CONCURRENT,
     MAX_CONCURRENT_IN_NAMESPACE,
     ReconcileQueue,
 )
 from hotupgrade_operator.controller.reconciler import Reconciler
-from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
-from hotupgrade_operator.routers.controller import RouteController
+from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.routes.controller import RouteController
 from tests.functional.operator.operator_parts import (
     Trouble,
     embedded_api,

@@ -14,12 +14,12 @@ from hotupgrade_api.notifications import Receiver, ReceiverSecret, ReceiverType,
 from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
 from hotupgrade_demo.api_server import failure
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.kube.timestamps import format_exact_time
-from hotupgrade_operator.reporting import log_reader
-from hotupgrade_operator.reporting.delivery import NotSent
-from hotupgrade_operator.reporting.tracer import Tracer
-from hotupgrade_operator.rollout import plan
-from hotupgrade_operator.status.render import render
+from hotupgrade_operator.features.reporting import log_reader
+from hotupgrade_operator.features.reporting.attempts import NotSent
+from hotupgrade_operator.features.reporting.tracer import Tracer
+from hotupgrade_operator.objects.kube.timestamps import format_exact_time
+from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.status.render import render
 from tests.functional.network.receiver import SIGNING_SECRET, receiver
 from tests.functional.operator.operator_parts import embedded_api, new_reporter, until
 from tests.worlds.world import BAD, GOOD, World, spec, world

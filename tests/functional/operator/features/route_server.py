@@ -6,8 +6,8 @@ from typing import Any
 
 from aiohttp import web
 
-from hotupgrade_operator.kube.json_patch import Patch
-from hotupgrade_operator.kube.resource import Resource
+from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.objects.kube.resource import Resource
 from tests.functional.launcher_process import free_port
 from tests.worlds.routed_world import Object, apply
 

@@ -9,14 +9,14 @@ import msgspec
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.admission.inject import inject
+from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.clients.cluster import Cluster
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.clients.resource_autoscalers import ResourceAutoscalers
-from hotupgrade_operator.controller.reading_observer import ReadingObserver
-from hotupgrade_operator.kube.enlargement import Enlargement, Memory
-from hotupgrade_operator.model.observation import PodObservation
-from hotupgrade_operator.reporting.metrics import hot_upgrade_metrics
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
+from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
+from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
+from hotupgrade_operator.objects.records.enlargement import Enlargement, Memory
+from hotupgrade_operator.release.model.observation import PodObservation
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until
 from tests.worlds.admitted_pods import pod, what
 from tests.worlds.resource_autoscalers import after_command, horizontal, metric, scaled, trigger

@@ -9,12 +9,12 @@ import pytest
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.api_error import ApiError
-from hotupgrade_operator.clients.autoscalers import Autoscalers
-from hotupgrade_operator.controller.autoscaler_observer import AutoscalerObserver
-from hotupgrade_operator.kube.autoscaler import name_of
-from hotupgrade_operator.model.autoscaler_view import NO_AUTOSCALERS
-from hotupgrade_operator.model.observation import Observation
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.features.autoscalers.autoscaler import name_of
+from hotupgrade_operator.features.autoscalers.client import Autoscalers
+from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver
+from hotupgrade_operator.features.autoscalers.view import NO_AUTOSCALERS
+from hotupgrade_operator.release.model.observation import Observation
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until
 from tests.worlds.autoscaled_world import Object, autoscaled, horizontal, scaled

@@ -9,10 +9,10 @@ import pytest
 
 from hotupgrade_api.resource import Analysis
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricStatus
-from hotupgrade_operator.analysis.evaluation import Outcome
-from hotupgrade_operator.analysis.queries import Upgrade, metric_query
-from hotupgrade_operator.analysis.webhook import WebhookPod, WebhookVersion
-from hotupgrade_operator.kube.timestamps import format_time
+from hotupgrade_operator.features.analysis.evaluation import Outcome
+from hotupgrade_operator.features.analysis.queries import Upgrade, metric_query
+from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
+from hotupgrade_operator.objects.kube.timestamps import format_time
 from tests.e2e.daemon import running
 from tests.functional.launcher_process import free_port
 from tests.functional.operator.features.prometheus_server import prometheus_server, vector

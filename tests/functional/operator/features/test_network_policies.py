@@ -15,15 +15,15 @@ from hotupgrade_api.resource import EgressPort, EgressRule, NetworkPolicyMode
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.model.actions import StartUpgrade
-from hotupgrade_operator.model.observation import UNREAD, Observation
-from hotupgrade_operator.networkpolicy.controller import NetworkPolicyController
-from hotupgrade_operator.networkpolicy.own_policies import MANAGED_BY, MANAGER
-from hotupgrade_operator.rollout import plan
-from hotupgrade_operator.rollout.decision import Goal
-from hotupgrade_operator.rollout.plan import Plan
-from hotupgrade_operator.wanted.find import find_wanted
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
+from hotupgrade_operator.release.model.actions import StartUpgrade
+from hotupgrade_operator.release.model.observation import UNREAD, Observation
+from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.functional.operator.kopf_parts import watched_by_kopf
 from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.worlds import world

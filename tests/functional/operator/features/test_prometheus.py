@@ -9,10 +9,10 @@ from datetime import UTC, datetime
 
 import pytest
 
-from hotupgrade_operator.allowed_requests import AllowedHosts
-from hotupgrade_operator.measuring.prometheus import MAX_SERIES, Prometheus, QueryError
-from hotupgrade_operator.outbound.connector import MAX_BYTES, MAX_RECEIVED_BYTES
-from hotupgrade_operator.outbound.sender import Sender
+from hotupgrade_operator.clients.outbound.connector import MAX_BYTES, MAX_RECEIVED_BYTES
+from hotupgrade_operator.clients.outbound.sender import Sender
+from hotupgrade_operator.features.analysis.prometheus import MAX_SERIES, Prometheus, QueryError
+from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 from tests.functional.launcher_process import free_port
 from tests.functional.network.raw_server import OK, answer, serving
 from tests.functional.operator.features.prometheus_server import (

@@ -9,11 +9,11 @@ import pytest
 from kubernetes.aio import client
 
 from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRouting
-from hotupgrade_operator.clients.api_error import ApiError
-from hotupgrade_operator.model.observation import Observation
-from hotupgrade_operator.model.traffic_view import CANARY, STABLE
-from hotupgrade_operator.routers.controller import RouteController
-from hotupgrade_operator.traffic.original_weights import ANNOTATION
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.release.model.observation import Observation
 from tests.functional.operator.features.route_server import RouteServer
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator.operator_parts import settings, until

@@ -11,9 +11,9 @@ from kubernetes.aio import client
 
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.certs.certificates import renew
-from hotupgrade_operator.certs.rotation import CertificateRotation, UnusableSecret
-from hotupgrade_operator.clients.certificate_store import CertificateStore
+from hotupgrade_operator.clients.certs.certificates import renew
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation, UnusableSecret
+from hotupgrade_operator.clients.certs.store import CertificateStore
 from tests.functional.operator.operator_parts import embedded_api, settings, until
 
 NAME = "hotupgrade-ca"

@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.leader_election import Lease
+from hotupgrade_operator.replica.leader_election import Lease
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until
 
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 import pytest
 
-from hotupgrade_operator.concurrency.precedence import MIN_SHARE, Precedence, turn_seconds
+from hotupgrade_operator.runtime.precedence import MIN_SHARE, Precedence, turn_seconds
 from tests.functional.operator.operator_parts import until
 from tests.other_thread import run_in_thread
 

@@ -6,8 +6,8 @@ import pytest
 
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.settings import SettingsError
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.runtime.settings import SettingsError
 from tests.functional.kubectl.plugin import SPEC
 from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.functional.operator.operator_process import operator

@@ -8,8 +8,8 @@ import aiohttp
 from prometheus_client import Metric
 from prometheus_client.registry import Collector
 
-from hotupgrade_operator.telemetry import metrics
-from hotupgrade_operator.telemetry.server import Readiness, serve
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.metrics_server import Readiness, serve
 from tests.functional.launcher_process import free_port
 
 

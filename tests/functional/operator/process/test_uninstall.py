@@ -13,7 +13,7 @@ from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.manifests import KUBECONFIG, OPERATOR
-from hotupgrade_operator.kube.enlargement import ANNOTATION, enlarge
+from hotupgrade_operator.objects.records.enlargement import ANNOTATION, enlarge
 from tests.functional.launcher_process import free_port
 from tests.functional.operator.operator_parts import Trouble
 from tests.functional.operator.webhook_client import put_hot_upgrade

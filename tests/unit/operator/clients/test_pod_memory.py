@@ -1,8 +1,8 @@
 """Pods of one workload share what is equal."""
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.clients.pod_cache import PodCache
-from hotupgrade_operator.kube.pod import Pod
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.pod import Pod
 
 
 def pod(name: str, version: str = "1", port: int = 80) -> Pod:

@@ -1,0 +1,208 @@
+"""What the webhook does with a changed workload whose image a HotUpgrade follows.
+
+A rollout that changes only the app's image, also in init containers, and version labels is held:
+the webhook marks the workload, and held_controllers.py keeps its controller from replacing pods.
+The operator then upgrades the pods hot, unless objects/kube/label_selections.py finds a use of such
+a label.
+
+With spec.restartOn, a rollout that changes what objects/template_settings.py names is held, too. If
+steps or an analysis apply, so is every rollout of a Deployment that has a new image: the operator
+replaces its pods step by step. If the app stops first, such a rollout is held until new pods can
+get a launcher. Any other rollout goes on as usual.
+"""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+import msgspec
+
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
+from hotupgrade_operator.objects.app_init_containers import with_image
+from hotupgrade_operator.objects.kube.label_selections import downward_labels
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.hold import (
+    FREE,
+    HOLD_FIELDS,
+    Hold,
+    HoldEvent,
+    HoldRecord,
+    HoldState,
+    has_lost_label,
+    is_held_by_field,
+    is_labelled,
+    is_stopped_by_user,
+    metadata_patch,
+    next_state,
+    read_hold,
+)
+from hotupgrade_operator.objects.records.revision_labels import has_old_pods
+from hotupgrade_operator.objects.template_edit import edited_fields
+from hotupgrade_operator.objects.template_image import (
+    HARMLESS_LABELS,
+    differ_only_in_image,
+    digest_without_image,
+    image_of,
+    version_labels,
+    with_version,
+)
+from hotupgrade_operator.objects.template_settings import TemplateSettings, with_replaced
+
+
+@dataclass(frozen=True)
+class AlsoHeld:
+    """What may change in a held template besides the image."""
+
+    restart_on: Collection[RestartOn] = ()
+    in_steps: bool = False  # anything, together with the image: the release may roll in steps
+    briefly: bool = False  # the same until the operator has prepared the rolling update
+    labels: Collection[str] = ()  # version labels besides HARMLESS_LABELS
+
+
+ONLY_IMAGE = AlsoHeld()
+
+
+def hold(
+    before: Object,
+    after: Object,
+    hot_upgrade: str,
+    container: str,
+    user: str = "",
+    *,
+    also: AlsoHeld = ONLY_IMAGE,
+) -> Object:
+    """The workload to store in place of `after`. container: the app's. hot_upgrade: empty if the
+    rollout must not be held. user: who changed it."""
+    if is_held_by_field(before):
+        return _of_hold_by_field(before, after, hot_upgrade, container)
+    held = read_hold(before)
+    if held.record and has_lost_label(after):
+        return after
+    old, new = before["spec"]["template"], after["spec"]["template"]
+    unchanged = held.record or _new_record(before, container)
+    if unchanged is None or not hot_upgrade:
+        return _marked(after, "", FREE)
+    record, image = _with_changes(unchanged, old, new, also), image_of(new, container)
+    if image != record.image:
+        record = _with_init_containers(record, old, new, image)
+        in_steps = also.in_steps and _can_go_back(unchanged, old, after, image)
+        rolls = (in_steps or also.briefly) and record.is_edited(new)
+        record = msgspec.structs.replace(unchanged if rolls else record, rolls=rolls)
+    elif unchanged.rolls:
+        record = unchanged  # no restart brings a part of it
+    event = _event(held, record, old, after, image)
+    if event is HoldEvent.HOT_CHANGE:
+        record = msgspec.structs.replace(record, image=image, user=user)
+    state = next_state(held.state, event)
+    replaced = 0 if event is HoldEvent.HOT_CHANGE else held.replaced
+    kept = Hold(
+        state,
+        record,
+        held.failure,
+        replaced=replaced,
+        started=held.started,
+        is_guarded=held.is_guarded,
+    )
+    return _marked(after, hot_upgrade, kept if state.is_held else FREE)
+
+
+def unheld_fields(old: Object, new: Object, container: str, also: AlsoHeld) -> tuple[str, ...]:
+    """The fields in which two templates differ, besides those that a hot upgrade brings."""
+    image, good_image = image_of(new, container), image_of(old, container)
+    record = _with_changes(_record_of(old, container), old, new, also)
+    if image == good_image and not record.good_settings:
+        return edited_fields(old, new)  # a label comes only together with a new process
+    rest = _with_init_containers(record, old, new, image).with_good_rest(new)
+    return edited_fields(old, with_version(rest, container, good_image, version_labels(rest)))
+
+
+def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: str) -> HoldEvent:
+    """record: of the hold, or of one that would begin. old: the template before. image: after."""
+    new = after["spec"]["template"]
+    if held.record and image == record.image:
+        # Also after an edit of the template: the operator knows whether the image was rejected.
+        is_same = record.new_settings(old) == record.new_settings(new)
+        return HoldEvent.NO_CHANGE if is_same else HoldEvent.HOT_CHANGE
+    if (record.is_edited(new) and not record.rolls) or is_stopped_by_user(after):
+        return HoldEvent.MUST_ROLL
+    is_changed = image != record.image or record.good_settings
+    return HoldEvent.HOT_CHANGE if is_changed else HoldEvent.NO_CHANGE
+
+
+def _can_go_back(record: HoldRecord, old: Object, after: Object, image: str) -> bool:
+    """Only a Deployment keeps the whole good template, in a ReplicaSet. Old and new pods are told
+    apart by their image."""
+    was_followed = LABEL_NAME in (old["metadata"].get("labels") or {})
+    return after["kind"] == "Deployment" and was_followed and record.good_image not in ("", image)
+
+
+def _with_init_containers(held: HoldRecord, old: Object, new: Object, image: str) -> HoldRecord:
+    """Adds those that leave the good image together with the app."""
+    had = with_image(old["spec"], held.good_image) if held.image == held.good_image else []
+    names = {*held.init_containers, *(n for n in with_image(new["spec"], image) if n in had)}
+    return msgspec.structs.replace(held, init_containers=sorted(names))
+
+
+def _with_changes(held: HoldRecord, old: Object, new: Object, also: AlsoHeld) -> HoldRecord:
+    """Adds the version labels and the settings that this edit changes."""
+    was, now = (each["metadata"].get("labels") or {} for each in (old, new))
+    keys = {key for key in (*HARMLESS_LABELS, *also.labels) if was.get(key) != now.get(key)}
+    former = {key: was.get(key) for key in sorted(keys - downward_labels(keys, new["spec"]))}
+    held = msgspec.structs.replace(held, former_labels=former | held.former_labels)
+    if not OF_TEMPLATE.intersection(also.restart_on):
+        return held
+    return _with_settings(held, old, new, RestartOn.POD_TEMPLATE not in also.restart_on)
+
+
+def _with_settings(held: HoldRecord, old: Object, new: Object, only_checksums: bool) -> HoldRecord:
+    nothing = TemplateSettings()
+    good = with_replaced(held.good_settings or nothing, old, new, held.container, only_checksums)
+    return held if good == nothing else msgspec.structs.replace(held, good_settings=good)
+
+
+def _new_record(workload: Object, container: str) -> HoldRecord | None:
+    """None if no hold can begin. The old pods of a rolling update lack more than the image, or
+    could not be upgraded hot."""
+    spec = workload["spec"]
+    if spec.get("replicas") == 0 or has_old_pods(workload) or is_stopped_by_user(workload):
+        return None
+    return _record_of(spec["template"], container)
+
+
+def _record_of(template: Object, container: str) -> HoldRecord:
+    image, rest = image_of(template, container), digest_without_image(template, container)
+    return HoldRecord(container, image, image, rest, version_labels(template))
+
+
+def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
+    """Such a hold keeps its field until it ends."""
+    field = HOLD_FIELDS[after["kind"]]
+    old, new = before["spec"]["template"], after["spec"]["template"]
+    is_held = field.is_held(after)
+    if not is_held and is_stopped_by_user(after):
+        return _marked(after, "", FREE)
+    resumed = after["kind"] == "Deployment" and is_labelled(after) and not is_held and old == new
+    unlabelled = is_held and not is_labelled(after)
+    ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
+    spec = _merged(after["spec"], field.spec(field.free if ends else field.held))
+    held = FREE if ends or not hot_upgrade else Hold(HoldState.NEW)
+    return _marked({**after, "spec": spec}, hot_upgrade, held)
+
+
+def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
+    """Also removes the annotations of an old hold, which `kubectl rollout undo` may bring."""
+    metadata = dict(workload["metadata"])
+    for part, patch in metadata_patch(hot_upgrade, held).items():
+        found = metadata.get(part) or {}
+        changed = {k: v for k, v in {**found, **patch}.items() if v or k not in patch}
+        if changed != found:
+            metadata[part] = changed
+    return {**workload, "metadata": metadata}
+
+
+def _merged(value: Object, patch: Object) -> Object:
+    changed = {
+        key: _merged(value.get(key) or {}, part) if isinstance(part, dict) else part
+        for key, part in patch.items()
+    }
+    return {**value, **changed}

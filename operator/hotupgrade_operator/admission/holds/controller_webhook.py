@@ -1,0 +1,152 @@
+"""Answers for what the controller of a workload writes: ReplicaSets, pods and the status."""
+
+import logging
+from dataclasses import replace
+
+import msgspec
+from aiohttp import web
+
+from hotupgrade_api import clock
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.admission.admission_review import (
+    Request,
+    allowed,
+    changes,
+    denied,
+    read_request,
+)
+from hotupgrade_operator.admission.holds import held_controllers, watched_set
+from hotupgrade_operator.admission.holds.held_controllers import held_status
+from hotupgrade_operator.clients.api.call import api_call
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.objects.kube.labels import node_name
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, hold_record, read_hold
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.wanted.spec_in_force import spec_for_new_pod
+
+log = logging.getLogger("hotupgrade.operator")
+
+HELD = "the rollout is held, and this is no error: hotupgrade upgrades the running pods"
+DELETE_SECONDS = 8.0  # after 10 s the API server goes on without an answer
+
+
+class _Object(msgspec.Struct):
+    kind: str
+    metadata: Object
+    spec: Object
+
+
+class ControllerWebhook:
+    """Reads only, because any client in the cluster can call it. It uses no cache: the controller
+    acts at once when a hold begins or ends."""
+
+    def __init__(self, cluster: Cluster, delete_seconds: float = DELETE_SECONDS) -> None:
+        self._delete_seconds = delete_seconds
+        self._rollouts = cluster.held_rollouts
+        self._hot_upgrades = cluster.hot_upgrades
+        self._read_node = cluster.read_node
+        self._claims = cluster.claims
+
+    async def review(self, incoming: web.Request) -> web.Response:
+        request = await read_request(incoming, _Object)
+        deletes = request.operation == "DELETE"
+        try:
+            async with api_call(self._delete_seconds if deletes else None):
+                after = await self._admitted(request)
+        except (ApiError, LookupError, TypeError, AttributeError, ValueError) as error:
+            if isinstance(error, ApiError) and _must_wait(error, deletes):
+                return denied(request, f"hotupgrade cannot read the workload now: {error}")
+            # The rollout goes on as without hotupgrade.
+            log.warning("cannot hold a controller in namespace %s: %s", request.namespace, error)
+            after = request.object
+        if after is None:
+            return denied(request, HELD)
+        return allowed(request, changes(request.object, after))
+
+    async def _admitted(self, request: Request) -> Object | None:
+        """None: the request is denied."""
+        made, before = request.object, request.old_object
+        if made["kind"] in HOLD_FIELDS:
+            return _with_status(before, made) if before and hold_record(made) else made
+        if request.operation == "DELETE" and held_controllers.has_ended(made):
+            return made
+        owners = made["metadata"].get("ownerReferences") or []
+        owner: Object = next((each for each in owners if each.get("controller")), {})
+        rollout = self._rollouts.get(owner.get("kind", ""))
+        workload = await rollout.read(request.namespace, owner["name"]) if rollout else None
+        if rollout is None or workload is None or (hold := hold_record(workload)) is None:
+            return made
+        meta = workload["metadata"]
+        if meta["uid"] != owner["uid"] or "deletionTimestamp" in meta:
+            return made
+        if request.operation == "DELETE":
+            is_daemon = workload["kind"] == "DaemonSet"
+            node = await self._read_node(node_name(made["spec"])) if is_daemon else None
+            may_delete = held_controllers.may_delete(
+                made, workload, node.metadata if node else None
+            )
+            return made if may_delete else None
+        owned = [] if workload["kind"] == "StatefulSet" else await rollout.owned(workload)
+        if workload["kind"] == "Deployment":
+            name = made["metadata"].get("name")
+            others = [each for each in owned if each["metadata"]["name"] != name]
+            after = held_controllers.replica_set(before, made, workload, hold, others)
+            is_older = after["spec"]["template"] != made["spec"]["template"]
+            return made if is_older and await self._has_started(workload, "") else after
+        if held_controllers.is_surge(made, owned):
+            return None
+        is_replaced = held_controllers.is_replaced(made, workload, hold, owned)
+        if (
+            is_replaced
+            or hold.rolls
+            or await self._has_started(workload, made["metadata"].get("name", ""))
+        ):
+            return made
+        return held_controllers.new_pod(made, workload, hold)
+
+    async def _has_started(self, workload: Object, pod: str) -> bool:
+        """Whether a later version than the good one may have changed the new pod's data. A hold
+        of release 0.3.0 or earlier has that only in the status."""
+        hold = read_hold(workload)
+        if hold.started.includes(pod):
+            return True
+        meta = workload["metadata"]
+        found = await self._hot_upgrades.read((meta["namespace"], meta["labels"][LABEL_HELD]))
+        if found is None:
+            return False
+        status = found.read_status()
+        if status.started.includes(pod):
+            return True
+        # A Deployment is asked only when it has no pods. Nothing shows which ones it has had while
+        # the webhook did not answer, and the operator ends such a hold anyway.
+        is_empty = workload["kind"] == "Deployment" and not watched_set.goes_back(hold)
+        if not (is_empty or watched_set.may_have_missed_pod(workload)):
+            return False
+        # In doubt, an app with data gets the template's image, as it would without hotupgrade.
+        read = read_workload(msgspec.json.encode(workload), workload["kind"])
+        spec = spec_for_new_pod(found, status, read)
+        read = await self._claims.added_to(read, meta["namespace"], spec)
+        facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
+        if not delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data:
+            return False
+        if is_empty:
+            return True
+        revisions = await self._rollouts[workload["kind"]].revisions(workload)
+        return not watched_set.has_status_of_before(workload, revisions)
+
+
+def _with_status(before: Object, made: Object) -> Object:
+    now = clock.now()
+    if made["kind"] == "StatefulSet":
+        made = watched_set.with_condition(before, made, now)
+    return held_status(before, made, now)
+
+
+def _must_wait(error: ApiError, deletes: bool) -> bool:
+    """Whether the controller is to try again. An operator that is cut off from the API server must
+    not keep pods from starting, but a deletion cannot be taken back."""
+    return error.status == 429 or error.status >= 500 or (deletes and not error.refused)

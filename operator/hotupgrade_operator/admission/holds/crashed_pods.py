@@ -1,0 +1,81 @@
+"""Deletes the crashing pods of a StatefulSet's failed release, just before its undo is stored.
+
+The reconcile would replace them a moment later. That is too late for Helm 4 and Flux: kstatus calls
+a StatefulSet failed if one of its pods is in CrashLoopBackOff and not being deleted
+(polling/statusreaders/pod_controller.go), and they look at it as soon as they have written it.
+
+This is the only write of a webhook, and any client in the cluster can call those. So it believes
+only what the API server has stored: no process of the app runs in such a pod, and its successor
+gets the stored template. A forged request can only make the failed version start again sooner.
+"""
+
+import logging
+from collections.abc import Collection, Iterable
+
+import msgspec
+
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.clients.api.call import api_call
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.hold import Hold, HoldRecord, read_hold
+from hotupgrade_operator.objects.template_image import image_of
+from hotupgrade_operator.release.delivery.table import may_roll
+
+log = logging.getLogger("hotupgrade.operator")
+
+KIND = "StatefulSet"  # kstatus does not look at the pods of a Deployment or DaemonSet
+SECONDS = 3.0  # the webhook must still answer in time
+
+
+async def delete_before_undo(
+    cluster: Cluster, namespace: str, before: Object, after: Object
+) -> None:
+    """after: the workload as the webhook admits it. Raises no ApiError: the hold matters more."""
+    if after["kind"] != KIND or _is_undone(read_hold(before)) or not _is_undone(read_hold(after)):
+        return
+    name = after["metadata"]["name"]
+    try:
+        async with api_call(SECONDS):
+            await _delete(cluster, namespace, name)
+    except (ApiError, msgspec.ValidationError) as error:
+        log.warning("cannot delete the crashing pods of %s %s/%s: %s", KIND, namespace, name, error)
+
+
+async def _delete(cluster: Cluster, namespace: str, name: str) -> None:
+    rollout = cluster.held_rollouts[KIND]
+    workload = await rollout.read(namespace, name)
+    if workload is None or (hold := read_hold(workload)).record is None or _is_undone(hold):
+        return
+    found = await cluster.hot_upgrades.read((namespace, workload["metadata"]["labels"][LABEL_HELD]))
+    if found is None or (spec := found.read_spec()) is None or not may_roll(spec):
+        return
+    started = found.read_status().started.pods
+    if pods := _crashing(await rollout.owned(workload), hold.record, started):
+        await rollout.replace_pods(namespace, name, hold, pods)
+
+
+def _is_undone(hold: Hold) -> bool:
+    return hold.has_good_image and not (hold.new_settings or hold.is_edited)
+
+
+def _crashing(pods: Iterable[Object], held: HoldRecord, started: Collection[str]) -> dict[str, str]:
+    """The UIDs by name. started: the names of the pods that have had the failed version."""
+    return {
+        pod["metadata"]["name"]: pod["metadata"]["uid"]
+        for pod in pods
+        if pod["metadata"]["name"] in started and _crashes(pod, held)
+    }
+
+
+def _crashes(whole: Object, held: HoldRecord) -> bool:
+    """After each exit, the kubelet takes a while to report CrashLoopBackOff again. But a container
+    that gets an image from the operator also exits, and clients wait for that one."""
+    pod = msgspec.convert(whole, Pod)
+    own = (each for each in pod.status.container_statuses if each.name == held.container)
+    has_exited = any(each.state.terminated and each.restart_count for each in own)
+    is_fresh = image_of(whole, held.container) == held.image
+    crashes = held.container in pod.crashing or (has_exited and is_fresh)
+    return crashes and not pod.metadata.deletion_timestamp

@@ -1,0 +1,147 @@
+"""Answers for changed workloads: holds those rollouts that the operator can bring hot."""
+
+import logging
+from collections.abc import Collection
+from dataclasses import replace
+
+import msgspec
+from aiohttp import web
+
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_operator.admission.admission_review import (
+    Name,
+    Request,
+    allowed,
+    changes,
+    read_request,
+)
+from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
+from hotupgrade_operator.admission.holds.crashed_pods import delete_before_undo
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.kube.app_container import app_container
+from hotupgrade_operator.objects.kube.field_names import changed_fields
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.hold import is_labelled
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.delivery import Delivery, Way
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.image_view import ImageView
+
+log = logging.getLogger("hotupgrade.operator")
+
+MAX_USER_CHARACTERS = 253
+
+
+class _Metadata(msgspec.Struct):
+    labels: dict[str, Name] | None = None
+
+
+class _Template(msgspec.Struct):
+    metadata: _Metadata
+
+
+class _Spec(msgspec.Struct):
+    template: _Template
+
+
+class _Workload(msgspec.Struct):
+    spec: _Spec
+
+
+class RolloutWebhook:
+    """Any client in the cluster can call it, so it only reads, except in crashed_pods.py."""
+
+    def __init__(
+        self, cluster: Cluster, can_change_images: bool, version_labels: Collection[str]
+    ) -> None:
+        self._cluster = cluster
+        self._can_change_images = can_change_images
+        self._version_labels = version_labels
+
+    async def review(self, incoming: web.Request) -> web.Response:
+        request = await read_request(incoming, _Workload)
+        try:
+            after = await self._held(request)
+            if (before := request.old_object) and not request.dry_run:
+                await delete_before_undo(self._cluster, request.namespace, before, after)
+        except (ApiError, msgspec.DecodeError, KeyError, TypeError, AttributeError) as error:
+            # The rollout goes on as without hotupgrade.
+            log.warning("cannot hold a rollout in namespace %s: %s", request.namespace, error)
+            after = request.object
+        operations = changes(request.object, after)
+        if operations:
+            name = f"{after['kind']} {request.namespace}/{after['metadata']['name']}"
+            verb = "holds" if is_labelled(after) else "releases"
+            log.info("audit: %s the rollout of %s", verb, name)
+        return allowed(request, operations)
+
+    async def _held(self, request: Request) -> Object:
+        workload, before = request.object, request.old_object
+        template = workload["spec"]["template"]
+        name = (template["metadata"].get("labels") or {}).get(LABEL_NAME, "")
+        if before is None:
+            return workload
+        if not name:  # the user removed it: every pod is replaced
+            return hold(before, workload, hot_upgrade="", container="")
+        resource = await self._cluster.hot_upgrades.read((request.namespace, name))
+        spec = resource.read_spec() if resource else None
+        if resource is None or spec is None or not _follows(spec, workload):
+            return workload
+        facts = await self._facts(request, before, spec)
+        found = delivery(facts) if facts else None
+        if facts and found and not is_labelled(before) and _rolls(facts, found, resource):
+            return hold(before, workload, hot_upgrade="", container="")
+        names = [container["name"] for container in template["spec"]["containers"]]
+        container = app_container(names, spec.container)
+        user = request.user_info.username[:MAX_USER_CHARACTERS]
+        if not container:
+            return workload
+        also = AlsoHeld(spec.restart_on, labels=self._version_labels)
+        if facts and found:
+            # The operator may delete a broken pod, for which a StatefulSet waits, only in a hold.
+            prepares = (found.rules.is_ordered and is_labelled(before)) or _awaits_command(
+                facts.workload, spec, resource
+            )
+            also = replace(
+                also, in_steps=found.can_roll_in_steps, briefly=prepares and not found.may_overlap
+            )
+        return hold(before, workload, name, container, user, also=also)
+
+    async def _facts(self, request: Request, before: Object, spec: HotUpgradeSpec) -> Facts | None:
+        """None if there is no rollout."""
+        after = request.object
+        if before["spec"]["template"] == after["spec"]["template"]:
+            return None
+        workload = read_workload(msgspec.json.encode(after), after["kind"])
+        workload = await self._cluster.claims.added_to(workload, request.namespace, spec)
+        changed, may = changed_fields(before, after), self._can_change_images
+        return Facts.of_admission(spec, workload, changed, can_change_images=may)
+
+
+def _rolls(facts: Facts, found: Delivery, resource: HotUpgradeObject) -> bool:
+    """Whether the rollout is left to Kubernetes at once."""
+    if not found.may_overlap and _awaits_command(facts.workload, facts.spec, resource):
+        return False  # the old pod serves until a new one can be created at once
+    # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
+    # the operator finds again.
+    has_gates = bool(facts.spec.strategy.steps) or found.can_roll_in_steps
+    is_held = has_gates and all(each.check for each in found.obstacles)
+    return found.way is Way.ROLLING and not is_held
+
+
+def _awaits_command(workload: Workload, spec: HotUpgradeSpec, resource: HotUpgradeObject) -> bool:
+    """Whether new pods need the command of an image that no node has reported yet."""
+    view = ImageView.stored(resource, resource.read_status(), enabled=True)
+    app = workload.app(spec.container)
+    return not (app.command or view.own_command(spec) or view.find(app.image))
+
+
+def _follows(spec: HotUpgradeSpec, workload: Object) -> bool:
+    ref = spec.workload_ref
+    is_named = (ref.kind, ref.name) == (workload["kind"], workload["metadata"]["name"])
+    return is_named and follows_workload(spec.artifact)

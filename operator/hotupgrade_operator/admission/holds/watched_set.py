@@ -1,0 +1,80 @@
+"""Whether the webhook knows the image of every pod that a held StatefulSet has had.
+
+While the webhook does not answer, the controller creates pods with the held image. Such a pod may
+change its data, and be gone before the operator has seen it. But the controller also writes the
+status then. So the webhook adds a condition to the first status of a hold, and passes it on with
+the counts of each later one. After a write that the webhook has missed, the condition has other
+counts than the status. Or it is gone, because the controllers of older versions drop it.
+"""
+
+from collections.abc import Iterable
+from datetime import datetime
+
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records.hold import Hold, HoldState, hold_record, read_hold
+from hotupgrade_operator.objects.records.revision_labels import has_old_pods, updated_pods
+from hotupgrade_operator.objects.template_edit import Revision
+from hotupgrade_operator.objects.template_image import image_of
+
+WATCHED = "hotupgrade.io/Watched"
+COUNTS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas")
+
+
+def with_condition(before: Object, after: Object, now: datetime) -> Object:
+    """The held StatefulSet to store in place of `after`, whose status its controller writes."""
+    hold, found = read_hold(after), _condition(before)
+    is_first = _update_revision(before) != _update_revision(after) and not has_old_pods(before)
+    if is_first and not found:
+        found = [{"type": WATCHED, "status": "True", "lastTransitionTime": format_time(now)}]
+    known = max(len(hold.started.pods), hold.replaced)
+    if updated_pods(after) > known and not hold.has_good_image:
+        found = []  # the webhook has missed only the creation of a pod
+    found = [each | {"message": _counts(after)} for each in found]
+    conditions = [each for each in _conditions(after) if each["type"] != WATCHED] + found
+    if conditions == _conditions(after):
+        return after
+    return {**after, "status": {**after["status"], "conditions": conditions}}
+
+
+def may_have_missed_pod(workload: Object) -> bool:
+    """Whether a pod may have run the held image, although the hold does not say so. A restored
+    StatefulSet has no status, and has not created a pod yet."""
+    if workload["kind"] != "StatefulSet" or not _update_revision(workload):
+        return False
+    return not (_condition(workload) or goes_back(read_hold(workload)))
+
+
+def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
+    """Whether the controller has written no status during the hold, so that none can have the
+    condition. It creates a missing pod first, as when one edit changes the image and scales up."""
+    hold, name = hold_record(workload), _update_revision(workload)
+    template = next((each.template for each in revisions if each.label == name), None)
+    if hold is None or template is None or has_old_pods(workload):
+        return False
+    return image_of(template, hold.container) == hold.good_image
+
+
+def goes_back(hold: Hold) -> bool:
+    """Whether no doubt gives a pod the held image. After a rollback, the chart's
+    admission-rejected.yaml refuses such a pod, so none can be missed."""
+    return hold.has_good_image or (hold.state is HoldState.FAILED and not hold.started.revision)
+
+
+def _update_revision(workload: Object) -> str:
+    return str((workload.get("status") or {}).get("updateRevision", ""))
+
+
+def _conditions(workload: Object) -> list[Object]:
+    return (workload.get("status") or {}).get("conditions") or []
+
+
+def _condition(workload: Object) -> list[Object]:
+    """Empty if it is that of another status."""
+    own = (each for each in _conditions(workload) if each["type"] == WATCHED)
+    return [each for each in own if each.get("message") == _counts(workload)]
+
+
+def _counts(workload: Object) -> str:
+    status = workload.get("status") or {}
+    return ", ".join(f"{name}: {status.get(name, 0)}" for name in COUNTS)

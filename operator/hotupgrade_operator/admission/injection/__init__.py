@@ -1,0 +1,1 @@
+"""Adds launcher, agent and twin to a pod, and builds other containers. Start with inject.py."""

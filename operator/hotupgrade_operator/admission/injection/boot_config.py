@@ -1,0 +1,99 @@
+"""Which revision a new pod starts with."""
+
+import msgspec
+
+from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource import Artifact, HotUpgradeSpec, NewPodsRevision, OnFetchFailure
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.data_version import DataVersion
+from hotupgrade_operator.objects.records.hold import NOT_STARTED
+from hotupgrade_operator.release.model.image_source import (
+    follows_workload,
+    image_source,
+    name_to_pull,
+    with_digest,
+)
+from hotupgrade_operator.release.model.revisions import entry, is_rejected, wanted_revision
+
+
+def started_in(pod: Object, status: HotUpgradeStatus) -> StartedVersion:
+    """The version that may have changed the data which this new pod gets."""
+    return (
+        status.started if status.started.includes(pod["metadata"].get("name", "")) else NOT_STARTED
+    )
+
+
+def boot_config(
+    spec: HotUpgradeSpec,
+    status: HotUpgradeStatus,
+    generation: int,
+    image: str,
+    started: StartedVersion = NOT_STARTED,
+) -> BootConfig:
+    """image: of the app's container. A revision that was made for another image is not started: the
+    user has rolled out something newer. Nor is a revision that the operator does not accept.
+    started: from `started_in`.
+    """
+    only_image = BootConfig(on_fetch_failure=spec.new_pods.on_fetch_failure.value)
+    if follows_workload(spec.artifact):
+        return only_image  # the template of a followed workload has the version's image
+    revision, version, artifact = status.stable_revision, "", None
+    wanted = with_digest(spec.artifact, status.image)
+    latest = wanted_revision(wanted, status)
+    accepted = status.accepted_generation == generation
+    accepted = accepted and not is_rejected(status, latest, generation)
+    if status.fallback_revision or started.revision:
+        revision = status.fallback_revision or started.revision
+    elif spec.new_pods.revision is NewPodsRevision.LATEST and accepted:
+        revision, artifact = latest, wanted
+    known = entry(status, revision)
+    base = known.base if known and known.base else Base()
+    if known is not None:
+        version, artifact = known.version, known.artifact
+    elif artifact is not None:
+        version = artifact.version
+    if (
+        artifact is None
+        or (base.image and base.image != image)
+        or _starts_with_its_image(artifact, spec, status)
+    ):
+        return only_image
+    return msgspec.structs.replace(
+        only_image, revision=program_of(revision), version=version, artifact=artifact, base=base
+    )
+
+
+def unknown_to_status(
+    noted: DataVersion | None, status: HotUpgradeStatus, pod: Object, image: str
+) -> BootConfig | None:
+    """The named version that has the pod's data, if only the workload knows it, as after a restore.
+    image: of the app's container; empty if that is not known."""
+    found = noted.of_pod(pod["metadata"].get("name", "")) if noted else None
+    if found is None or found.artifact is None or entry(status, found.revision):
+        return None
+    return found if not image or found.base.image in ("", image) else None
+
+
+def _starts_with_its_image(
+    artifact: Artifact, spec: HotUpgradeSpec, status: HotUpgradeStatus
+) -> bool:
+    """Whether the pod starts with its own program, and gets one out of a container image later.
+
+    An init container whose image cannot be pulled blocks the pod for ever, which BootImage rules
+    out. But if running pods cannot be upgraded, only new ones can bring the version.
+    """
+    source = image_source(artifact)
+    if source is None:
+        return False
+    only_new_pods = bool(
+        status.fallback_revision or status.started.revision or status.image.refused
+    )
+    boots_image = spec.new_pods.on_fetch_failure is OnFetchFailure.BOOT_IMAGE
+    # Its node may not be allowed to pull from the repository that the digest is of.
+    elsewhere = source.ref == status.image.image != name_to_pull(source.ref, status.image.ref)
+    return ((boots_image or elsewhere) and not only_new_pods) or not image_digest(source.ref)

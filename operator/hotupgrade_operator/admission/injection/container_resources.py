@@ -1,0 +1,190 @@
+"""The resources of boot and agent.
+
+They change neither the pod's QoS class nor what the app may use, and fit quotas and LimitRanges.
+An autoscaler divides by the pod's requests, so a small Burstable pod gets a small CPU request.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+
+import msgspec
+
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY
+from hotupgrade_operator.objects.kube import limit_range
+from hotupgrade_operator.objects.kube.limit_range import Range
+from hotupgrade_operator.objects.kube.pod_resources import is_guaranteed, pod_request
+from hotupgrade_operator.objects.kube.qos import COMPUTE, QosClass, qos_class, resource_names
+from hotupgrade_operator.objects.kube.quantity import (
+    add_quantities,
+    format_quantity,
+    parse_quantity,
+)
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.runtime.agent_resources import (
+    DEFAULT,
+    MIN_MEMORY_BYTES,
+    AgentResources,
+    Amounts,
+)
+
+CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
+MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
+# The agent's CPU is this part of the pod's at most. A keeper may add as much, and autoscalers
+# ignore a tenth.
+PARTS_OF_POD = 20
+# With less, the probes that run in the agent's container would be slow on a busy node.
+LEAST_CPU_REQUEST = "10m"
+CAP_OPTION = "--memory-limit"  # of `supervise`
+DISK_REQUEST = "16Mi"
+LOG_BYTES = 64 << 20
+MIN_DISK_BYTES = LOG_BYTES + (64 << 20)
+
+
+class LimitRangeTooLow(Exception):
+    """A LimitRange leaves too little for boot and agent."""
+
+    def __init__(self, resource: str, limit: str | float, minimum: str) -> None:
+        super().__init__(
+            f"a LimitRange of the namespace allows the agent {limit} of {resource}; it must allow "
+            f"{minimum} or more"
+        )
+
+
+@dataclass(frozen=True)
+class Allocation:
+    """What boot and agent may use in one pod."""
+
+    resources: Object  # of each of the two containers
+    store_limit_bytes: int
+    memory_cap_bytes: int  # of Python, by its supervisor
+
+
+def allocate(
+    spec: Object, given: AgentResources, store_limit_bytes: int, ranges: Sequence[Range]
+) -> Allocation:
+    """spec: of the pod, without boot and agent. Raises LimitRangeTooLow."""
+    wanted = _with_disk(spec, _compute(spec, given), store_limit_bytes)
+    resources = limit_range.fit_resources(wanted, spec, ranges)
+    limits = resources.get("limits", {})
+    disk = parse_quantity(limits.get(DISK, store_limit_bytes + LOG_BYTES))
+    memory = limits.get(MEMORY)
+    if disk < MIN_DISK_BYTES:
+        raise LimitRangeTooLow(DISK, limits[DISK], "128Mi")
+    if memory is not None and parse_quantity(memory) < MIN_MEMORY_BYTES:
+        raise LimitRangeTooLow(MEMORY, memory, "64Mi")
+    reduced = limits.get(CPU) != wanted.get("limits", {}).get(CPU)
+    if reduced and parse_quantity(limits[CPU]) < parse_quantity(MIN_CPU):
+        raise LimitRangeTooLow(CPU, limits[CPU], MIN_CPU)
+    return Allocation(
+        resources=resources,
+        store_limit_bytes=min(store_limit_bytes, int(disk) - LOG_BYTES),
+        memory_cap_bytes=given.memory_cap_bytes(memory),
+    )
+
+
+def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) -> Object | None:
+    """`spec.resources` of the pod, raised by what the agent needs, as far as LimitRanges allow: all
+    containers share them. None if the pod has none."""
+    before = spec.get("resources")
+    if not before:
+        return None
+    own = limit_range.fit_resources(_compute(spec, given), spec, ranges)
+    limits = _as_dict(given.limits) | own.get("limits", {})
+    more = {"requests": own.get("requests", {}), "limits": limits}
+    if guaranteed := is_guaranteed(spec):
+        # Without a limit of its own, the agent starts with the CPU that the app does not use yet.
+        limits[CPU] = own.get("limits", {}).get(CPU) or own["requests"][CPU]
+        more["requests"] = limits
+    # Otherwise the API server would make a missing request of the agent's, which changes the class.
+    defaults = {
+        name: format_quantity(request)
+        for name in COMPUTE
+        if (request := pod_request(spec, name))
+        and (guaranteed or not limit_range.sum_of_containers(spec, "requests", name))
+    }
+    raised: Object = {**before, "requests": defaults | (before.get("requests") or {})}
+    for kind, amounts in more.items():
+        raised[kind] = {
+            name: add_quantities(value, amounts[name]) if name in amounts else value
+            for name, value in (raised.get(kind) or {}).items()
+        }
+    return limit_range.fit_pod_resources({k: v for k, v in raised.items() if v}, ranges)
+
+
+def with_reserved_memory(spec: Object, app: str) -> list[Object]:
+    """The containers of an injected pod. If the app shares the pod's memory limit, its launcher is
+    told what the others request: a cgroup namespace hides what they use."""
+
+    def changed(container: Object) -> Object:
+        if (
+            container["name"] != app
+            or memory_of(container, "limits")
+            or not memory_of(spec, "limits")
+        ):
+            return container
+        env = {"name": ENV_RESERVED_MEMORY, "value": str(reserved_memory(spec, app))}
+        rest = [each for each in container.get("env") or [] if each["name"] != ENV_RESERVED_MEMORY]
+        return {**container, "env": [*rest, env]}
+
+    return [changed(container) for container in spec["containers"]]
+
+
+def reserved_memory(spec: Object, app: str) -> int:
+    """The bytes that the containers beside the app request, or that the agent may use."""
+    sidecars = [c for c in spec["initContainers"] if c.get("restartPolicy") == "Always"]
+    others = [c for c in (*spec["containers"], *sidecars) if c["name"] != app]
+    return sum(max(memory_of(c, "requests") or memory_of(c, "limits"), _cap(c)) for c in others)
+
+
+def _cap(container: Object) -> int:
+    """Of the agent's supervisor; 0 for other containers."""
+    words = container.get("command") or [] if container["name"] == AGENT_CONTAINER else []
+    return next((int(cap) for option, cap in pairwise(words) if option == CAP_OPTION), 0)
+
+
+def memory_of(owner: Object, kind: str) -> int:
+    """In bytes; 0 if not set. owner: a container or the pod's spec. kind: requests or limits."""
+    return int(parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get(MEMORY, 0)))
+
+
+def _compute(spec: Object, given: AgentResources) -> Object:
+    """cpu and memory, which decide the pod's QoS class."""
+    found = qos_class(spec)
+    requests = _as_dict(_requests_for(spec, given.requests))
+    limits = _as_dict(given.limits)
+    if found is QosClass.BEST_EFFORT:
+        return {}  # any request would make it Burstable
+    if found is QosClass.GUARANTEED and not spec.get("resources"):
+        # Not less in a small pod: the app waits for the agent's start, and clients for its steps.
+        return {"requests": limits, "limits": limits}
+    limits = {
+        name: value for name, value in limits.items() if name in resource_names(spec, "limits")
+    }
+    return {"requests": requests, "limits": limits} if limits else {"requests": requests}
+
+
+def _requests_for(spec: Object, given: Amounts) -> Amounts:
+    """With less CPU in a small pod. An amount that an administrator has chosen stays."""
+    of_pod = pod_request(spec, CPU)
+    share = max(of_pod / PARTS_OF_POD, parse_quantity(LEAST_CPU_REQUEST))
+    if given.cpu != DEFAULT.requests.cpu or not of_pod or share >= parse_quantity(given.cpu):
+        return given
+    return msgspec.structs.replace(given, cpu=format_quantity(share))
+
+
+def _with_disk(spec: Object, resources: Object, store_limit_bytes: int) -> Object:
+    """A kubelet evicts a pod whose files and emptyDirs outgrow the sum of its containers' limits.
+    If there is such a limit, the store must not use up the app's."""
+    after = dict(resources)
+    is_limited = DISK in resource_names(spec, "limits")
+    if is_limited:
+        limit = str(store_limit_bytes + LOG_BYTES)
+        after["limits"] = {**resources.get("limits", {}), DISK: limit}
+    if is_limited or DISK in resource_names(spec, "requests"):
+        after["requests"] = {**resources.get("requests", {}), DISK: DISK_REQUEST}
+    return after
+
+
+def _as_dict(amounts: Amounts) -> dict[str, str]:
+    return {name: getattr(amounts, name) for name in COMPUTE}

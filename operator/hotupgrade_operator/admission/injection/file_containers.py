@@ -1,0 +1,209 @@
+"""The containers that check, compare or copy files of their image, in a pod with the launcher.
+
+The image's variables come along with the program, unless the pod sets them. So a container gets the
+names of the pod's variables, with a prefix that keeps them from having an effect there. For a
+followed image, it also gets today's values of ConfigMaps and Secrets, which the kubelet reads.
+"""
+
+import posixpath
+from collections.abc import Collection
+
+import msgspec
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.image_copy import (
+    IMAGES,
+    LISTING,
+    POD_SETTINGS,
+    SET_BY_POD,
+    AppContainer,
+    image_digest,
+)
+from hotupgrade_api.launcher_commands import PodSettings
+from hotupgrade_api.restart import SETTINGS
+from hotupgrade_api.store_records import LAUNCHER
+from hotupgrade_api.twin import Mounts
+from hotupgrade_operator.admission.injection.agent_user import IMAGE_UID
+from hotupgrade_operator.admission.injection.containers import SECURITY, STORE_MEMORY
+from hotupgrade_operator.admission.injection.removal import as_written
+from hotupgrade_operator.objects.kube.env_expansion import literal, references
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.release.model.resolution import Comparison
+
+STORE_IMAGES = f"{layout.STORE_PATH}/{IMAGES}"
+AT_NEED = "IfNotPresent"
+USER = ("runAsUser", "runAsGroup", "runAsNonRoot")
+READS_ALL = "DAC_OVERRIDE"
+
+AS_INIT = (
+    "args",
+    "env",
+    "envFrom",
+    "workingDir",
+    "securityContext",
+    "terminationMessagePath",
+    "terminationMessagePolicy",
+)
+SOURCES = ("configMapRef", "secretRef")
+KEYS = ("configMapKeyRef", "secretKeyRef")
+
+
+def image_container(
+    name: str, image: str, path: str, copy: str, agent_user: int | None, runner: str = ""
+) -> Object:
+    """copy: its name in the store; empty: only check that the path is in the image. agent_user: the
+    UID of the pod's agent, which owns the store; None if the agent's image decides it. runner: the
+    program that runs the path if it is a folder; empty: unknown."""
+    options = ["--to", f"{STORE_IMAGES}/{copy}"] if copy else ["--check"]
+    if copy and runner:
+        options += ["--runner", literal(runner)]
+    user = {"runAsUser": IMAGE_UID if agent_user is None else agent_user}
+    return _container(name, image, ["take", *options, literal(path)], {**SECURITY, **user})
+
+
+def followed_copier(name: str, image: str, path: str, copy: str, app: Object) -> Object:
+    """Copies the path of a followed image. app: the pod's container."""
+    words = ["take", "--to", f"{STORE_IMAGES}/{copy}", "--followed", literal(path)]
+    return {**_as_app(name, image, words, app), **variables_with_values(app)}
+
+
+def settings_reader(name: str, settings: str, app: Object) -> Object:
+    """Gets today's values of ConfigMaps and Secrets from the kubelet. settings: their name in the
+    store."""
+    words = ["take", "--settings", f"{STORE_IMAGES}/{settings}{SETTINGS}"]
+    container = _as_app(name, app["image"], words, app)
+    return {**container, **variables_with_values(app), "imagePullPolicy": AT_NEED}
+
+
+def with_store_memory(container: Object, volumes: Collection[str]) -> Object:
+    """Lets one of these two keep the values off the node's disk. volumes: of the pod."""
+    if layout.STORE_MEMORY_VOLUME not in volumes:
+        return container
+    return {**container, "volumeMounts": [*container["volumeMounts"], STORE_MEMORY]}
+
+
+def lister(comparison: Comparison, app: Object) -> Object:
+    """Lists the pod's first image, which the node has already."""
+    words = ["compare", "--list", _listing(comparison)]
+    return {**_as_app(comparison.lister, app["image"], words, app), "imagePullPolicy": AT_NEED}
+
+
+def comparer(comparison: Comparison, app: Object) -> Object:
+    """Compares the followed image with that listing."""
+    described = msgspec.json.encode(_described(as_written(app), comparison.wanted)).decode()
+    words = ["compare", "--with", _listing(comparison), literal(described)]
+    return _as_app(comparison.container, comparison.ref, words, app)
+
+
+def image_checker(name: str, image: str, app: Object, mounted_files: Collection[str]) -> Object:
+    """Fails if the app's container would not start with this image. app: the pod's container.
+    mounted_files: those of its mount points that are not folders."""
+    files = sorted({posixpath.normpath(path) for path in mounted_files})
+    paths = [mount["mountPath"] for mount in app.get("volumeMounts") or []]
+    asked = {posixpath.normpath(posixpath.join("/", path)) for path in paths}
+    mounts = Mounts(
+        files=files, folders=sorted(asked - set(files)), work_dir=app.get("workingDir") or ""
+    )
+    words = ["fits", literal(msgspec.json.encode(mounts).decode())]
+    container = _container(name, image, words, _security_of(app))
+    return {**container, "volumeMounts": [{**container["volumeMounts"][0], "readOnly": True}]}
+
+
+def init_copy(name: str, image: str, init: Object) -> Object:
+    """Runs the command of the pod's init container when the agent consents: init_run.py in the
+    API's package. A policy compares all of AS_INIT."""
+    copy = _container(name, image, ["init", name, "--", *(init.get("command") or [])], {})
+    del copy["securityContext"]
+    mounts = [*(init.get("volumeMounts") or []), *copy["volumeMounts"]]
+    own = {key: init[key] for key in AS_INIT if key in init}
+    # Another container of this upgrade has pulled it. A pull in the gap would make clients wait.
+    return {**copy, **own, "volumeMounts": mounts, "imagePullPolicy": AT_NEED}
+
+
+def variables_set_by_pod(app: Object) -> Object:
+    """`env` and `envFrom` of the container. app: that of the pod."""
+    env = [{"name": SET_BY_POD + each["name"]} for each in _own(app)]
+    env_from = [_renamed(each) for each in app.get("envFrom") or []]
+    found = {"env": env, "envFrom": env_from}
+    return {name: variables for name, variables in found.items() if variables}
+
+
+def variables_with_values(app: Object) -> Object:
+    """The same, with the values that come from ConfigMaps and Secrets."""
+    keys = {each["name"]: _optional(each.get("valueFrom") or {}, KEYS) for each in _own(app)}
+    texts = [each.get("value") or "" for each in _own(app)]
+    texts += [*(app.get("command") or []), *(app.get("args") or [])]
+    texts += [mount.get("subPathExpr") or "" for mount in app.get("volumeMounts") or []]
+    settings = PodSettings(
+        literal=[name for name, key in keys.items() if not key],
+        keys=[name for name, key in keys.items() if key],
+        prefixes=[each.get("prefix") or "" for each in app.get("envFrom") or []],
+        expanded=sorted({name for text in texts for name in references(text)}),
+    )
+    env: list[Object] = [
+        {"name": SET_BY_POD + name, **({"valueFrom": key} if key else {})}
+        for name, key in keys.items()
+    ]
+    env.append({"name": POD_SETTINGS, "value": literal(msgspec.json.encode(settings).decode())})
+    return {**variables_set_by_pod(app), "env": env}
+
+
+def _listing(comparison: Comparison) -> str:
+    return f"{STORE_IMAGES}/{comparison.listing}{LISTING}"
+
+
+def _described(app: Object, asked: AppContainer) -> AppContainer:
+    values = {each["name"]: each.get("value") or "" for each in app.get("env") or []}
+    limit = ((app.get("resources") or {}).get("limits") or {}).get("ephemeral-storage", 0)
+    read_only = (app.get("securityContext") or {}).get("readOnlyRootFilesystem")
+    return msgspec.structs.replace(
+        asked,
+        command=[*(app.get("command") or []), *(app.get("args") or [])],
+        work_dir=app.get("workingDir") or "",
+        variables={name: value for name, value in values.items() if value.startswith("/")},
+        volumes=[mount["mountPath"] for mount in app.get("volumeMounts") or []],
+        disk_bytes=0 if read_only else int(parse_quantity(limit)),
+    )
+
+
+def _as_app(name: str, image: str, words: list[str], app: Object) -> Object:
+    return {**_container(name, image, words, _security_of(app)), **variables_set_by_pod(app)}
+
+
+def _security_of(app: Object) -> Object:
+    """With the user that the app would have in this image, so it can read what the app can. Of
+    root's capabilities, it gets only the one for that, and only if the app has it."""
+    own = app.get("securityContext") or {}
+    security: Object = {**SECURITY, **{key: own[key] for key in USER if key in own}}
+    if "runAsNonRoot" not in own:
+        del security["runAsNonRoot"]  # the pod's applies
+    dropped = (own.get("capabilities") or {}).get("drop") or []
+    if not {"ALL", READS_ALL} & {each.upper().removeprefix("CAP_") for each in dropped}:
+        security["capabilities"] = {**security["capabilities"], "add": [READS_ALL]}
+    return security
+
+
+def _container(name: str, image: str, words: list[str], security: Object) -> Object:
+    return {
+        "name": name,
+        "image": image,
+        # A tag may have moved since the node pulled it.
+        "imagePullPolicy": AT_NEED if image_digest(image) else "Always",
+        "command": [f"{layout.STORE_PATH}/{LAUNCHER}", *words],
+        "securityContext": security,
+        "volumeMounts": [{"name": layout.STORE_VOLUME, "mountPath": layout.STORE_PATH}],
+    }
+
+
+def _own(app: Object) -> list[Object]:
+    return [each for each in app.get("env") or [] if not each["name"].startswith("HOTUPGRADE_")]
+
+
+def _renamed(source: Object) -> Object:
+    return {"prefix": SET_BY_POD + (source.get("prefix") or ""), **_optional(source, SOURCES)}
+
+
+def _optional(source: Object, kinds: tuple[str, ...]) -> Object:
+    """The object may have been deleted since the pod started."""
+    return {kind: {**source[kind], "optional": True} for kind in kinds if source.get(kind)}

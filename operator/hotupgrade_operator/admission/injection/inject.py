@@ -1,0 +1,326 @@
+"""Injects launcher and agent into a pod.
+
+The API server calls the webhook again if a later webhook changed the pod, as Istio's often does. So
+everything that another webhook may add is checked both times.
+"""
+
+import copy
+from collections.abc import Sequence
+
+import msgspec
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.agent_messages import BootConfig, HealthDefault
+from hotupgrade_api.artifact import is_whole_image
+from hotupgrade_api.injection_record import InjectionRecord, SharedState
+from hotupgrade_api.restart import Restart
+from hotupgrade_operator.admission.injection import (
+    container_resources,
+    keeper_container,
+    probe_gate,
+    removal,
+    scale_down,
+    twin_container,
+)
+from hotupgrade_operator.admission.injection.app_command import (
+    chosen_command,
+    command_of_image,
+    with_stop_signal,
+)
+from hotupgrade_operator.admission.injection.boot_from_image import with_image
+from hotupgrade_operator.admission.injection.container_resources import LimitRangeTooLow
+from hotupgrade_operator.admission.injection.containers import (
+    CONTAINERS,
+    VOLUMES_ON_DISK,
+    boot_and_agent,
+    mounted_secrets,
+    volumes,
+    with_boot_apart,
+    with_boot_as_hook,
+    with_boot_config,
+    with_late_proxy_named,
+)
+from hotupgrade_operator.admission.injection.eligibility import (
+    NotInjected,
+    Suspended,
+    check_pod,
+    check_workload,
+    find_app,
+)
+from hotupgrade_operator.admission.injection.inputs import Injection
+from hotupgrade_operator.admission.injection.launcher_command import with_launcher
+from hotupgrade_operator.admission.injection.startup_gate import with_startup_in_gates
+from hotupgrade_operator.admission.injection.twin_container import TwinSupport
+from hotupgrade_operator.admission.injection.unused_probes import (
+    with_unused_probes,
+    without_unused_probes,
+)
+from hotupgrade_operator.admission.injection.watched_objects import watches
+from hotupgrade_operator.objects import default_probes
+from hotupgrade_operator.objects.app_init_containers import memory_needs
+from hotupgrade_operator.objects.kube import service_mesh
+from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
+from hotupgrade_operator.objects.kube.object_references import watched_kinds
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.pod import RESTORE_HELPER
+from hotupgrade_operator.objects.probe_command import ended_by
+from hotupgrade_operator.objects.records import running_version
+from hotupgrade_operator.objects.records.image_container import runner_in_image
+from hotupgrade_operator.objects.records.injection_record import (
+    annotations_of,
+    record_of,
+    with_record,
+)
+from hotupgrade_operator.objects.template_settings import restart_digest
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.wanted import drift
+
+SPEC_FIELDS = (
+    "containers",
+    "initContainers",
+    "ephemeralContainers",
+    "volumes",
+    "imagePullSecrets",
+    "resources",
+)
+SUPPORTED = TwinSupport()
+
+
+def _runner(app: Object, command: list[str]) -> str:
+    variables = {each["name"] for each in app.get("env") or []}
+    return runner_in_image((command or app["args"])[0], variables)
+
+
+def is_injected(pod: Object) -> bool:
+    return any(c["name"] == layout.AGENT_CONTAINER for c in pod["spec"].get("initContainers") or [])
+
+
+def trusts(pod: Object, ca_bundle: str) -> bool:
+    """Whether the agent of an injected pod trusts this operator. It trusts another one if the pod
+    comes from a backup or from another cluster."""
+    trusted = {"name": layout.ENV_CA_BUNDLE, "value": ca_bundle}
+    return trusted in (_agent(pod).get("env") or [])
+
+
+def fits(pod: Object, ranges: Sequence[Range]) -> bool:
+    """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
+    container."""
+    limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
+    fitting = fit_resources(
+        {"limits": limits}, _spec_of_others(twin_container.without_twin(pod)), ranges
+    )
+    return bool(limits == fitting.get("limits", {}))
+
+
+def _spec_of_others(pod: Object) -> Object:
+    """The pod's spec without our containers."""
+    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
+    return {**pod["spec"], "initContainers": others}
+
+
+def _agent(pod: Object) -> Object:
+    found: list[Object] = pod["spec"]["initContainers"]
+    return next(c for c in found if c["name"] == layout.AGENT_CONTAINER)
+
+
+def inject(pod: Object, injection: Injection) -> Object:
+    """Adds boot, agent and launcher to a pod that has none of them. Raises NotInjected."""
+    before, ports = pod["spec"], {injection.agent_port, injection.metrics_port}
+    check_pod(pod, ports)
+    check_workload(pod, injection.spec.workload_ref, injection.adopted)
+    app = find_app(before, injection.spec)
+    restart = _restart_of(pod, app["name"], injection.restart)
+    if injection.suspended:
+        raise Suspended(injection.suspended, app, restart)
+    command = chosen_command(app, injection) or command_of_image(app, injection, restart)
+    containers = [*before["containers"], *(before.get("initContainers") or [])]
+    trusted = _trusted_probes(app, before, injection)
+    ready = default_probes.readiness(app, containers, trusted)
+    alive = default_probes.liveness(app, containers, trusted)
+    startup, startup_note = default_probes.startup(app, containers, trusted)
+    health = HealthDefault(health=ready.health, liveness=alive.health, startup=startup)
+    try:
+        allocation = container_resources.allocate(
+            before, injection.resources, injection.store_limit_bytes, injection.limit_ranges
+        )
+    except LimitRangeTooLow as error:
+        raise NotInjected(f"cannot inject: {error}") from error
+    after = copy.deepcopy(pod)
+    spec = after["spec"]
+    spec["containers"] = [
+        with_launcher(c, command, with_stop_signal(app, injection))
+        if c["name"] == app["name"]
+        else c
+        for c in spec["containers"]
+    ]
+    mounted = mounted_secrets(injection.spec, injection.boot)
+    own_volumes = volumes(allocation.store_limit_bytes, mounted)
+    watched = watches(app, before, injection.spec.restart_on)
+    spec["volumes"] = [*(spec.get("volumes") or []), *own_volumes, *watched.volumes]
+    boot, agent = boot_and_agent(before, app, injection, health, allocation)
+    agent = watched.added_to(agent)
+    if follows_workload(injection.spec.artifact):
+        own = [with_boot_as_hook(agent)]
+    else:
+        own = [*with_image(pod, boot, injection.boot, app, _runner(app, command)), agent]
+    others = service_mesh.exclude_ports_of_init(spec.get("initContainers") or [], ports)
+    spec["initContainers"] = _placed(others, own)
+    if raised := container_resources.pod_resources(
+        before, injection.resources, injection.limit_ranges
+    ):
+        spec["resources"] = raised
+    spec["containers"] = container_resources.with_reserved_memory(spec, app["name"])
+    secrets = _missing_secrets(spec, injection.pull_secrets)
+    if secrets:
+        added = [{"name": name} for name in secrets]
+        spec["imagePullSecrets"] = [*(spec.get("imagePullSecrets") or []), *added]
+    record = InjectionRecord(
+        container=app["name"],
+        image=app["image"],
+        revision=injection.boot.revision,
+        command=[] if app.get("command") else command,
+        command_of_image=not chosen_command(app, injection),
+        handoff=drift.launcher_settings(injection.spec.handoff),
+        health=ready.note,
+        liveness=alive.note,
+        startup=startup_note,
+        shared_state=trusted,
+        pod_resources=before["resources"] if raised else None,
+        pull_secrets=secrets,
+        secrets=list(mounted.values()),
+        init_containers=memory_needs(before, app["image"]),
+        restart=restart,
+        without_spec=not injection.uid,
+        has_peers=injection.has_peers,
+        restart_on=watched_kinds(injection.spec.restart_on),
+        objects_of_others=[each.name for each in watched.objects if each.of_others],
+    )
+    annotations = service_mesh.exclude_ports(_without_other_version(after, injection.boot), ports)
+    after = with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
+    support = injection.twin_support
+    return _completed(after, support, is_whole_image(injection.spec.artifact), injection.stop_first)
+
+
+def _without_other_version(pod: Object, config: BootConfig) -> dict[str, str]:
+    """The pod's annotations. Boot would prefer the version that a restored pod names there."""
+    notes = annotations_of(pod)
+    named = running_version.read(notes.get(running_version.ANNOTATION, ""))
+    if named and named.revision == config.revision:
+        return notes
+    return {name: text for name, text in notes.items() if name != running_version.ANNOTATION}
+
+
+def _trusted_probes(app: Object, pod: Object, injection: Injection) -> dict[str, SharedState]:
+    is_whole = is_whole_image(injection.spec.artifact)
+    gone = ended_by(stop=injection.stop_first, new_container=is_whole)
+    return {k: state for k, state in default_probes.shared_state(app, pod).items() if state in gone}
+
+
+def _completed(
+    pod: Object, support: TwinSupport, has_twin: bool, stop_first: bool, last: Object | None = None
+) -> Object:
+    """Adds what is derived from the pod's containers, which other webhooks may change. last: the
+    pod with what an earlier call has derived."""
+    after = with_late_proxy_named(pod)
+    after = twin_container.with_twin(after, support, stop_first, last) if has_twin else after
+    after = probe_gate.with_gate(after) if stop_first else after
+    after = with_startup_in_gates(after)
+    return with_unused_probes(service_mesh.with_moved_probes_known(after), pod)
+
+
+def _plain(pod: Object) -> Object:
+    """Removes the unused probes, the gate and the twin."""
+    return twin_container.without_twin(probe_gate.without_gate(without_unused_probes(pod)))
+
+
+def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
+    """Puts boot and agent in their places again, and makes the twin the same as the app's
+    container, after other webhooks changed the pod. Their changes to our containers stay.
+
+    Raises NotInjected; then call `not_injected`.
+    """
+    after = copy.deepcopy(_plain(pod))
+    init = after["spec"]["initContainers"]
+    own = [c for c in init if c["name"] in CONTAINERS]
+    rest = {**pod, "spec": _spec_of_others(after)}
+    check_pod(rest, removal.agent_ports(init))
+    after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)
+    record = record_of(pod)
+    app = record.container
+    after["spec"]["containers"] = container_resources.with_reserved_memory(after["spec"], app)
+    after = _completed(after, support, bool(record.twin), record.stop_first, pod)
+    keeper_container.keep_forced_pull(pod["spec"], after["spec"], app)
+    return after
+
+
+def with_version(pod: Object, config: BootConfig) -> Object:
+    """An injected pod that starts with this named version. Like a new one, it has no twin."""
+    record = record_of(pod)
+    if record.revision == config.revision:
+        return pod
+    if record.twin:
+        pod = _completed(_plain(pod), SUPPORTED, False, record.stop_first)
+    init, record = pod["spec"]["initContainers"], record_of(pod)
+    found = [each for each in init if each["name"] == layout.BOOT_CONTAINER]
+    boot, agent = [*found, _agent(pod)] if found else with_boot_apart(_agent(pod))
+    plain = without_injection(pod)
+    app = next(each for each in plain["spec"]["containers"] if each["name"] == record.container)
+    runner = _runner(app, app.get("command") or record.command)
+    own = with_image(plain, with_boot_config(boot, config), config, app, runner)
+    own.append(with_boot_config(agent, config))
+    spec = {**pod["spec"], "initContainers": _placed(_spec_of_others(pod)["initContainers"], own)}
+    record = msgspec.structs.replace(record, revision=config.revision)
+    return with_record({**pod, "spec": spec}, record, annotations_of(pod))
+
+
+def without_injection(pod: Object) -> Object:
+    """The pod as it would be without injection; the same pod if it was not injected."""
+    if not is_injected(pod):
+        return pod
+    single = _plain(pod)
+    plain = removal.without_injection(single, record_of(single))
+    return service_mesh.with_moved_probes_known(plain)
+
+
+def not_injected(pod: Object, record: InjectionRecord) -> Object:
+    """The pod without injection, and with the record of the reason, which the operator shows in the
+    HotUpgrade's status."""
+    after = copy.deepcopy(without_injection(pod))
+    return with_record(after, record, annotations_of(after))
+
+
+def pod_patch(before: Object, after: Object) -> list[Object]:
+    """The JSON patch (RFC 6902) between two pods: whole parts of the spec, and annotations."""
+    operations = []
+    for name in SPEC_FIELDS:
+        if name in before["spec"] and name not in after["spec"]:
+            operations.append({"op": "remove", "path": f"/spec/{name}"})
+        elif before["spec"].get(name) != after["spec"].get(name):
+            operations.append({"op": "add", "path": f"/spec/{name}", "value": after["spec"][name]})
+    was, now = (p.get("metadata", {}).get("annotations") for p in (before, after))
+    if was != now:
+        operations.append({"op": "add", "path": "/metadata/annotations", "value": now})
+    return operations
+
+
+def _restart_of(pod: Object, container: str, last: Restart) -> int:
+    """A new pod has today's ConfigMaps and Secrets. During a hold, it has the former template."""
+    is_former = last.template and last.template != restart_digest(last, pod, container)
+    return last.number - bool(is_former)
+
+
+def _placed(init: list[Object], own: list[Object]) -> list[Object]:
+    """Puts our containers after the native sidecars, because boot may need the mesh's proxy, and
+    after a restore of the volumes. They come before all others."""
+    native = [
+        at
+        for at, each in enumerate(init, 1)
+        if each.get("restartPolicy") == "Always" or each["name"] == RESTORE_HELPER
+    ]
+    at = max(native, default=0)
+    return [*init[:at], *own, *init[at:]]
+
+
+def _missing_secrets(spec: Object, names: tuple[str, ...]) -> list[str]:
+    known = [secret.get("name") for secret in spec.get("imagePullSecrets") or []]
+    return [name for name in names if name not in known]

@@ -1,0 +1,52 @@
+"""What an injection depends on besides the pod."""
+
+from dataclasses import dataclass
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.proxies import Proxies
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.restart import Restart
+from hotupgrade_operator.admission.injection.twin_container import (
+    RESIZES_WHOLE_PODS,
+    TwinSupport,
+    Version,
+)
+from hotupgrade_operator.objects.kube.limit_range import Range
+from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
+from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources
+
+NO_PROXIES, NO_RESTART = Proxies(), Restart()
+
+
+@dataclass(frozen=True)
+class Injection:
+    uid: str  # the HotUpgrade's
+    spec: HotUpgradeSpec
+    boot: BootConfig
+    ca_bundle: str
+    image: str  # the agent's
+    pull_policy: str = "IfNotPresent"
+    pull_secrets: tuple[str, ...] = ()  # names of Secrets in the pod's namespace
+    agent_port: int = layout.AGENT_PORT
+    metrics_port: int = layout.METRICS_PORT
+    store_limit_bytes: int = layout.STORE_LIMIT_BYTES
+    resources: AgentResources = DEFAULT
+    limit_ranges: tuple[Range, ...] = ()  # of the pod's namespace
+    adopted: frozenset[str] = frozenset()  # see ownership.other_workload
+    not_member: bool = False  # the pod is certainly none of the workload's serving pods
+    proxies: Proxies = NO_PROXIES
+    artifact_ca: str = ""  # PEM
+    log_format: str = "text"
+    restart: Restart = NO_RESTART  # of the HotUpgrade's status
+    images: ImageView = NO_IMAGES
+    stop_first: bool = False  # the workload allows no second process
+    has_peers: bool = False  # other pods can serve while this one stops first
+    suspended: str = ""  # why the pod would be refused, or could not start
+    identity_sign: str = ""  # of the status
+    whole_images: bool = True  # the chart's images.whole
+    kubernetes: Version | None = RESIZES_WHOLE_PODS  # None: unknown
+
+    @property
+    def twin_support(self) -> TwinSupport:
+        return TwinSupport(self.whole_images, self.kubernetes, self.limit_ranges)

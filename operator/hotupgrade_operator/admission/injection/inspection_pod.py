@@ -1,0 +1,206 @@
+"""The pods in which a node reports an image's command and stop signal. The app runs in neither.
+
+1. The image starts with a variable that is too long for execve(2), and with an empty folder as its
+   PATH and working directory. The runtime's error names the program.
+2. The launcher is mounted in place of that program, and reports its arguments: once without `args`,
+   and once with, which shows where ENTRYPOINT ends. A postStart hook fails, so the kubelet sends
+   the stop signal.
+
+The stop signal alone needs only the second pod.
+
+A third kind of pod pulls and checks the next image of an app that stops first, on that app's node.
+"""
+
+import hashlib
+import posixpath
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, TERMINATION_LOG
+from hotupgrade_api.resource import API_VERSION, GROUP, KIND, LABEL_NAME
+from hotupgrade_operator.admission.injection.containers import SECURITY
+from hotupgrade_operator.admission.injection.file_containers import AT_NEED, USER
+from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records import inspection
+from hotupgrade_operator.objects.records.inspection import Program, Question
+from hotupgrade_operator.release.model.image_source import exact_name
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+
+VOLUME, FOLDER, FILE = "inspection", "/hotupgrade/inspection", "launcher"
+LAUNCHER, VERB = f"{FOLDER}/{FILE}", "inspect-image"
+EMPTY = "/hotupgrade/empty/a/b/c"  # deep enough for a program such as ../bin/server
+REPORT = "HOTUPGRADE_INSPECTION_REPORT"
+# Linux takes 32 pages for a variable: 2 MiB with the largest pages.
+TOO_LONG = {"A": "x" * 128, "B": "$(A)" * 128, "C": "$(B)" * 129}
+PLACEMENT = ("nodeName", "nodeSelector", "tolerations", "runtimeClassName", "hostUsers")
+RESOURCES = {
+    "requests": {"cpu": "10m", "memory": "16Mi"},
+    "limits": {"cpu": "250m", "memory": "96Mi"},
+}
+GRACE_SECONDS = 10
+RESTRICTED = {key: value for key, value in SECURITY.items() if key not in USER}
+# For policies that demand probes. They never run, so the pod is never ready.
+PROBES = {
+    kind: {
+        "exec": {"command": [LAUNCHER, "version"]},
+        "initialDelaySeconds": inspection.DEADLINE_SECONDS * times,
+    }
+    for kind, times in (("readinessProbe", 2), ("livenessProbe", 3))  # some forbid equal ones
+}
+LABELS = {
+    f"app.kubernetes.io/{key}": inspection.LABEL_VALUE
+    for key in ("name", "instance", "component", "part-of", "managed-by")
+}
+MOUNT = {"name": VOLUME, "mountPath": FOLDER}
+
+
+@dataclass(frozen=True)
+class Surroundings:
+    """template: the spec of the workload's pods."""
+
+    template: Object
+    pull_secrets: Sequence[str]
+    agent_image: str
+    agent_pull_policy: str
+    limit_ranges: Sequence[Range] = ()
+
+
+def inspection_pod(
+    wanted: Wanted, asked: Question, program: Program | None, around: Surroundings
+) -> Object:
+    """program: the result of the first pod."""
+    own = around.template.get("containers") or [{}]
+    app = next((each for each in own if each.get("name") == wanted.app.name), own[0])
+    policy = app.get("imagePullPolicy") or AT_NEED
+    if policy == "Always" and (program or asked.digest):
+        policy = AT_NEED
+    pull = exact_name(asked.ref, program.image_id) if program and program.image_id else asked.pull
+    common = {
+        "image": pull,
+        "imagePullPolicy": policy,
+        "securityContext": RESTRICTED,
+        "resources": fit_resources(RESOURCES, {"containers": []}, around.limit_ranges),
+        "terminationMessagePolicy": "FallbackToLogsOnError",
+        "workingDir": EMPTY,
+    }
+    spec = _spec(app, around) | {"affinity": _affinity(wanted.seen, around.template)}
+    if asked.of_command and program is None:
+        spec["containers"] = [{**common, "name": inspection.PROGRAM, "env": _env(TOO_LONG)}]
+    else:
+        spec |= _with_launcher(common, program, around)
+    notes = {inspection.ANNOTATION_IMAGE: asked.ref, inspection.ANNOTATION_DIGEST: asked.digest}
+    metadata = _metadata(wanted.seen, f"{asked.ref} {spec['containers'][0]['name']}", notes)
+    return _pod(metadata, spec)
+
+
+def check_pod(
+    seen: Observation, pod: Object, app: Object, checker: Object, ranges: Sequence[Range]
+) -> Object:
+    """Runs the checker beside the pod. app: its container. checker: from `image_checker`."""
+    own, uid = pod["spec"], pod["metadata"]["uid"]
+    agent = next(each for each in own["initContainers"] if each["name"] == AGENT_CONTAINER)
+    secrets = [each["name"] for each in own.get("imagePullSecrets", ()) if each.get("name")]
+    around = Surroundings(own, secrets, agent["image"], AT_NEED)
+    resources = RESOURCES | {"requests": {"cpu": "0", "memory": "0"}}  # the node may be full
+    common = {
+        "securityContext": RESTRICTED,
+        "resources": fit_resources(resources, {"containers": []}, ranges),
+    }
+    checks = {
+        "command": [LAUNCHER, *checker["command"][1:]],
+        "volumeMounts": [{**MOUNT, "readOnly": True}],
+    }
+    spec = _spec(app, around) | _copying_launcher(common, around)
+    spec["containers"] = [checker | common | checks]
+    metadata = _metadata(seen, f"{uid} {checker['name']}", {inspection.ANNOTATION_POD: uid})
+    return _pod(metadata, spec)
+
+
+def _pod(metadata: Object, spec: Object) -> Object:
+    spec = spec | {"containers": [each | PROBES for each in spec["containers"]]}
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
+
+
+def _copying_launcher(common: Object, around: Surroundings) -> Object:
+    copy = common | {
+        "name": inspection.COPY,
+        "image": around.agent_image,
+        "imagePullPolicy": around.agent_pull_policy,
+        "command": ["hotupgrade-launcher", VERB, "--copy", LAUNCHER],
+        "volumeMounts": [MOUNT],
+    }
+    volume = {"name": VOLUME, "emptyDir": {"sizeLimit": "64Mi"}}
+    return {"initContainers": [copy], "volumes": [volume]}
+
+
+def _with_launcher(common: Object, program: Program | None, around: Surroundings) -> Object:
+    mounts = [MOUNT]
+    if program is None:
+        parts: list[Object] = [{"name": inspection.SIGNAL, "command": [LAUNCHER]}]
+    else:
+        # Without an ENTRYPOINT, the argument is the program.
+        parts = [{"name": inspection.ENTRYPOINT, "args": [LAUNCHER]}]
+        if program.word:
+            path = posixpath.normpath(posixpath.join(EMPTY, program.word))
+            mounts.append({"name": VOLUME, "mountPath": path, "subPath": FILE})
+            parts.append({"name": inspection.COMMAND})
+    reports = common | {
+        "env": _env({REPORT: TERMINATION_LOG}),
+        "volumeMounts": [{**each, "readOnly": True} for each in mounts],
+        "lifecycle": {"postStart": {"exec": {"command": [LAUNCHER, VERB, "--stop"]}}},
+    }
+    return {
+        **_copying_launcher(common, around),
+        "containers": [reports | part for part in parts],
+        **({"nodeName": program.node} if program else {}),  # it has the same image
+    }
+
+
+def _affinity(seen: Observation, template: Object) -> Object:
+    # Those nodes have most layers already, or will need them.
+    beside = {
+        "labelSelector": {"matchLabels": {LABEL_NAME: seen.name}},
+        "topologyKey": "kubernetes.io/hostname",
+    }
+    preferred = [{"weight": 100, "podAffinityTerm": beside}]
+    affinity = {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
+    if nodes := (template.get("affinity") or {}).get("nodeAffinity"):
+        affinity["nodeAffinity"] = nodes
+    return affinity
+
+
+def _spec(app: Object, around: Surroundings) -> Object:
+    """With the app's user: it can reach the program, and the namespace allows it."""
+    template = around.template
+    security = (template.get("securityContext") or {}) | (app.get("securityContext") or {})
+    return {
+        **{key: template[key] for key in PLACEMENT if key in template},
+        "securityContext": {
+            **{key: security[key] for key in USER if key in security},
+            "seccompProfile": SECURITY["seccompProfile"],  # for the containers of other webhooks
+        },
+        "imagePullSecrets": [{"name": name} for name in dict.fromkeys(around.pull_secrets)],
+        "restartPolicy": "Never",
+        "activeDeadlineSeconds": inspection.DEADLINE_SECONDS,
+        "terminationGracePeriodSeconds": GRACE_SECONDS,
+        "automountServiceAccountToken": False,
+        "enableServiceLinks": False,
+    }
+
+
+def _metadata(seen: Observation, purpose: str, notes: dict[str, str]) -> Object:
+    identity = hashlib.sha256(f"{seen.uid} {purpose}".encode()).hexdigest()[:16]
+    # No ReplicaSet or other controller adopts a pod that has one.
+    owner = {"apiVersion": f"{GROUP}/{API_VERSION}", "kind": KIND, "controller": True}
+    return {
+        "name": f"hotupgrade-inspect-{identity}",
+        "labels": {**LABELS, inspection.LABEL: seen.uid, "sidecar.istio.io/inject": "false"},
+        "annotations": {**notes, "linkerd.io/inject": "disabled"},
+        "ownerReferences": [{**owner, "name": seen.name, "uid": seen.uid}],
+    }
+
+
+def _env(values: dict[str, str]) -> list[Object]:
+    return [{"name": name, "value": value} for name, value in {"PATH": EMPTY, **values}.items()]

@@ -1,0 +1,95 @@
+"""The keeper: the twin of a pod whose app is stopped first.
+
+It never runs the app. Its launcher only keeps the sockets while the app's container restarts with
+another image. So it has the agent's image, and none of the app's devices, volumes or variables.
+"""
+
+import copy
+from collections.abc import Sequence
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_operator.admission.injection.launcher_command import APP_ENV, END, RUN
+from hotupgrade_operator.admission.injection.twin_resources import TwinResources
+from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
+from hotupgrade_operator.objects.kube.qos import COMPUTE, QosClass, qos_class, resource_names
+from hotupgrade_operator.objects.kube.resource import Object
+
+POLICY, ALWAYS = "imagePullPolicy", "Always"
+DISK = "ephemeral-storage"
+REQUESTS = {"cpu": "1m", "memory": "16Mi", DISK: "1Mi"}
+LIMITS = {"cpu": "100m", "memory": "48Mi", DISK: "64Mi"}  # the disk is for its log
+MOUNTS = (
+    {"name": layout.STORE_VOLUME, "mountPath": layout.STORE_PATH, "readOnly": True},
+    {"name": layout.NO_TOKEN_VOLUME, "mountPath": layout.API_TOKEN_DIR, "readOnly": True},
+)
+OF_AGENT = ("image", "imagePullPolicy", "securityContext")
+
+
+def keeper_of(app: Object, agent: Object, name: str, resources: Object, last: Object) -> Object:
+    """app, agent: the containers of an injected pod. last: the keeper after other webhooks."""
+    others = [each for each in last.get("env", ()) if each["name"] not in APP_ENV]
+    derived = {
+        "env": [*(each for each in app["env"] if each["name"] in APP_ENV), *others],
+        **({"resources": resources} if resources else {}),
+    }
+    own: Object = {
+        "name": name,
+        "command": [*RUN, END, RUN[0], "version"],  # `run` needs a command, and never starts it
+        "volumeMounts": [
+            *MOUNTS,
+            {"name": layout.TWIN_SOCKET_VOLUME, "mountPath": layout.SOCKET_DIR},
+        ],
+    }
+    return copy.deepcopy(
+        own | {key: agent[key] for key in OF_AGENT if key in agent} | last | derived
+    )
+
+
+def pull_beforehand(
+    spec: Object, app: Object, agent: Object, resources: Object, last: Sequence[Object]
+) -> None:
+    """With the policy Always, the kubelet would pull while the clients wait. So an init container
+    gets that policy: a new pod still has the tag's newest image, and needs the right to pull it.
+    resources: the keeper's, so that the pod needs no more for it. last: the init containers after
+    other webhooks."""
+    if app.get(POLICY) != ALWAYS:
+        return
+    own: Object = {"name": layout.PULL_CONTAINER, "command": [RUN[0], "version"]}
+    own["volumeMounts"] = [*MOUNTS]
+    own["resources"] = resources
+    own |= next((each for each in last if each["name"] == layout.PULL_CONTAINER), {})
+    own |= {key: app[key] for key in ("image", POLICY) if key in app}
+    if security := (own.get("securityContext") or {}) | (app.get("securityContext") or {}):
+        own["securityContext"] = security
+    spec["initContainers"].insert(spec["initContainers"].index(agent) + 1, copy.deepcopy(own))
+    app[POLICY] = "IfNotPresent"
+
+
+def pull_as_before(spec: Object, app: Object) -> None:
+    """Undoes `pull_beforehand`."""
+    others = [each for each in spec["initContainers"] if each["name"] != layout.PULL_CONTAINER]
+    if others != spec["initContainers"]:
+        spec["initContainers"], app[POLICY] = others, ALWAYS
+
+
+def keep_forced_pull(before: Object, after: Object, app: str) -> None:
+    """If a policy such as AlwaysPullImages has set Always again, it would refuse anything else.
+    before, after: the pod's spec at this call of the webhook."""
+    if any(each["name"] == app and each.get(POLICY) == ALWAYS for each in before["containers"]):
+        pull_as_before(after, next(each for each in after["containers"] if each["name"] == app))
+
+
+def allocate(spec: Object, ranges: Sequence[Range], given: Object) -> TwinResources:
+    """Keeps the pod's QoS class. It names only the resources that other containers name, because a
+    quota or an autoscaler may demand those of each. spec: of the injected pod. given: the
+    keeper's resources after other webhooks, which stay."""
+    limits = {n: v for n, v in LIMITS.items() if n in resource_names(spec, "limits")}
+    requested = {*resource_names(spec, "requests"), *limits}
+    requests = {n: v for n, v in REQUESTS.items() if n in requested}
+    if spec.get("resources"):  # they decide the class, and may have no room for more
+        requests = dict.fromkeys(requests, "0")
+    elif qos_class(spec) is QosClass.GUARANTEED:
+        requests |= {name: limits[name] for name in COMPUTE}
+    of_containers = [each for each in ranges if each.type == "Container"]
+    fitting = fit_resources(given or {"requests": requests, "limits": limits}, spec, of_containers)
+    return TwinResources(fitting, of_pod={}, shared_memory_bytes=0)

@@ -1,0 +1,78 @@
+"""A pod that is created from the backup of a running one. It becomes a new pod of its version.
+
+It keeps its injection, because Velero restores a pod before its HotUpgrade.
+"""
+
+import copy
+
+import msgspec
+
+from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.twin import ANNOTATION_APP
+from hotupgrade_operator.admission.injection import inject, twin_container
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records import running_image, running_version
+from hotupgrade_operator.objects.records.image_container import PREFIX
+from hotupgrade_operator.objects.records.injection_record import (
+    annotations_of,
+    record_of,
+    with_record,
+)
+from hotupgrade_operator.release.model.image_source import TAG
+
+EPHEMERAL = "ephemeralContainers"
+
+
+def as_new(pod: Object) -> Object:
+    """Without the operator's ephemeral containers, and with the version that it last ran."""
+    if added := pod["spec"].get(EPHEMERAL):
+        others = [each for each in added if not each["name"].startswith(PREFIX)]
+        pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
+    named, image = named_version(pod), annotations_of(pod).get(running_image.IMAGE, "")
+    if named and not (image or twin_container.has_first_image(pod)):
+        image = named.base.image  # the app's container got it hot, and the version was made for it
+    pod = _with_image(pod, image) if image else pod
+    return inject.with_version(pod, named) if named else pod
+
+
+def _with_image(pod: Object, image: str) -> Object:
+    notes = annotations_of(pod)
+    spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
+    app = next((each for each in spec["containers"] if each["name"] == record.container), None)
+    if app is None:
+        return pod
+    names = notes.get(running_image.INIT, "").split(",")
+    for each in (app, *(c for c in spec.get("initContainers") or [] if c["name"] in names)):
+        each["image"] = _from_same_place(image, record.image, each["image"])
+    _set_variable(app, layout.ENV_IMAGE, image)
+    notes = {name: text for name, text in notes.items() if name not in running_image.ALL}
+    if record.twin:
+        notes[ANNOTATION_APP] = twin_container.FIRST_IMAGE
+    return with_record({**pod, "spec": spec}, msgspec.structs.replace(record, image=image), notes)
+
+
+def named_version(pod: Object) -> BootConfig | None:
+    """The one that may have changed its data. None for a pod that is not from a backup."""
+    found = running_version.read(annotations_of(pod).get(running_version.ANNOTATION, ""))
+    return found if found and inject.is_injected(pod) and record_of(pod).container else None
+
+
+def trusting(pod: Object, ca_bundle: str) -> Object:
+    """An injected pod from another cluster, whose agent now obeys this operator."""
+    after = copy.deepcopy(pod)
+    for each in after["spec"]["initContainers"]:
+        _set_variable(each, layout.ENV_CA_BUNDLE, ca_bundle)
+    return after
+
+
+def _from_same_place(image: str, first: str, present: str) -> str:
+    """The restore or a webhook may have replaced the first image's repository by a mirror."""
+    own, named, used = (TAG.sub("", each.partition("@")[0]) for each in (image, first, present))
+    return used + image.removeprefix(own) if own == named else image
+
+
+def _set_variable(container: Object, name: str, value: str) -> None:
+    for each in container.get("env") or []:
+        if each["name"] == name:
+            each["value"] = value

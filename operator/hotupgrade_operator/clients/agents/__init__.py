@@ -1,0 +1,1 @@
+"""Calls to the agents. Start with client.py."""

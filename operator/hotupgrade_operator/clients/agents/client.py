@@ -1,0 +1,169 @@
+"""The client of the agents. An agent may be hostile: its answers are limited in size, decoded to
+types, and accepted only with a token of its pod."""
+
+import asyncio
+import ssl
+from collections.abc import Awaitable, Callable, Iterable
+from typing import TypeVar
+
+import msgspec
+
+from hotupgrade_api.agent_messages import (
+    AgentError,
+    AgentStatus,
+    OwnerUpdate,
+    PodState,
+    ReachAnswer,
+    ReachRequest,
+    TargetedCommand,
+    TrustUpdate,
+    WeightRequest,
+)
+from hotupgrade_api.http_url import without_secrets
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
+from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviewer, read_status
+from hotupgrade_operator.clients.agents.connection import Answer
+from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.runtime.memory import DEFAULT_LIMIT_BYTES
+
+SECONDS = 10.0
+WATCH_SECONDS = 5  # then the agent answers without news, which shows that it still runs
+MAX_MESSAGE_CHARACTERS = 4096
+
+T = TypeVar("T")
+
+
+class AgentUnreachable(Exception):
+    """The agent did not respond, or another pod responded."""
+
+
+class AgentRefused(Exception):
+    """The agent understood the request, and refuses it in its present state."""
+
+
+class Agents:
+    """address: HOST:PORT, as the pod has it."""
+
+    def __init__(
+        self,
+        reviewer: TokenReviewer,
+        fleet_size: Callable[[], int] = lambda: 0,
+        memory_limit_bytes: int = DEFAULT_LIMIT_BYTES,
+    ) -> None:
+        """See KeptConnections."""
+        self._identity = AgentIdentity(reviewer)
+        self._connections = AgentConnections(KeptConnections(fleet_size, memory_limit_bytes))
+
+    def set_tls_context(self, context: ssl.SSLContext) -> None:
+        """For later calls. Those under way end with the certificate that they began with."""
+        self._connections.set_tls_context(context)
+
+    def close(self) -> None:
+        self._connections.close()
+
+    async def status(self, address: str, pod_uid: str) -> AgentStatus:
+        """Raises AgentUnreachable, also if another pod responds (a reused IP)."""
+        return await self._status(address, pod_uid, *await self._call("GET", address, STATUS_PATH))
+
+    def is_connected(self, address: str) -> bool:
+        """Whether a connection is kept: a call needs no handshake, and a watch is possible."""
+        return self._connections.is_kept(address)
+
+    async def watch(
+        self, address: str, pod_uid: str, sequence: int, skip: Iterable[PodState]
+    ) -> AgentStatus | None:
+        """The status once it is later than this sequence and in none of the skipped states, or
+        after WATCH_SECONDS. None if another request has ended the watch, or if the agent cannot be
+        watched now. Raises as `status`."""
+        path = f"/v1/watch?after={sequence}&wait={WATCH_SECONDS}&skip={','.join(skip)}&{QUERY}"
+        found = await _in_time(address, self._connections.watch(address, path))
+        if found is None:
+            return None
+        answer, certificate = found
+        return await self._status(address, pod_uid, _body(address, answer), certificate)
+
+    async def put_upgrade(self, address: str, command: TargetedCommand) -> AgentStatus | None:
+        """Like the other commands for an upgrade, returns the status after it; None if that cannot
+        be used."""
+        return await self._command("PUT", address, "/v1/upgrade", command)
+
+    async def roll_back(self, address: str, command: TargetedCommand) -> AgentStatus | None:
+        return await self._command("POST", address, "/v1/rollback", command)
+
+    async def set_weight(self, address: str, request: WeightRequest) -> AgentStatus | None:
+        return await self._command("PUT", address, "/v1/weight", request)
+
+    async def permit(self, address: str, command: TargetedCommand) -> AgentStatus | None:
+        return await self._command("PUT", address, "/v1/permit", command)
+
+    async def promote(self, address: str, command: TargetedCommand) -> AgentStatus | None:
+        return await self._command("POST", address, "/v1/promote", command)
+
+    async def adopt(self, address: str, update: OwnerUpdate) -> None:
+        await self._call("PUT", address, "/v1/owner", update)
+
+    async def reach(self, address: str, request: ReachRequest) -> str | None:
+        """Why the pod cannot reach the artifact's host; empty if it can. None if the agent does not
+        say: agents of the previous release do not know this request."""
+        try:
+            raw, _ = await self._call("POST", address, "/v1/reach", request)
+            return without_secrets(decode(raw, ReachAnswer).error)
+        except (AgentUnreachable, AgentRefused, msgspec.DecodeError):
+            return None
+
+    async def push_trust(self, address: str, update: TrustUpdate) -> None:
+        await self._call("PUT", address, "/v1/trust", update)
+
+    async def _command(
+        self, method: str, address: str, path: str, command: TargetedCommand
+    ) -> AgentStatus | None:
+        raw, certificate = await self._call(method, address, f"{path}?{QUERY}", command)
+        try:
+            return await self._status(address, command.pod_uid, raw, certificate)
+        except (AgentUnreachable, ApiError):
+            return None  # the command was accepted all the same
+
+    async def _status(
+        self, address: str, pod_uid: str, raw: bytes, certificate: bytes
+    ) -> AgentStatus:
+        try:
+            answer = read_status(raw)
+        except msgspec.DecodeError as wrong:
+            raise AgentUnreachable(f"cannot read the agent's answer: {wrong}") from wrong
+        if answer.pod_uid != pod_uid:
+            raise AgentUnreachable(f"cannot trust {address}: pod {answer.pod_uid} answered")
+        if error := await self._identity.error(answer, certificate):
+            raise AgentUnreachable(f"cannot trust the agent at {address}: {error}")
+        return answer
+
+    async def _call(
+        self, method: str, address: str, path: str, body: msgspec.Struct | None = None
+    ) -> tuple[bytes, bytes]:
+        """Returns the answer's body, and the digest of the agent's certificate."""
+        data = None if body is None else msgspec.json.encode(body)
+        request = self._connections.request(method, address, path, data)
+        answer, certificate = await _in_time(address, request)
+        return _body(address, answer), certificate
+
+
+async def _in_time(address: str, request: Awaitable[T]) -> T:
+    """Raises AgentUnreachable."""
+    try:
+        async with asyncio.timeout(SECONDS):
+            return await request
+    except (TimeoutError, OSError) as error:
+        why = str(error) or type(error).__name__
+        raise AgentUnreachable(f"cannot reach the agent at {address}: {why}") from error
+
+
+def _body(address: str, answer: Answer) -> bytes:
+    """Raises AgentRefused and AgentUnreachable."""
+    if answer.status < 300:
+        return answer.body
+    try:
+        message = without_secrets(decode(answer.body, AgentError).message)
+        raise AgentRefused(message[:MAX_MESSAGE_CHARACTERS])
+    except msgspec.DecodeError as error:
+        raise AgentUnreachable(f"the agent at {address} answered {answer.status}") from error

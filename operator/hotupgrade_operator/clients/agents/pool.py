@@ -1,0 +1,154 @@
+"""The connections to agents. Some stay open for the next request.
+
+A handshake takes as much CPU time as ten requests, so an upgrade starts sooner if there are
+connections to all its pods. If the limits of memory and open files do not allow one for each agent,
+only the connections that an upgrade uses stay open.
+"""
+
+import ssl
+from collections import OrderedDict
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from hotupgrade_api import clock
+from hotupgrade_operator.clients.agents.connection import (
+    WATCH_BODY,
+    AgentConnection,
+    Answer,
+    CannotExchange,
+    LargeAnswers,
+    connect,
+)
+from hotupgrade_operator.runtime import memory, open_files
+
+# An idle agent is called every 125 ms for each agent of the fleet.
+KEPT_SECONDS, KEPT_SECONDS_EACH = 900.0, 0.25
+BUSY_SECONDS = 30.0  # during an upgrade, an agent is called more often
+MAY_NOT_TRUST = "if that lasts, it probably trusts another CA: docs/install.md#certificates"
+
+
+class KeptConnections:
+    """Decides which connections stay open after an answer."""
+
+    def __init__(self, fleet_size: Callable[[], int], memory_limit_bytes: int) -> None:
+        """fleet_size: how many agents there are. memory_limit_bytes: of the operator."""
+        self._fleet_size = fleet_size
+        self._memory_limit_bytes = memory_limit_bytes
+        self._spare_files = open_files.spare()
+        # When, by the address; the earliest first. A dict would search for the first one.
+        self._called: OrderedDict[str, float] = OrderedDict()
+
+    @property
+    def idle_seconds(self) -> float:
+        """How long a connection stays open without a call."""
+        agents = self._fleet_size()
+        if agents > self._most(agents):
+            return BUSY_SECONDS
+        return max(KEPT_SECONDS, agents * KEPT_SECONDS_EACH)
+
+    def _most(self, agents: int) -> int:
+        return min(memory.most_connections(self._memory_limit_bytes, agents), self._spare_files)
+
+    def keep(self, address: str, now: float, *, command: bool) -> bool:
+        """Call it for each request. now: of the monotonic clock."""
+        expired, agents = now - self.idle_seconds, self._fleet_size()
+        while self._called and next(iter(self._called.values())) < expired:
+            del self._called[next(iter(self._called))]
+        last, most = self._called.pop(address, None), self._most(agents)
+        wanted = agents <= most or command or last is not None
+        if wanted and len(self._called) < most:
+            self._called[address] = now
+            return True
+        return False
+
+
+@dataclass(frozen=True)
+class _Idle:
+    connection: AgentConnection
+    since: float  # of the monotonic clock
+
+
+class AgentConnections:
+    def __init__(self, kept: KeptConnections) -> None:
+        self._kept = kept
+        self._large = LargeAnswers()
+        self._context: ssl.SSLContext | None = None
+        self._idle: OrderedDict[str, _Idle] = OrderedDict()  # by the address; the oldest first
+
+    def set_tls_context(self, context: ssl.SSLContext) -> None:
+        """For later requests. Those under way end with the certificate that they began with."""
+        self._context = context
+        self.close()
+
+    def close(self) -> None:
+        """Those that are idle."""
+        for idle in self._idle.values():
+            idle.connection.close()
+        self._idle.clear()
+
+    async def request(
+        self, method: str, address: str, path: str, body: bytes | None
+    ) -> tuple[Answer, bytes]:
+        """Returns also the digest of the agent's certificate. Raises OSError and TimeoutError."""
+        context, now = self._context, clock.monotonic()
+        assert context, "set_tls_context comes first"
+        self._close_expired(now)
+        keep = self._kept.keep(address, now, command=method != "GET")
+        request = _head(method, address, path, body, keep) + (body or b"")
+        connection, answer = await self._exchange(address, request, context)
+        if keep and answer.reusable and context is self._context and address not in self._idle:
+            self._idle[address] = _Idle(connection, clock.monotonic())
+        else:
+            connection.close()
+        return answer, connection.certificate
+
+    def is_kept(self, address: str) -> bool:
+        idle = self._idle.get(address)
+        return idle is not None and idle.connection.is_open
+
+    async def watch(self, address: str, path: str) -> tuple[Answer, bytes] | None:
+        """Like `request`, on a kept connection, which other requests may use meanwhile. None if one
+        did, or if there is no such connection."""
+        now = clock.monotonic()
+        if not (self.is_kept(address) and self._kept.keep(address, now, command=True)):
+            return None
+        connection = self._idle.pop(address).connection
+        self._idle[address] = _Idle(connection, now)
+        answer = await connection.watch(_head("POST", address, path, WATCH_BODY, keep=True))
+        return None if answer is None else (answer, connection.certificate)
+
+    async def _exchange(
+        self, address: str, request: bytes, context: ssl.SSLContext
+    ) -> tuple[AgentConnection, Answer]:
+        idle = self._idle.pop(address, None)
+        if idle is not None and idle.connection.is_open:
+            try:
+                return idle.connection, await idle.connection.exchange(request)
+            except CannotExchange as error:
+                if not error.unanswered:
+                    raise  # else the agent has closed it meanwhile
+        connection = await connect(address, context, self._large)
+        try:
+            return connection, await connection.exchange(request)
+        except CannotExchange as error:
+            if not error.unanswered:
+                raise
+            # In TLS 1.3, the client's handshake ends before the server checks its certificate.
+            raise CannotExchange(f"{error}; {MAY_NOT_TRUST}", unanswered=True) from error
+
+    def _close_expired(self, now: float) -> None:
+        while self._idle:
+            address, idle = next(iter(self._idle.items()))
+            if now - idle.since <= self._kept.idle_seconds:
+                return
+            idle.connection.close()
+            del self._idle[address]
+
+
+def _head(method: str, address: str, path: str, body: bytes | None, keep: bool) -> bytes:
+    head = f"{method} {path} HTTP/1.1\r\nHost: {address}\r\n"
+    if not keep:
+        head += "Connection: close\r\n"
+    if body is not None:
+        head += f"Content-Type: application/json\r\nContent-Length: {len(body)}\r\n"
+    return head.encode() + b"\r\n"

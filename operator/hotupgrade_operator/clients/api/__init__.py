@@ -1,0 +1,1 @@
+"""Requests, lists and watches of any kind of object. A call fails with ApiError only."""

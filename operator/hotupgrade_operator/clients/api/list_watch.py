@@ -1,0 +1,155 @@
+"""Lists and watches without kopf: pods, which are too many, and what is needed before the Lease."""
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator
+from typing import Generic, Protocol, TypeVar
+
+import msgspec
+
+from hotupgrade_operator.clients.api.call import AnswerTooLarge, decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectList
+from hotupgrade_operator.clients.api.watch import WatchExpired, WatchTimeout, events, readable
+from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
+
+log = logging.getLogger("hotupgrade.operator")
+
+PAGE_SIZE = 500
+FIRST_PAUSE_SECONDS, MAX_PAUSE_SECONDS = 0.5, 30.0
+
+
+class Keyed(Protocol):
+    @property
+    def key(self) -> ObjectKey: ...
+
+
+T = TypeVar("T", bound=Keyed)
+T_contra = TypeVar("T_contra", contravariant=True)
+
+
+class Store(Protocol[T_contra]):
+    """Holds the objects of one kind."""
+
+    def update(self, item: T_contra, /, *, listed: bool = False) -> None:
+        """listed: it comes from a list, not from an event of the watch."""
+
+    def delete(self, item: T_contra, /) -> None: ...
+
+    def finish_list(self, found: set[ObjectKey], namespace: str, /) -> None:
+        """The list is complete: objects that are not in it were deleted. namespace: of the list;
+        empty for all."""
+
+
+class _Metadata(msgspec.Struct, rename="camel"):
+    resource_version: str = ""
+    continue_: str = msgspec.field(default="", name="continue")
+
+
+class Page(msgspec.Struct):
+    metadata: _Metadata
+    items: list[msgspec.Raw] | None  # a list of metadata without objects has null
+
+
+class ListWatch(Generic[T]):
+    """kind: what an object is decoded to. what: its plural, for the log. is_optional: most
+    clusters lack its CRD, so there are no such objects then, and nothing is logged."""
+
+    def __init__(
+        self, objects: ObjectList, kind: type[T], what: str, *, is_optional: bool = False
+    ) -> None:
+        self._is_optional = is_optional
+        self._objects = objects
+        self._kind = kind
+        self._what = what
+        self.watching = False  # whether the store is up to date, but for what is on its way
+
+    async def run(self, store: Store[T]) -> None:
+        """Until cancelled."""
+        clock, pause = asyncio.get_running_loop().time, 0.0
+        while True:
+            began = clock()
+            try:
+                version = await self._list(store)
+                self.watching = True
+                while True:
+                    version = await self._watch(version, store)
+                    await asyncio.sleep(FIRST_PAUSE_SECONDS)  # the server may end each at once
+            except WatchExpired as error:
+                log.info("lists the %s again: %s", self._what, error)
+                await asyncio.sleep(FIRST_PAUSE_SECONDS)  # a list is expensive
+            except ApiError as error:
+                self.watching = False
+                if error.not_found and self._is_optional:
+                    store.finish_list(set(), self._objects.namespace)
+                    await asyncio.sleep(MAX_PAUSE_SECONDS)
+                    continue
+                pause = next_pause(pause, clock() - began, error.retry_after_seconds)
+                log.warning("cannot watch %s, trying again in %g s: %s", self._what, pause, error)
+                await asyncio.sleep(pause)
+
+    async def _list(self, store: Store[T]) -> str:
+        """Returns the version to watch from."""
+        found: set[ObjectKey] = set()
+        async for page in _pages(self._objects):
+            for each in page.items or ():
+                if item := readable(each, self._kind):
+                    found.add(item.key)
+                    store.update(item, listed=True)
+        store.finish_list(found, self._objects.namespace)
+        return page.metadata.resource_version
+
+    async def _watch(self, version: str, store: Store[T]) -> str:
+        """Until the server ends the watch. Returns the version to continue from."""
+        event = None
+        try:
+            async for event in events(self._objects, version):
+                item = None if event.type == "BOOKMARK" else readable(event.object, self._kind)
+                if item is not None and event.type == "DELETED":
+                    store.delete(item)
+                elif item is not None:
+                    store.update(item)
+        except WatchTimeout as error:
+            log.info("watches the %s again: %s", self._what, error)
+        return version if event is None else event.version
+
+
+def described(resource: Resource, namespace: str) -> str:
+    """A watch's objects, for the log."""
+    return f"{resource.plural} in namespace {namespace}" if namespace else resource.plural
+
+
+async def list_all(objects: ObjectList, kind: type[T]) -> list[T]:
+    """Empty if their CRD is not installed. Raises ApiError."""
+    try:
+        found = [raw async for page in _pages(objects) for raw in page.items or ()]
+    except ApiError as error:
+        if error.not_found:
+            return []
+        raise
+    return [item for raw in found if (item := readable(raw, kind))]
+
+
+async def _pages(objects: ObjectList) -> AsyncIterator[Page]:
+    start, limit = "", PAGE_SIZE
+    while True:
+        try:
+            raw = await objects.page(limit, start)
+        except AnswerTooLarge:
+            if limit == 1:
+                raise
+            limit = max(1, limit // 8)
+            continue
+        page = await decode_answer(raw, Page)
+        yield page
+        start = page.metadata.continue_
+        if not start:
+            return
+
+
+def next_pause(last: float, worked_seconds: float, retry_after_seconds: float) -> float:
+    """Before the next try. last: the pause before this one. worked_seconds: how long it went well:
+    some load balancers cut each watch after a while. retry_after_seconds: what the server asks
+    for."""
+    own = FIRST_PAUSE_SECONDS if worked_seconds > MAX_PAUSE_SECONDS else 2 * last
+    return min(max(own, FIRST_PAUSE_SECONDS, retry_after_seconds), MAX_PAUSE_SECONDS)

@@ -1,0 +1,81 @@
+"""Keeps answers of the API server until a watch reports that they are out of date."""
+
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from typing import Generic, TypeVar
+
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+
+# All namespaces share this: one must not take the memory of the others. The bytes are those of the
+# answers; decoded, they take up to three times as much.
+MAX_BYTES = 64 << 20
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Answer(Generic[T]):
+    value: T
+    size: int  # in bytes
+
+
+@dataclass(frozen=True)
+class _Kept(Generic[T]):
+    pods: frozenset[str]
+    answer: Answer[T] | None  # None: the request is under way
+
+
+class WatchedAnswers(Generic[T]):
+    """Without a watch, each `get` is a request, and nothing is kept."""
+
+    def __init__(self, watching: Callable[[str], bool]) -> None:
+        """watching: whether `forget` would be called soon after a change in a namespace."""
+        self._watching = watching
+        self._kept: dict[ObjectKey, _Kept[T]] = {}
+        self._size = 0
+
+    async def get(
+        self, key: ObjectKey, pods: frozenset[str], request: Callable[[], Awaitable[Answer[T]]]
+    ) -> T:
+        """pods: the UIDs of those that the caller compares the answer with. An answer from before
+        one of them existed is not used: the watch may be behind that of the pods."""
+        if not self._watching(key[0]):
+            return (await request()).value
+        kept = self._kept.get(key)
+        if kept is not None and kept.answer and pods <= kept.pods:
+            return kept.answer.value
+        self.forget(key)
+        mine = self._kept[key] = _Kept[T](pods, None)
+        try:
+            answer = await request()
+        except BaseException:
+            self._discard(key, mine)
+            raise
+        if self._kept.get(key) is mine:  # no change was reported meanwhile
+            self._put(key, pods, answer)
+        return answer.value
+
+    def replace(self, key: ObjectKey, answer: Answer[T]) -> None:
+        """Puts the answer to a write in the place of an earlier one."""
+        kept = self._kept.get(key)
+        if kept is not None:
+            self._put(key, kept.pods, answer)
+
+    def find(self, key: ObjectKey) -> T | None:
+        kept = self._kept.get(key)
+        return kept.answer.value if kept is not None and kept.answer else None
+
+    def _put(self, key: ObjectKey, pods: frozenset[str], answer: Answer[T]) -> None:
+        self.forget(key)
+        if self._size + answer.size <= MAX_BYTES:
+            self._kept[key] = _Kept(pods, answer)
+            self._size += answer.size
+
+    def forget(self, key: ObjectKey) -> None:
+        kept = self._kept.pop(key, None)
+        if kept is not None and kept.answer:
+            self._size -= kept.answer.size
+
+    def _discard(self, key: ObjectKey, request: _Kept[T]) -> None:
+        if self._kept.get(key) is request:
+            del self._kept[key]

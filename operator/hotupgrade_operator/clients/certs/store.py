@@ -1,0 +1,106 @@
+"""Where the operator's certificates are in the cluster: its Secret, and the webhook's caBundle."""
+
+import base64
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import Any
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.list_watch import ListWatch
+from hotupgrade_operator.clients.api.object_client import JSON_PATCH, ObjectClient, ObjectList
+from hotupgrade_operator.objects.kube.resource import ObjectName, Resource
+
+SECRETS = Resource("", "v1", "secrets")
+WEBHOOKS = Resource("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations")
+
+
+class _Metadata(msgspec.Struct, rename="camel"):
+    resource_version: str
+
+
+class _Secret(msgspec.Struct):
+    metadata: _Metadata
+    data: dict[str, str] = {}
+
+
+class _ClientConfig(msgspec.Struct, rename="camel"):
+    ca_bundle: str = ""
+
+
+class _Webhook(msgspec.Struct, rename="camel"):
+    name: str
+    client_config: _ClientConfig
+
+
+class _WebhookConfiguration(msgspec.Struct):
+    webhooks: tuple[_Webhook, ...] = ()
+
+
+@dataclass(frozen=True)
+class Secret:
+    data: dict[str, bytes]
+    version: str
+
+
+class CertificateStore:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._secrets = ObjectClient(api, SECRETS)
+        self._webhooks = ObjectClient(api, WEBHOOKS)
+
+    def watches(
+        self, namespace: str, secret: str, configuration: str
+    ) -> list[ListWatch[ObjectName]]:
+        """Of the Secret, and of the MutatingWebhookConfiguration if it has a name."""
+        listed = ObjectList(self._secrets, namespace=namespace, name=secret)
+        found = [ListWatch(listed, ObjectName, "operator's Secret")]
+        if configuration:
+            listed = ObjectList(self._webhooks, name=configuration)
+            found.append(ListWatch(listed, ObjectName, "operator's webhook"))
+        return found
+
+    async def read_secret(self, namespace: str, name: str) -> Secret | None:
+        """None if it does not exist."""
+        raw = await self._secrets.get(namespace, name)
+        if raw is None:
+            return None
+        found = await decode_answer(raw, _Secret)
+        data = {key: base64.b64decode(value) for key, value in found.data.items()}
+        return Secret(data, found.metadata.resource_version)
+
+    async def write_secret(
+        self, namespace: str, name: str, data: dict[str, bytes], version: str
+    ) -> None:
+        """Replaces that version, or creates the Secret if the version is empty. Raises a conflict
+        if another replica was first."""
+        encoded = {key: base64.b64encode(value).decode() for key, value in data.items()}
+        body: Any = {"metadata": {"name": name}, "type": "Opaque", "data": encoded}
+        if not version:
+            await self._secrets.create(namespace, body)
+            return
+        body["metadata"]["resourceVersion"] = version
+        await self._secrets.replace(namespace, name, body)
+
+    async def set_ca_bundle(self, configuration_name: str, ca_bundle: bytes) -> bool:
+        """Sets the caBundle of each webhook of a MutatingWebhookConfiguration. Returns whether one
+        was another before."""
+        raw = await self._webhooks.get("", configuration_name)
+        if raw is None:
+            why = f"MutatingWebhookConfiguration {configuration_name} does not exist"
+            raise ApiError(why, HTTPStatus.NOT_FOUND)
+        configuration = await decode_answer(raw, _WebhookConfiguration)
+        wanted = base64.b64encode(ca_bundle).decode()
+        operations: list[dict[str, Any]] = []
+        for index, webhook in enumerate(configuration.webhooks):
+            path = f"/webhooks/{index}"
+            if webhook.client_config.ca_bundle != wanted:
+                operations += [
+                    {"op": "test", "path": f"{path}/name", "value": webhook.name},
+                    {"op": "add", "path": f"{path}/clientConfig/caBundle", "value": wanted},
+                ]
+        if operations:
+            await self._webhooks.patch("", configuration_name, operations, JSON_PATCH)
+        return bool(operations)

@@ -1,0 +1,1 @@
+"""One client or cache for each kind of object that the operator reads or writes."""

@@ -1,0 +1,55 @@
+"""Reads the PodDisruptionBudgets of some pods."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.objects.kube.disruption_budget import Budget, BudgetObject
+from hotupgrade_operator.objects.kube.labels import LabelSelector
+from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
+
+BUDGETS = Resource("policy", "v1", "poddisruptionbudgets")
+RESERVED_SECONDS = 15.0  # by then a budget's status shows the pod that went down
+
+
+class _List(msgspec.Struct, frozen=True):
+    items: tuple[BudgetObject, ...] = ()
+
+
+class DisruptionBudgets:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._objects = ObjectClient(api, BUDGETS)
+        self._reserved = Expiring[str](RESERVED_SECONDS)  # the name of a HotUpgrade, by budget
+
+    async def reserve(
+        self, hot_upgrade: ObjectKey, pods: Sequence[Mapping[str, str]]
+    ) -> tuple[Budget, ...]:
+        """Those that select one of these label sets. Raises nothing: if they cannot be read, no pod
+        may go down.
+
+        A budget may cover several workloads, whose pods missed the same outage. So what it allows
+        is reported to one HotUpgrade at a time.
+        """
+        namespace, name = hot_upgrade
+        try:
+            listed = await decode_answer(await self._objects.list(namespace), _List)
+        except ApiError as error:
+            why = f"cannot read the PodDisruptionBudgets: {error}"
+            return () if error.not_found else (Budget(why, LabelSelector()),)
+        found = []
+        for each in listed.items:
+            budget, key = each.budget(), f"{namespace}/{each.metadata.name}"
+            if budget is None or not any(map(budget.selector.matches, pods)):
+                continue
+            if self._reserved.get(key) not in (None, name):
+                budget = replace(budget, allowed=0)
+            elif budget.allowed:
+                self._reserved.put(key, name)
+            found.append(budget)
+        return tuple(found)

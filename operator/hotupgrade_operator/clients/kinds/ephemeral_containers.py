@@ -1,0 +1,74 @@
+"""Adds ephemeral containers to pods, and remembers for a while where that was refused."""
+
+from typing import Any
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient, read_pod
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.objects.kube.resource import PODS
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.image_container import name_of_try
+
+ERROR_SECONDS = 60.0
+RETRY_SECONDS = 2.0  # after an error that passes
+
+
+class _Spec(msgspec.Struct, frozen=True, rename="camel"):
+    init_containers: tuple[dict[str, Any], ...] = ()
+    containers: tuple[dict[str, Any], ...] = ()
+    volumes: tuple[dict[str, Any], ...] = ()
+
+
+class _Pod(msgspec.Struct, frozen=True):
+    spec: _Spec = _Spec()
+
+
+class EphemeralContainers:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._pods = ObjectClient(api, PODS)
+        self._errors = Expiring[ApiError](ERROR_SECONDS)
+
+    async def add(self, pod: Pod, *containers: dict[str, Any]) -> Pod:
+        """Returns the pod after that. Raises ApiError."""
+        tries = [{**each, "name": name_of_try(each["name"], pod.all_tries)} for each in containers]
+        try:
+            return await self._patch(pod, tries)
+        except ApiError as error:
+            self.note(pod.metadata.uid, error)
+            raise
+
+    def note(self, pod_uid: str, error: ApiError) -> None:
+        """error: of a request that an upgrade by such containers needs."""
+        seconds = min(max(error.retry_after_seconds, RETRY_SECONDS), ERROR_SECONDS)
+        if error.refused:
+            seconds = REFUSED_SECONDS if error.by_policy else ERROR_SECONDS
+        self._errors.put(pod_uid, error, seconds)
+
+    def error(self, pod_uid: str) -> ApiError | None:
+        """Why the last container of this pod was not added, until it is time to try again."""
+        return self._errors.get(pod_uid)
+
+    async def read(self, pod: Pod, container: str) -> tuple[dict[str, Any], set[str]]:
+        """A container of the pod, whole: the cache has only a few fields. Empty if the pod has
+        none of that name, or was deleted. Then the names of the pod's volumes. Raises ApiError."""
+        found = await read_pod(self._pods, pod, _Pod) or _Pod()
+        whole = next((each for each in found.spec.containers if each["name"] == container), {})
+        return whole, {each["name"] for each in found.spec.volumes}
+
+    async def read_init(self, pod: Pod) -> dict[str, dict[str, Any]]:
+        """All its init containers, whole, by name."""
+        found = await read_pod(self._pods, pod, _Pod) or _Pod()
+        return {each["name"]: each for each in found.spec.init_containers}
+
+    async def _patch(self, pod: Pod, containers: list[dict[str, Any]]) -> Pod:
+        body = {"spec": {"ephemeralContainers": containers}}
+        meta = pod.metadata
+        # A merge does not conflict with the kubelet's writes.
+        raw = await self._pods.patch(
+            meta.namespace, meta.name, body, MERGE_BY_NAME, "ephemeralcontainers"
+        )
+        return await decode_answer(raw, Pod)

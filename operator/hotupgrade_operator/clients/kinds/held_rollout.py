@@ -1,0 +1,197 @@
+"""Reads the rollouts that the webhook holds, writes their state, and lets them go on."""
+
+import asyncio
+import logging
+from collections.abc import Collection, Mapping
+
+from kubernetes.aio import client
+
+from hotupgrade_api.resource import ANNOTATION_ROLLED
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.clients.api.call import api_call, decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.clients.kinds.revision_writers import ReplicaSetWriter, RevisionLabelWriter
+from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
+from hotupgrade_operator.objects.records.hold import (
+    FREE,
+    HOLD_FIELDS,
+    Hold,
+    hold_record,
+    is_held_by_field,
+    metadata_patch,
+    read_hold,
+    started_annotation,
+    state_annotation,
+)
+from hotupgrade_operator.objects.template_edit import Revision
+from hotupgrade_operator.objects.template_image import image_of
+from hotupgrade_operator.objects.template_settings import TemplateSettings
+
+log = logging.getLogger("hotupgrade.operator")
+
+LOOK_SECONDS, MAX_LOOKS = 0.1, 20
+
+
+class HeldRollout:
+    """kind: of the workloads, one of HOLD_FIELDS. Every method raises ApiError."""
+
+    def __init__(self, api: client.ApiClient, kind: str, *, enabled: bool) -> None:
+        """enabled: whether the operator may write what the workload's controller compares."""
+        self._workloads = ObjectClient(api, workloads(kind))
+        self._pods = ObjectClient(api, PODS)
+        self._kind, self._enabled = kind, enabled
+        self._writer: ReplicaSetWriter | RevisionLabelWriter = (
+            ReplicaSetWriter(api) if kind == "Deployment" else RevisionLabelWriter(api)
+        )
+
+    async def read(self, namespace: str, name: str) -> Object | None:
+        """The workload, without a cache. None if it does not exist."""
+        raw = await self._workloads.get(namespace, name)
+        return None if raw is None else {"kind": self._kind, **await decode_answer(raw, Object)}
+
+    async def owned(self, workload: Object) -> list[Object]:
+        """The ReplicaSets of a Deployment, or the pods of another workload."""
+        return await self._writer.owned(workload)
+
+    async def revisions(self, workload: Object) -> list[Revision]:
+        """The templates that its controller keeps."""
+        return await self._writer.revisions(workload)
+
+    @api_call()
+    async def report(self, namespace: str, name: str, image: str, reported: Hold) -> None:
+        """Writes the state of the hold, unless another image is held by now."""
+        workload = await self.read(namespace, name)
+        hold = hold_record(workload) if workload else None
+        if workload is None or hold is None or hold.image != image:
+            return
+        if self._enabled and isinstance(self._writer, ReplicaSetWriter):
+            await self._writer.add_revision(workload)
+        await self._patch(workload, {"annotations": state_annotation(reported)}, {})
+
+    @api_call()
+    async def replace_pods(
+        self, namespace: str, name: str, seen: Hold, pods: Mapping[str, str]
+    ) -> None:
+        """Does nothing if the hold has changed. pods: those to delete, with their UIDs."""
+        workload = await self.read(namespace, name)
+        if workload is None or not self._enabled:
+            return
+        hold = read_hold(workload)
+        if (hold.record, hold.replaced) != (seen.record, seen.replaced):
+            return
+        if not pods and isinstance(self._writer, ReplicaSetWriter):
+            await self._writer.scale(workload)
+        for pod, uid in pods.items():
+            log.info("audit: delete pod %s/%s, so that its workload replaces it", namespace, pod)
+            await self._pods.delete(namespace, pod, {"preconditions": {"uid": uid}})
+
+    @api_call()
+    async def store(
+        self,
+        namespace: str,
+        name: str,
+        seen: Hold,
+        pods: Collection[str],
+        started: StartedVersion,
+        *,
+        goes_back: bool,
+    ) -> None:
+        """Afterwards the controller gives the successors of these pods the held template, or the
+        good one, also without the webhook, and after a restore."""
+        workload = await self.read(namespace, name)
+        hold = read_hold(workload) if workload else FREE
+        if not (workload and hold.record) or (hold.record, hold.is_edited) != (
+            seen.record,
+            seen.is_edited,
+        ):
+            raise ApiError("its hold has changed")
+        if hold.started != started:
+            await self._patch(workload, {"annotations": started_annotation(started)}, {})
+        template = workload["spec"]["template"]
+        if not isinstance(self._writer, ReplicaSetWriter):
+            await self._writer.store(workload, hold.record.container, pods)
+        elif not hold.is_edited:  # else the hold ends, or its version is rejected
+            await self._writer.store(
+                workload, hold.record.good(template) if goes_back else template
+            )
+
+    @api_call()
+    async def release(
+        self, namespace: str, name: str, token: str = "", generation: int | None = None
+    ) -> None:
+        """Its controller replaces the pods that do not have the template.
+
+        token: of the rolling update, for the template's annotation. One write has both, because the
+        operator may be killed between two. generation: does nothing if it has another one by now.
+        """
+        for tries_left in reversed(range(MAX_LOOKS)):
+            workload = await self.read(namespace, name)
+            if workload is None or generation not in (None, workload["metadata"].get("generation")):
+                return
+            try:
+                await self._release(workload, token)
+            except ApiError as error:  # its controller writes the status when a pod is deleted
+                if not (error.conflict and tries_left):
+                    raise
+            else:
+                return
+
+    @api_call()
+    async def release_upgraded(
+        self,
+        namespace: str,
+        name: str,
+        container: str,
+        image: str,
+        settings: TemplateSettings | None = None,
+    ) -> None:
+        """Releases it when its controller knows that no pod is left to replace. If that takes long,
+        or somebody sets another image, it ends before: call it until the workload is released.
+        image, settings: that the pods were upgraded to."""
+        for _ in range(MAX_LOOKS):
+            try:
+                if await self._try_to_release(namespace, name, container, image, settings):
+                    return
+            except ApiError as error:
+                if not error.conflict:
+                    raise
+            await asyncio.sleep(LOOK_SECONDS)
+
+    async def _try_to_release(
+        self,
+        namespace: str,
+        name: str,
+        container: str,
+        image: str,
+        settings: TemplateSettings | None,
+    ) -> bool:
+        """Returns whether nothing is left to do."""
+        workload = await self.read(namespace, name)
+        if workload is None or image_of(workload["spec"]["template"], container) != image:
+            return True
+        if (hold := read_hold(workload)).record and hold.new_settings != settings:
+            return True
+        try:
+            if self._enabled and not await self._writer.keep_pods(workload, container):
+                return False
+        except ApiError as error:
+            # Without the right to write, a rolling update replaces the pods.
+            if not error.refused:
+                raise
+            log.warning("cannot keep the upgraded pods of %s/%s: %s", namespace, name, error)
+        await self._release(workload)
+        return True
+
+    async def _release(self, workload: Object, token: str = "") -> None:
+        field = HOLD_FIELDS[self._kind]
+        spec = field.spec(field.free) if is_held_by_field(workload) else {}
+        if token:
+            spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
+        await self._patch(workload, metadata_patch("", FREE), spec)
+
+    async def _patch(self, workload: Object, metadata: Object, spec: Object) -> None:
+        """Raises a conflict if the workload has changed since it was read."""
+        meta = workload["metadata"]
+        body = {"metadata": {**metadata, "resourceVersion": meta["resourceVersion"]}, "spec": spec}
+        await self._workloads.patch_for_owner(meta["namespace"], meta["name"], body)

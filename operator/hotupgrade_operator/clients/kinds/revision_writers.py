@@ -1,0 +1,150 @@
+"""Writes what tells a workload's controller that its pods have the present template: the
+ReplicaSets of a Deployment, or the labels of the pods of a StatefulSet or DaemonSet. Also
+scales ReplicaSets in that controller's place."""
+
+import logging
+from collections.abc import Collection
+
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.objects.kube.resource import PODS, Object, Resource, workloads
+from hotupgrade_operator.objects.records.hold import brought_templates
+from hotupgrade_operator.objects.records.replica_set_templates import (
+    can_keep_pods,
+    changed_replica_sets,
+    is_seen,
+    missing_replica_set,
+    stored_replica_sets,
+)
+from hotupgrade_operator.objects.records.revision_labels import (
+    REVISION_HASH,
+    generations_behind,
+    has_seen,
+    held_revision,
+    labels_to_replace,
+    pods_with,
+    update_revision,
+)
+from hotupgrade_operator.objects.replica_set_sizes import scaled_replica_sets
+from hotupgrade_operator.objects.template_edit import Revision, read_replica_set, read_revision
+
+log = logging.getLogger("hotupgrade.operator")
+
+CONTROLLER_REVISIONS = Resource("apps", "v1", "controllerrevisions")
+
+
+class ReplicaSetWriter:
+    """Every method raises ApiError."""
+
+    def __init__(self, api: client.ApiClient) -> None:
+        self._objects = ObjectClient(api, workloads("ReplicaSet"))
+
+    async def owned(self, workload: Object) -> list[Object]:
+        return [
+            {"apiVersion": "apps/v1", "kind": "ReplicaSet", **each}
+            for each in await list_owned(self._objects, workload)
+        ]
+
+    async def add_revision(self, workload: Object) -> None:
+        """With the strategy Recreate, the controller creates the template's ReplicaSet only when
+        no pod is left. Without it, `kubectl rollout undo` would go back one version too far."""
+        if (workload["spec"].get("strategy") or {}).get("type") != "Recreate":
+            return
+        try:
+            for replica_set in missing_replica_set(workload, await self.owned(workload)):
+                await self._write(replica_set)
+        except ApiError as error:
+            if not error.refused:  # else the hold must still report its state
+                raise
+
+    async def keep_pods(self, workload: Object, container: str) -> bool:
+        """Tells the workload's controller that upgraded pods need no replacement. Returns whether
+        its rollout may go on; if not, call it again. container: whose image was upgraded."""
+        replica_sets = await self.owned(workload)
+        if not can_keep_pods(workload, replica_sets, container):
+            return True
+        changed = changed_replica_sets(workload, replica_sets)
+        for replica_set in changed:
+            await self._write(replica_set)
+        return not changed and is_seen(workload)
+
+    async def store(self, workload: Object, template: Object) -> None:
+        for each in stored_replica_sets(workload, await self.owned(workload), template):
+            await self._write(each)
+
+    async def revisions(self, workload: Object) -> list[Revision]:
+        return [read_replica_set(each) for each in await self.owned(workload)]
+
+    async def scale(self, workload: Object) -> None:
+        for each in scaled_replica_sets(workload, await self.owned(workload)):
+            meta, size = each["metadata"], each["spec"]["replicas"]
+            log.info("audit: scale ReplicaSet %s/%s to %d", meta["namespace"], meta["name"], size)
+            await self._write(each)
+
+    async def _write(self, replica_set: Object) -> None:
+        """Creates it if it has no resourceVersion."""
+        meta = replica_set["metadata"]
+        if "resourceVersion" in meta:
+            await self._objects.replace(meta["namespace"], meta["name"], replica_set)
+        else:
+            await self._objects.create(meta["namespace"], replica_set)
+
+
+class RevisionLabelWriter:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._revisions = ObjectClient(api, CONTROLLER_REVISIONS)
+        self._pods = ObjectClient(api, PODS)
+
+    async def owned(self, workload: Object) -> list[Object]:
+        return await list_owned(self._pods, workload)
+
+    async def store(self, workload: Object, container: str, pods: Collection[str]) -> None:
+        """Without `rollingUpdate`, a StatefulSet creates as many pods from its former revision as
+        have that label: newVersionedStatefulSetPod in k8s.io/kubernetes. So these pods lose it.
+        One with the present template keeps its label, or it would be replaced a second time."""
+        revisions = await list_owned(self._revisions, workload)
+        held = held_revision(brought_templates(workload)[-1], container)
+        present = update_revision(workload, revisions)
+        former = labels_to_replace(workload, revisions, container) - {held, present}
+        for pod in {*pods_with(former, await self.owned(workload))}.intersection(pods):
+            await self._label(workload, pod, held)
+
+    async def revisions(self, workload: Object) -> list[Revision]:
+        return [read_revision(workload, e) for e in await list_owned(self._revisions, workload)]
+
+    async def _label(self, workload: Object, pod: str, revision: str) -> None:
+        body = {"metadata": {"labels": {REVISION_HASH: revision}}}
+        await self._pods.patch(workload["metadata"]["namespace"], pod, body)
+
+    async def keep_pods(self, workload: Object, container: str) -> bool:
+        """See ReplicaSetWriter."""
+        revisions = await list_owned(self._revisions, workload)
+        revision = update_revision(workload, revisions)
+        if not revision:
+            return False
+        pods = await self.owned(workload)
+        outdated = labels_to_replace(workload, revisions, container) - {revision}
+        upgraded = pods_with(outdated, pods)
+        # The status of an earlier template counts every pod as updated, also while the controller
+        # is deleting one. So it must report the old pods first, and then that they are updated.
+        if generations_behind(workload) > (0 if upgraded else 1):
+            return False
+        for pod in upgraded:
+            await self._label(workload, pod, revision)
+        return not upgraded and has_seen(workload, len(pods_with({revision}, pods)))
+
+
+async def list_owned(objects: ObjectClient, owner: Object) -> list[Object]:
+    """objects: of one kind. Raises ApiError."""
+    labels = owner["spec"]["selector"].get("matchLabels") or {}
+    selector = ",".join(f"{key}={value}" for key, value in labels.items())
+    meta = owner["metadata"]
+    raw = await objects.list(meta["namespace"], {"labelSelector": selector})
+    return [
+        each
+        for each in (await decode_answer(raw, Object))["items"]
+        if any(o["uid"] == meta["uid"] for o in each["metadata"].get("ownerReferences") or [])
+    ]

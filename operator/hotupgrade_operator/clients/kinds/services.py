@@ -1,0 +1,32 @@
+"""Reads the Services of a pod."""
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_api.stop_first import ServicePorts
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.objects.kube.resource import SERVICES
+from hotupgrade_operator.objects.kube.service_ports import Service, service_ports
+from hotupgrade_operator.objects.pod import Pod
+
+
+class _List(msgspec.Struct, frozen=True):
+    items: tuple[Service, ...] = ()
+
+
+class Services:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._objects = ObjectClient(api, SERVICES)
+
+    async def ports_of(self, pod: Pod) -> ServicePorts | None:
+        """None also if the operator may not list them: then no caller comes in early. Raises
+        ApiError."""
+        try:
+            listed = await decode_answer(await self._objects.list(pod.key[0]), _List)
+        except ApiError as error:
+            if error.forbidden or error.not_found:
+                return None
+            raise
+        return service_ports(listed.items, pod.metadata.labels, pod.spec.named_ports())

@@ -1,0 +1,71 @@
+"""Changes the images and CPU requests of the app's container and its twin, and init images."""
+
+from collections.abc import Mapping, Sequence
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import MOST_REFUSALS, REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.objects.kube.resource import PODS
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.twin_pod import ImageChange
+
+
+class Twins:
+    """Every request raises ApiError, and returns the pod after it."""
+
+    def __init__(self, api: client.ApiClient, *, enabled: bool) -> None:
+        """enabled: whether the operator may change images of pods."""
+        self.enabled = enabled
+        self._pods = ObjectClient(api, PODS)
+        self._refusals = Expiring[tuple[int, str]](REFUSED_SECONDS)
+
+    def refusal(self, pod_uid: str) -> str:
+        """Why the last changes of an image in this pod were refused, for a while."""
+        count, why = self._refusals.get(pod_uid) or (0, "")
+        return why if count >= MOST_REFUSALS else ""
+
+    def note(self, pod_uid: str, error: ApiError) -> None:
+        """error: of a request that the change of an image needs."""
+        if error.refused:
+            count, _ = self._refusals.get(pod_uid) or (0, "")
+            self._refusals.put(pod_uid, (count + 1, str(error)))
+
+    async def change_image(self, pod: Pod, change: ImageChange, init: Sequence[str] = ()) -> Pod:
+        """Repeating it has no effect. With the UID, a later pod of this name refuses it. init:
+        the init containers that get the image too."""
+        values = {annotation_of(change.role): change.version, ANNOTATION_CHANGES: change.changes}
+        notes = {name: msgspec.json.encode(value).decode() for name, value in values.items()}
+        meta = pod.metadata
+        spec = {"containers": [{"name": change.container.name, "image": change.image}]}
+        if init:
+            spec["initContainers"] = [{"name": name, "image": change.image} for name in init]
+        body = {"metadata": {"uid": meta.uid, "annotations": notes}, "spec": spec}
+        try:
+            raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME)
+        except ApiError as error:
+            self.note(meta.uid, error)
+            raise
+        self._refusals.forget(meta.uid)
+        return await decode_answer(raw, Pod)
+
+    async def change_init_images(self, pod: Pod, images: Mapping[str, str]) -> Pod:
+        """images: by the init container's name."""
+        meta, changed = pod.metadata, [{"name": n, "image": to} for n, to in images.items()]
+        body = {"metadata": {"uid": meta.uid}, "spec": {"initContainers": changed}}
+        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME)
+        return await decode_answer(raw, Pod)
+
+    async def request_cpu(self, pod: Pod, millicores: Mapping[str, int]) -> Pod:
+        """millicores: by the container's name."""
+        containers = [
+            {"name": name, "resources": {"requests": {"cpu": f"{amount}m"}}}
+            for name, amount in millicores.items()
+        ]
+        body, meta = {"spec": {"containers": containers}}, pod.metadata
+        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME, "resize")
+        return await decode_answer(raw, Pod)

@@ -1,1 +1,0 @@
-"""Runs tasks and threads side by side: how many at a time, and which first."""

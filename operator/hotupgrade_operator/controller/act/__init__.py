@@ -1,0 +1,1 @@
+"""Carries out the actions of a plan. Start with executor.py."""

@@ -1,0 +1,177 @@
+"""The messages to agents that a plan's actions stand for, and their lines in the audit log."""
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import (
+    OwnerUpdate,
+    PermitRequest,
+    PromoteRequest,
+    RollbackRequest,
+    TrustUpdate,
+    UpgradeCommand,
+    WeightRequest,
+)
+from hotupgrade_api.stop_first import ServicePorts
+from hotupgrade_operator.release.model.actions import (
+    AddImageContainer,
+    AddInitContainers,
+    Adopt,
+    ChangeImage,
+    ChangeInitImages,
+    CheckImage,
+    Enlarge,
+    GiveBack,
+    InitAction,
+    PodAction,
+    Promote,
+    PublishRevision,
+    PushTrust,
+    RequestCpu,
+    RollBack,
+    SetPermit,
+    SetWeight,
+    StartUpgrade,
+    TwinAction,
+)
+from hotupgrade_operator.release.model.image_process import stop_signal
+from hotupgrade_operator.release.model.memory_headroom import mebibytes
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways import init_runs
+
+
+def upgrade_command(action: StartUpgrade, wanted: Wanted) -> UpgradeCommand:
+    target, early = action.target, wanted.spec.strategy.early_start
+    handoff = action.pod.termination.applied_to(wanted.spec.handoff)
+    signal = stop_signal(wanted.image_facts, action.pod) or wanted.spec.handoff.stop_signal
+    return UpgradeCommand(
+        pod_uid=action.pod.uid,
+        hot_upgrade_uid=wanted.seen.uid,
+        revision=target.revision,
+        id=action.id,
+        artifact=target.artifact,
+        version=target.version,
+        handoff=replace(handoff, stop_signal=signal, rollback_window_seconds=wanted.window_seconds),
+        stop_delay_seconds=action.pod.termination.stop_delay(wanted.spec.handoff),
+        health=wanted.spec.health,
+        hold=action.hold,
+        drains_at_flip=action.drains_at_flip,
+        stop_first=action.stop_first,
+        configuration=action.configuration,
+        init=init_runs.runs(wanted, action.pod, target),
+        expected_base=target.base if target.artifact else None,
+        dark_probe_seconds=early.probe_period_seconds if early else None,
+    )
+
+
+def rollback_request(action: RollBack, seen: Observation) -> RollbackRequest:
+    return RollbackRequest(**_attempt(action, seen), message=action.message)
+
+
+def weight_request(action: SetWeight, seen: Observation) -> WeightRequest:
+    count = _command_count(action)
+    return WeightRequest(
+        **_attempt(action, seen), weight=action.weight, seen=count, retire=action.retire
+    )
+
+
+def permit_request(
+    action: SetPermit, seen: Observation, ports: ServicePorts | None = None
+) -> PermitRequest:
+    count = _command_count(action)
+    return PermitRequest(
+        **_attempt(action, seen), permit=action.permit, seen=count, service_ports=ports
+    )
+
+
+def promote_request(action: Promote, seen: Observation) -> PromoteRequest:
+    return PromoteRequest(
+        **_attempt(action, seen),
+        seen=_command_count(action),
+        prove=action.prove,
+        proven_ports=list(action.proven_ports),
+    )
+
+
+def owner_update(action: Adopt, seen: Observation) -> OwnerUpdate:
+    before = action.pod.agent.hot_upgrade_uid if action.pod.agent else None
+    return OwnerUpdate(pod_uid=action.pod.uid, hot_upgrade_uid=seen.uid, replaces=before)
+
+
+def trust_update(action: PushTrust, ca_bundle: str) -> TrustUpdate:
+    before = action.pod.agent.trust if action.pod.agent else ""
+    return TrustUpdate(pod_uid=action.pod.uid, ca_bundle=ca_bundle, replaces=before)
+
+
+def audit_text(action: PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
+    match action:
+        case StartUpgrade():
+            return f"upgrade to revision {action.target.revision}"
+        case RollBack():
+            return f"roll back revision {action.revision}: {action.message}"
+        case SetWeight():
+            drain = ", and drain the old process" if action.retire else ""
+            return f"{action.weight} % to revision {action.revision}{drain}"
+        case SetPermit():
+            return f"permit revision {action.revision} to {action.permit}"
+        case Promote():
+            return f"promote revision {action.revision}"
+        case Adopt():
+            return f"adopt for HotUpgrade {seen.uid}"
+        case PushTrust():
+            return "push the CA bundle"
+        case PublishRevision():
+            return f"publish revision {action.revision}"
+        case AddImageContainer():
+            return _container_text(action)
+        case CheckImage() | ChangeImage() | RequestCpu():
+            return _twin_text(action)
+        case AddInitContainers() | ChangeInitImages():
+            return _init_text(action)
+        case Enlarge():
+            return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
+        case GiveBack():
+            return "restore the memory limit"
+
+
+def _container_text(action: AddImageContainer) -> str:
+    if action.comparison is not None:
+        return f"compare image {action.image} with {action.pod.first_image}"
+    if action.settings:
+        return "read the values of its ConfigMaps and Secrets"
+    return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
+
+
+def _init_text(action: InitAction) -> str:
+    if isinstance(action, AddInitContainers):
+        return ", ".join(f"run init container {c.of} with {c.image}" for c in action.copies)
+    return ", ".join(f"set the image of {name} to {to}" for name, to in action.images.items())
+
+
+def _twin_text(action: TwinAction) -> str:
+    match action:
+        case CheckImage():
+            return f"check image {action.image}"
+        case ChangeImage():
+            return f"set the image of {action.change.container.name} to {action.change.image}"
+        case RequestCpu():
+            each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
+            return f"request CPU: {', '.join(each)}"
+
+
+def _attempt(
+    action: RollBack | SetPermit | SetWeight | Promote, seen: Observation
+) -> dict[str, str]:
+    """The fields that name one attempt in one pod."""
+    return {
+        "pod_uid": action.pod.uid,
+        "hot_upgrade_uid": seen.uid,
+        "revision": action.revision,
+        "id": action.id,
+    }
+
+
+def _command_count(action: SetPermit | SetWeight | Promote) -> int | None:
+    """How many commands of this upgrade the agent had received when this one was decided."""
+    progress = action.pod.agent.progress if action.pod.agent else None
+    return progress.commands if progress else None

@@ -1,0 +1,181 @@
+"""Carries out a plan's actions: those of different pods at the same time."""
+
+import asyncio
+from collections.abc import Iterator, Set
+from contextlib import contextmanager
+
+from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act.orphans import OrphanCleanup
+from hotupgrade_operator.controller.act.pod_actions import PodActions
+from hotupgrade_operator.controller.act.workload_actions import (
+    MAX_CONCURRENT_LABELS,
+    WorkloadActions,
+)
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.records.single_pod import is_detached
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    PodAction,
+    PublishRevision,
+    ReplacePods,
+    ReportHold,
+    RollBack,
+    SetPermit,
+    StoreVersion,
+    WorkloadAction,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.runtime.tasks import for_each
+
+MAX_CONCURRENT = 50  # pods of one HotUpgrade
+MAX_LABEL_WAIT_SECONDS = 1.0  # an agent that does not answer must not hold back all labels
+
+
+class Executor:
+    def __init__(
+        self,
+        cluster: Cluster,
+        agents: Agents,
+        pods: PodCache,
+        certificates: CertificateRotation,
+        routes: RouteController,
+    ) -> None:
+        self._cluster = cluster
+        self._agents = agents
+        self._pods = pods
+        self._routes = routes
+        self._pod_actions = PodActions(cluster, agents, pods, certificates)
+        self._label_limit = asyncio.Semaphore(MAX_CONCURRENT_LABELS)
+        self._workload_actions = WorkloadActions(cluster, pods, routes, self._label_limit)
+        self._orphans = OrphanCleanup(cluster, agents, pods)
+        self._publishing: dict[str, asyncio.Task[None]] = {}  # by the pod's UID
+        self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the same
+        self._reconciled: dict[ObjectKey, asyncio.Event] = {}  # for each reconcile that runs
+
+    async def close(self) -> None:
+        for task in self._publishing.values():
+            task.cancel()
+        await asyncio.gather(*self._publishing.values(), return_exceptions=True)
+
+    @contextmanager
+    def labels_wait(self, hot_upgrade: ObjectKey) -> Iterator[None]:
+        """During a reconcile: a rollback of thousands of pods must not wait for their labels."""
+        ended = self._reconciled[hot_upgrade] = asyncio.Event()
+        timer = asyncio.get_running_loop().call_later(MAX_LABEL_WAIT_SECONDS, ended.set)
+        try:
+            yield
+        finally:
+            timer.cancel()
+            ended.set()
+            del self._reconciled[hot_upgrade]
+
+    async def execute(
+        self, actions: tuple[Action, ...], wanted: Wanted, addresses: dict[str, str]
+    ) -> dict[str, AgentStatus]:
+        """addresses: of the agents, by the pod's name. Returns the status of those that answered
+        their last command with it, by the same.
+
+        The actions of one pod run in their order, the pods concurrently. Labels are written later:
+        the next observation, and so a rollback, does not wait for them. Raises nothing: an action
+        that failed is planned again from the next observation.
+        """
+        self._orphans.forget(*wanted.seen.key)
+        published = {each.pod.uid for each in actions if isinstance(each, PublishRevision)}
+        self._give_up_labels({pod.uid for pod in wanted.pods} - published)
+        by_pod: dict[str, list[PodAction]] = {}
+        is_stored = True
+        for action in actions:
+            if not is_stored and isinstance(action, SetPermit | ReplacePods | ReportHold):
+                continue  # a new pod could still get the wrong version, so all is planned again
+            if isinstance(action, WorkloadAction):
+                is_done = await self._workload_actions.execute(action, wanted)
+                is_stored &= is_done or not isinstance(action, StoreVersion)
+                continue
+            if isinstance(action, PublishRevision):
+                self._publish(action, wanted, addresses[action.pod.name])
+                continue
+            by_pod.setdefault(action.pod.name, []).append(action)
+        if not by_pod:
+            return {}
+
+        answers: dict[str, AgentStatus] = {}
+
+        async def execute(name: str) -> None:
+            answer = None
+            for action in by_pod[name]:
+                answer = await self._pod_actions.execute(action, wanted, addresses[name])
+            if answer is not None:
+                answers[name] = answer
+
+        # Rollbacks that need no handshake are all sent before the first answer is read.
+        first = {
+            name
+            for name, planned in by_pod.items()
+            if isinstance(planned[0], RollBack) and self._agents.is_connected(addresses[name])
+        }
+        await asyncio.gather(
+            *map(execute, first),
+            for_each([name for name in by_pod if name not in first], execute, MAX_CONCURRENT),
+        )
+        return answers
+
+    def _publish(self, action: PublishRevision, wanted: Wanted, address: str) -> None:
+        uid, pod = action.pod.uid, self._pods.find(wanted.seen.namespace, action.pod.name)
+        planned, publishing = (action.revision, action.version), uid in self._publishing
+        written = pod is not None and pod.published == planned
+        if pod is not None and action.image not in (None, pod.metadata.annotations.image):
+            written = False
+        if pod and action.named_version not in (None, pod.metadata.annotations.named_version):
+            written = False
+        if written and not publishing:
+            return  # since the observation
+        before, self._revisions[uid] = self._revisions.get(uid), action
+        if before is not None and (before.revision, before.version) != planned:
+            self._pods.report_label(uid)
+        if publishing:
+            return  # planned again, because the label is not written yet
+
+        async def publish() -> None:
+            try:
+                await self._write_label(uid, wanted, address)
+            finally:
+                del self._publishing[uid]
+                self._revisions.pop(uid, None)
+
+        self._publishing[uid] = asyncio.create_task(publish())
+
+    async def _write_label(self, pod_uid: str, wanted: Wanted, address: str) -> None:
+        while True:
+            async with self._label_limit:
+                reconciled = self._reconciled.get(wanted.seen.key)
+                if reconciled is None or reconciled.is_set():
+                    if action := self._revisions.get(pod_uid):
+                        await self._pod_actions.execute(action, wanted, address)
+                    return
+            await reconciled.wait()
+
+    def _give_up_labels(self, pods: Set[str]) -> None:
+        """pods: the UIDs of those whose labels are right, so that none gets an older plan's."""
+        for uid in self._revisions.keys() & pods:
+            del self._revisions[uid]
+            self._pods.report_label(uid)
+
+    async def clean_up(self, namespace: str, name: str) -> bool | None:
+        """Restores the autoscalers, routes and pods of a deleted HotUpgrade. Returns whether
+        something is still changing; None if everything is restored."""
+        self._give_up_labels(self._pods.uids_of(namespace, name))
+        released = await self._cluster.autoscalers.release(namespace, name)
+        for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
+            await self._cluster.held_rollouts[kind].release(namespace, workload)
+        for pod in self._pods.pods_of(namespace, name):
+            if is_detached(pod.metadata.labels):
+                await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)
+        if not await self._routes.restore(namespace, name):
+            return True
+        changing = await self._orphans.clean_up(namespace, name)
+        return changing if released else bool(changing)

@@ -1,0 +1,147 @@
+"""Cleans up the pods of a deleted HotUpgrade: each is left with one process, its original memory
+and a correct label.
+
+An agent ends every upgrade without the operator but one in state Holding: that waits for a command
+of the operator and keeps the old process, so it is rolled back here. So is one that waits for the
+twin's image, for init containers, or for a permit or an image to stop first. An app that runs in
+the twin gets what it needs to return.
+"""
+
+import asyncio
+import logging
+from collections.abc import Awaitable
+from typing import Protocol
+
+from hotupgrade_api import clock
+from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_api.stop_first import Permit
+from hotupgrade_api.twin import Role
+from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.clients.kinds.resizes import Resizes
+from hotupgrade_operator.clients.kinds.twins import Twins
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.twin_pod import read_twin_pod
+from hotupgrade_operator.release.model.memory_headroom import live_processes
+from hotupgrade_operator.release.ways.keeper import way_back
+from hotupgrade_operator.release.ways.stop_first import BEFORE_START
+from hotupgrade_operator.release.ways.twin import cpu_to_give_back, return_change
+
+log = logging.getLogger("hotupgrade.operator")
+
+MAX_CONCURRENT = 50
+
+
+class Agents(Protocol):
+    def status(self, address: str, pod_uid: str) -> Awaitable[AgentStatus]: ...
+
+    def roll_back(self, address: str, command: RollbackRequest) -> Awaitable[object]: ...
+
+
+class Cluster(Protocol):
+    resizes: Resizes
+    twins: Twins
+
+    def publish_revision(
+        self, namespace: str, pod: str, revision: str, version: str
+    ) -> Awaitable[Pod]: ...
+
+
+class OrphanCleanup:
+    def __init__(self, cluster: Cluster, agents: Agents, pods: PodCache) -> None:
+        self._cluster = cluster
+        self._agents = agents
+        self._pods = pods
+        # The UIDs of the pods that are clean, by HotUpgrade: without one, no pod can hold again.
+        # After a restart, each is checked once more.
+        self._clean: dict[tuple[str, str], set[str]] = {}
+
+    def forget(self, namespace: str, name: str) -> None:
+        """Call it for a HotUpgrade that exists: its pods may hold again."""
+        self._clean.pop((namespace, name), None)
+
+    async def clean_up(self, namespace: str, name: str) -> bool | None:
+        """Returns whether a pod is still changing; None if every pod is clean."""
+        clean = self._clean.setdefault((namespace, name), set())
+        pods = [pod for pod in self._pods.pods_of(namespace, name) if _has_agent(pod)]
+        clean &= {pod.metadata.uid for pod in pods}
+        limit = asyncio.Semaphore(MAX_CONCURRENT)
+
+        async def each(pod: Pod) -> bool | None:
+            async with limit:
+                changing = await self._clean_up_pod(pod)
+            if changing is None:
+                clean.add(pod.metadata.uid)
+            return changing
+
+        left = [pod for pod in pods if pod.metadata.uid not in clean]
+        answers = await asyncio.gather(*(each(pod) for pod in left))
+        return None if all(changing is None for changing in answers) else any(answers)
+
+    async def _clean_up_pod(self, pod: Pod) -> bool | None:
+        """None: it is clean. False: it cannot be cleaned up now."""
+        try:
+            status = await self._agents.status(pod.agent_address, pod.metadata.uid)
+            progress = status.progress
+            if progress and _waits_for_operator(progress):
+                await self._roll_back(pod, status.hot_upgrade_uid, progress)
+            if await self._leave_twin(pod, status) or (progress and progress.state not in FINAL):
+                return True
+            if status.launcher is not None and status.revision != pod.revision:
+                revision, version = status.revision, status.version
+                after = await self._cluster.publish_revision(*pod.key, revision, version)
+                self._pods.update(after)
+            if pod.enlargement is not None:
+                if status.launcher is None or len(live_processes(status.launcher)) > 1:
+                    return True
+                self._pods.update(await self._cluster.resizes.give_back(pod))
+        except (AgentUnreachable, AgentRefused, ApiError) as error:
+            log.warning("cannot clean up %s/%s, whose HotUpgrade was deleted: %s", *pod.key, error)
+            return False
+        return None
+
+    async def _leave_twin(self, pod: Pod, status: AgentStatus) -> bool:
+        """Returns whether the twin still has some of the app's CPU."""
+        record, progress = read_record(pod.metadata.annotations.injected), status.progress
+        twin = read_twin_pod(pod, record.container, record.twin)
+        if twin is None:
+            return False
+        if status.recovery is not None or (progress is not None and progress.stop_first):
+            if change := way_back(twin, status.recovery, clock.now()):
+                self._pods.update(await self._cluster.twins.change_image(pod, change))
+            return status.recovery is not None
+        if progress is not None and progress.awaits is Role.APP:
+            if change := return_change(twin, progress, clock.now()):
+                self._pods.update(await self._cluster.twins.change_image(pod, change))
+        elif cpu := cpu_to_give_back(twin, status):
+            self._pods.update(await self._cluster.twins.request_cpu(pod, cpu))
+        return twin.twin.millicores > twin.idle_millicores and status.hot_capable
+
+    async def _roll_back(self, pod: Pod, hot_upgrade_uid: str, progress: Progress) -> None:
+        message = "its HotUpgrade was deleted"
+        log.info("audit: %s/%s: roll back revision %s: %s", *pod.key, progress.revision, message)
+        request = RollbackRequest(
+            pod_uid=pod.metadata.uid,
+            hot_upgrade_uid=hot_upgrade_uid,
+            revision=progress.revision,
+            id=progress.id,
+            message=message,
+        )
+        await self._agents.roll_back(pod.agent_address, request)
+
+
+def _waits_for_operator(progress: Progress) -> bool:
+    """Without a permit, a pod may be out of its Services, or have no process."""
+    stop = progress.stop_first
+    if stop is not None and progress.state in BEFORE_START:
+        return stop.permit is not Permit.START or progress.awaits is not None
+    is_held = progress.state is PodState.HOLDING
+    return is_held or progress.awaits is Role.TWIN or bool(progress.awaits_init)
+
+
+def _has_agent(pod: Pod) -> bool:
+    terminating = bool(pod.metadata.deletion_timestamp)
+    return pod.started and not terminating and pod.has_init_container(AGENT_CONTAINER)

@@ -1,0 +1,262 @@
+"""Carries out the actions of a plan on one pod: commands to its agent, and changes of the pod."""
+
+import logging
+
+from hotupgrade_api import clock
+from hotupgrade_api.agent_messages import AgentStatus, PermitRequest
+from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.admission.injection.file_containers import (
+    comparer,
+    followed_copier,
+    image_checker,
+    image_container,
+    init_copy,
+    lister,
+    settings_reader,
+    variables_set_by_pod,
+    with_store_memory,
+)
+from hotupgrade_operator.admission.injection.inspection_pod import check_pod
+from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act import agent_commands
+from hotupgrade_operator.controller.act.refusals import Refusals
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records import running_image, running_version
+from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.records.inspection import ANNOTATION_CHECK
+from hotupgrade_operator.release.model.actions import (
+    AddImageContainer,
+    AddInitContainers,
+    Adopt,
+    ChangeImage,
+    ChangeInitImages,
+    CheckImage,
+    Enlarge,
+    GiveBack,
+    InitAction,
+    PodAction,
+    Promote,
+    PublishRevision,
+    PushTrust,
+    RequestCpu,
+    RollBack,
+    SetPermit,
+    SetWeight,
+    StartUpgrade,
+    TwinAction,
+)
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways.keeper import checks_beside
+from hotupgrade_operator.release.ways.stop_first import version_to_restore
+from hotupgrade_operator.runtime import metrics
+
+log = logging.getLogger("hotupgrade.operator")
+
+
+class PodActions:
+    def __init__(
+        self, cluster: Cluster, agents: Agents, pods: PodCache, certificates: CertificateRotation
+    ) -> None:
+        self._cluster = cluster
+        self._agents = agents
+        self._pods = pods
+        self._certificates = certificates
+        self._refusals = Refusals()
+
+    async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
+        """address: of the agent. Returns its status, if it has answered with that. Raises nothing:
+        a failure is logged and counted."""
+        if isinstance(action, Enlarge | GiveBack) and action.pod.resizing:
+            return None  # it was sent, and the kubelet needs a moment
+        answer, result, why = None, "ok", ""
+        text = agent_commands.audit_text(action, wanted.seen)
+        request = f"{action.pod.uid} {text}"
+        if self._refusals.is_refused(request, clock.monotonic()):
+            return None
+        log.info("audit: %s/%s: %s", wanted.seen.namespace, action.pod.name, text)
+        try:
+            answer = await self._send(action, wanted, address)
+            self._refusals.note(request, None, clock.monotonic())
+        except AgentRefused as error:
+            result, why = "refused", str(error)
+        except AgentUnreachable as error:
+            result, why = "unreachable", str(error)
+        except ApiError as error:
+            self._refusals.note(request, error, clock.monotonic())
+            if not error.not_found:  # else the pod was deleted: nothing is left to do
+                result, why = "error", str(error)
+        if why:
+            log.warning(
+                "%s/%s: %s: %s", wanted.seen.namespace, action.pod.name, action.command, why
+            )
+        metrics.COMMANDS.labels(action.command, result).inc()
+        return answer
+
+    async def _send(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
+        agents = self._agents
+        match action:
+            case StartUpgrade():
+                command = agent_commands.upgrade_command(action, wanted)
+                return await agents.put_upgrade(address, command)
+            case RollBack():
+                return await agents.roll_back(
+                    address, agent_commands.rollback_request(action, wanted.seen)
+                )
+            case SetWeight():
+                return await agents.set_weight(
+                    address, agent_commands.weight_request(action, wanted.seen)
+                )
+            case SetPermit():
+                return await agents.permit(address, await self._prepare_permit(wanted, action))
+            case Promote():
+                return await agents.promote(
+                    address, agent_commands.promote_request(action, wanted.seen)
+                )
+            case Adopt():
+                await agents.adopt(address, agent_commands.owner_update(action, wanted.seen))
+            case PushTrust():
+                ca_bundle = self._certificates.identity.bundle.decode()
+                await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
+            case PublishRevision():
+                await self._publish_revision(wanted, action)
+            case AddImageContainer():
+                await self._add_image_container(wanted.seen.namespace, action)
+            case AddInitContainers() | ChangeInitImages():
+                await self._change_init_containers(wanted.seen.namespace, action)
+            case Enlarge() | GiveBack():
+                await self._resize(wanted.seen.namespace, action)
+            case CheckImage() | ChangeImage() | RequestCpu():
+                await self._change_twin(wanted.seen, action)
+        return None
+
+    async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
+        """Before a stop, it publishes the next image or named version: a backup must have that
+        before the version can change the data. It reads the Services only now, because a release
+        may change them."""
+        pod = self._pods.find_same((wanted.seen.namespace, action.pod.name), action.pod.uid)
+        if pod is None or not action.permit.includes(Permit.STOP):
+            return agent_commands.permit_request(action, wanted.seen)
+        ports = await self._cluster.services.ports_of(pod)
+        if (image := wanted.image_to_publish(action.pod, action.revision)) is not None:
+            notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
+            await self._annotate(action, pod, notes)
+        named = running_version.encode(version_to_restore(wanted, action.revision))
+        if named != pod.metadata.annotations.named_version:
+            await self._annotate(action, pod, {running_version.ANNOTATION: named or None})
+        return agent_commands.permit_request(action, wanted.seen, ports)
+
+    async def _annotate(self, action: PodAction, pod: Pod, notes: Object) -> None:
+        """The upgrade cannot go on without these, so a refusal is an obstacle."""
+        cluster = self._cluster
+        try:
+            self._pods.update(await cluster.annotate(pod, notes))
+        except ApiError as error:
+            if error.by_policy:
+                way = cluster.twins if action.pod.twin else cluster.ephemeral_containers
+                way.note(action.pod.uid, ApiError(f"cannot annotate it: {error}", error.status))
+            raise
+
+    async def _publish_revision(self, wanted: Wanted, action: PublishRevision) -> None:
+        namespace, image, notes = wanted.seen.namespace, action.image, Object()
+        if image is not None and (pod := self._pods.find(namespace, action.pod.name)):
+            notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
+        if action.named_version is not None:
+            notes = {**notes, running_version.ANNOTATION: action.named_version or None}
+        name, revision, version = action.pod.name, action.revision, action.version
+        with self._pods.publishing(action.pod.uid, revision, version):
+            self._pods.update(
+                await self._cluster.publish_revision(namespace, name, revision, version, notes)
+            )
+
+    async def _add_image_container(self, namespace: str, action: AddImageContainer) -> None:
+        pod = self._pods.find(namespace, action.pod.name)
+        if pod is None:
+            return  # it was deleted
+        containers, app, volumes = self._cluster.ephemeral_containers, Object(), set[str]()
+        if action.copy or action.comparison or action.settings:
+            app, volumes = await containers.read(
+                pod, read_record(pod.metadata.annotations.injected).container
+            )
+        if (action.comparison or action.settings) and not app:
+            return  # it was deleted
+        self._pods.update(await containers.add(pod, *_image_containers(action, pod, app, volumes)))
+
+    async def _change_twin(self, seen: Observation, action: TwinAction) -> None:
+        pod = self._pods.find_same((seen.namespace, action.pod.name), action.pod.uid)
+        twins = self._cluster.twins
+        if pod is None or action.pod.twin is None:
+            return  # it was deleted
+        if isinstance(action, ChangeImage):
+            self._pods.update(await twins.change_image(pod, action.change, action.init_containers))
+        elif isinstance(action, RequestCpu):
+            self._pods.update(await twins.request_cpu(pod, action.millicores))
+        elif whole := await self._cluster.read_whole_pod(pod):
+            await self._check_image(seen, action, pod, whole)
+
+    async def _check_image(
+        self, seen: Observation, action: CheckImage, pod: Pod, whole: Object
+    ) -> None:
+        cluster, name = self._cluster, action.pod.record.container
+        app = next(each for each in whole["spec"]["containers"] if each["name"] == name)
+        both = action.pod.agent.launchers if action.pod.agent else None
+        known = both and (both.app or both.twin)
+        files = known.mounted_files if known else []
+        checker = image_checker(action.name, action.image, app, files)
+        if checks_beside(seen, action):
+            # After any change of a pod, the kubelet updates its ConfigMap and Secret volumes.
+            await self._annotate(action, pod, {ANNOTATION_CHECK: action.name})
+            ranges = await cluster.read_limit_ranges(seen.namespace)
+            beside = check_pod(seen, whole, app, checker, ranges)
+            try:
+                await cluster.inspections.create(seen.namespace, beside)
+            except ApiError as error:
+                if not error.refused:
+                    raise
+                log.warning("%s/%s: checks the image in the pod itself: %s", *pod.key, error)
+            else:
+                return
+        self._pods.update(await cluster.ephemeral_containers.add(pod, checker))
+
+    async def _change_init_containers(self, namespace: str, action: InitAction) -> None:
+        pod = self._pods.find_same((namespace, action.pod.name), action.pod.uid)
+        containers = self._cluster.ephemeral_containers
+        if pod is None:
+            return  # it was deleted
+        if isinstance(action, ChangeInitImages):
+            self._pods.update(await self._cluster.twins.change_init_images(pod, action.images))
+        elif found := await containers.read_init(pod):
+            added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
+            self._pods.update(await containers.add(pod, *added))
+
+    async def _resize(self, namespace: str, action: Enlarge | GiveBack) -> None:
+        pod, resizes = self._pods.find(namespace, action.pod.name), self._cluster.resizes
+        if pod is None:
+            return  # it was deleted
+        if isinstance(action, GiveBack):
+            self._pods.update(await resizes.give_back(pod, action.refused))
+            return
+        app = read_record(pod.metadata.annotations.injected).container
+        self._pods.update(await resizes.enlarge(pod, app, action.limit_bytes))
+
+
+def _image_containers(
+    action: AddImageContainer, pod: Pod, app: Object, volumes: set[str]
+) -> list[Object]:
+    """app: the pod's container. volumes: the names of the pod's."""
+    name, image, path, copy = action.name, action.image, action.path, action.copy
+    if action.comparison is not None:
+        is_listed = any(each.name == action.comparison.lister for each in pod.image_containers)
+        first = [] if is_listed else [lister(action.comparison, app)]
+        return [*first, comparer(action.comparison, app)]
+    if action.settings:
+        return [with_store_memory(settings_reader(name, action.settings, app), volumes)]
+    if action.followed:
+        return [with_store_memory(followed_copier(name, image, path, copy, app), volumes)]
+    container = image_container(name, image, path, copy, pod.agent_user, action.runner)
+    return [container | variables_set_by_pod(app)]

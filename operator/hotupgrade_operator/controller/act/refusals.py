@@ -1,0 +1,39 @@
+"""Remembers the requests that an admission policy refuses for good, so that they are not repeated.
+
+Each would be a violation in the policy's reports, and in the cluster's audit log.
+"""
+
+from dataclasses import dataclass
+
+from hotupgrade_operator.clients.api.error import MOST_REFUSALS, REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.expiring import Expiring
+
+DOUBT_SECONDS = 5.0  # a policy may compare the request with an object that it knows too late
+
+
+@dataclass(frozen=True)
+class _Series:
+    count: int
+    first: float
+    last: float
+
+
+class Refusals:
+    """request: a text that differs for each request. now: by the monotonic clock."""
+
+    def __init__(self) -> None:
+        self._series = Expiring[_Series](REFUSED_SECONDS)
+
+    def note(self, request: str, error: ApiError | None, now: float) -> None:
+        """error: None after a success."""
+        if error is None or not error.by_policy:
+            self._series.forget(request)
+            return
+        before = self._series.get(request) or _Series(0, now, now)
+        self._series.put(request, _Series(before.count + 1, before.first, now))
+
+    def is_refused(self, request: str, now: float) -> bool:
+        found = self._series.get(request)
+        if found is None or now - found.last >= REFUSED_SECONDS:
+            return False
+        return found.count >= MOST_REFUSALS and found.last - found.first >= DOUBT_SECONDS

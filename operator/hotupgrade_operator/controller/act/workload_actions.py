@@ -1,0 +1,219 @@
+"""Carries out a plan's actions on the workload, and on its routes and autoscalers."""
+
+import asyncio
+import logging
+from collections.abc import Mapping
+
+from hotupgrade_api import clock
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.act.refusals import Refusals
+from hotupgrade_operator.features.autoscalers.autoscaler import name_of
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.records import single_pod
+from hotupgrade_operator.objects.records.hold import HoldState
+from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.actions import (
+    AttachPods,
+    AutoscalerAction,
+    HoldAutoscaler,
+    MoveTraffic,
+    ReleaseAutoscaler,
+    ReleaseWorkload,
+    ReplaceMissed,
+    ReplacePods,
+    ReportHold,
+    SingleWay,
+    StartRollingUpdate,
+    StoreVersion,
+    WorkloadAction,
+)
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.tasks import for_each
+
+log = logging.getLogger("hotupgrade.operator")
+
+MAX_CONCURRENT_LABELS = 10  # pods of all HotUpgrades
+DESCRIPTIONS = {
+    StartRollingUpdate: "start a rolling update",
+    ReplacePods: "replace pods",
+    ReplaceMissed: "replace pods that missed their injection",
+    AttachPods: "attach pods to their ReplicaSet",
+    StoreVersion: "store the version for new pods",
+    ReleaseWorkload: "release the held rollout",
+    ReportHold: "write the state of the held rollout",
+}
+
+
+class WorkloadActions:
+    def __init__(
+        self, cluster: Cluster, pods: PodCache, routes: RouteController, labels: asyncio.Semaphore
+    ) -> None:
+        """labels: limits the writes of pod labels."""
+        self._cluster = cluster
+        self._pods = pods
+        self._routes = routes
+        self._label_limit = labels
+        self._refusals = Refusals()
+
+    async def execute(self, action: WorkloadAction, wanted: Wanted) -> bool:
+        """Returns whether it has succeeded. Raises nothing: a failure is logged and counted."""
+        seen, result = wanted.seen, "ok"
+        what: object = action
+        if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
+            what = type(action), [pod.uid for pod in action.pods]
+        request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
+        if self._refusals.is_refused(request, clock.monotonic()):
+            return False
+        try:
+            await self._execute(action, wanted)
+            self._refusals.note(request, None, clock.monotonic())
+        except ApiError as error:
+            self._refusals.note(request, error, clock.monotonic())
+            log.warning("%s/%s: cannot %s: %s", *seen.key, _described(action), error)
+            result = "error"
+        metrics.COMMANDS.labels(action.command, result).inc()
+        if isinstance(action, StartRollingUpdate | ReleaseWorkload | ReportHold | StoreVersion):
+            self._cluster.workloads.forget(seen.namespace, wanted.spec.workload_ref)
+        return result == "ok"
+
+    async def _execute(self, action: WorkloadAction, wanted: Wanted) -> None:
+        seen, ref, held = wanted.seen, wanted.spec.workload_ref, self._cluster.held_rollouts
+        match action:
+            case StartRollingUpdate():
+                log.info(
+                    "audit: %s/%s: roll %s %s", seen.namespace, action.token, ref.kind, ref.name
+                )
+                await self._start_rolling_update(action, wanted)
+            case ReplacePods():
+                pods = {pod.name: pod.uid for pod in action.pods}
+                await held[ref.kind].replace_pods(
+                    seen.namespace, ref.name, seen.workload.hold, pods
+                )
+            case ReplaceMissed():
+                for pod in action.pods:
+                    await self._replace_missed((seen.namespace, pod.name), pod.uid, action.way)
+            case AttachPods():
+                for pod in action.pods:
+                    await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
+            case StoreVersion(of_hold=False):
+                await self._cluster.store_data_version(seen.namespace, ref, action.named)
+            case StoreVersion():
+                await self._store_version(action, wanted)
+            case ReleaseWorkload():
+                log.info(
+                    "audit: release the held rollout of %s %s/%s",
+                    ref.kind,
+                    seen.namespace,
+                    ref.name,
+                )
+                await self._release_workload(action, wanted)
+            case ReportHold():
+                await held[ref.kind].report(seen.namespace, ref.name, action.image, action.hold)
+            case MoveTraffic():
+                await self._routes.apply(seen.namespace, action.patch)
+            case _:
+                await self._patch_autoscaler(action, seen)
+
+    async def attach(self, key: ObjectKey, uid: str, labels: Mapping[str, str]) -> None:
+        """Raises ApiError."""
+        log.info("audit: attach pod %s/%s to its ReplicaSet", *key)
+        self._pods.update(await self._cluster.patch_pod(key, single_pod.attaching(uid, labels)))
+
+    async def _replace_missed(self, key: ObjectKey, uid: str, way: SingleWay) -> None:
+        log.info("audit: pod %s/%s missed its injection: %s", *key, way.value)
+        if way is SingleWay.DELETE:
+            await self._cluster.delete_pod(key, uid)
+        elif way is SingleWay.OUTDATE:
+            self._pods.update(await self._cluster.patch_pod(key, single_pod.outdating(uid)))
+        elif known := self._pods.find_same(key, uid):
+            whole = await self._cluster.read_whole_pod(known)
+            if whole and single_pod.can_detach(whole["metadata"].get("labels") or {}):
+                self._pods.update(await self._cluster.patch_pod(key, single_pod.detaching(whole)))
+
+    async def _store_version(self, action: StoreVersion, wanted: Wanted) -> None:
+        """Without the right to write, a rolling update brings the version."""
+        seen, ref = wanted.seen, wanted.spec.workload_ref
+        held, hold = self._cluster.held_rollouts[ref.kind], seen.workload.hold
+        try:
+            await held.store(
+                seen.namespace,
+                ref.name,
+                hold,
+                action.pods,
+                action.started,
+                goes_back=action.goes_back,
+            )
+        except ApiError as error:
+            if error.refused and action.goes_back:
+                return  # the held version was not stored either
+            if error.refused and hold.state is not HoldState.FAILED and may_roll(wanted.spec):
+                pod = next((each for each in wanted.pods if each.name in action.pods), None)
+                if error.by_policy and pod and not pod.image_container_forbidden:
+                    # As an obstacle first, so that the next status names the policy.
+                    why = ApiError(f"cannot {_described(action)}: {error}", error.status)
+                    self._cluster.ephemeral_containers.note(pod.uid, why)
+                    raise
+                await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
+            raise
+
+    async def _start_rolling_update(self, action: StartRollingUpdate, wanted: Wanted) -> None:
+        seen, ref = wanted.seen, wanted.spec.workload_ref
+        if seen.workload.held:
+            held = self._cluster.held_rollouts[ref.kind]
+            await held.release(seen.namespace, ref.name, action.token, seen.workload.generation)
+        else:
+            await self._cluster.start_rolling_update(seen.namespace, ref, action.token)
+
+    async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
+        seen, ref = wanted.seen, wanted.spec.workload_ref
+        held = self._cluster.held_rollouts[ref.kind]
+        if action.upgraded and await self._label_pods(wanted):
+            image, settings = wanted.held_image, seen.workload.hold.new_settings
+            await held.release_upgraded(seen.namespace, ref.name, wanted.app.name, image, settings)
+        else:
+            await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
+
+    async def _label_pods(self, wanted: Wanted) -> bool:
+        """Gives them the version labels of the template. Returns False if that is not allowed: then
+        only new pods get them. Raises ApiError."""
+        labels = wanted.seen.workload.spec.template.metadata.labels
+        record = wanted.seen.workload.hold.record
+        keys = (*HARMLESS_LABELS, *(record.former_labels if record else ()))
+
+        async def label(observed: PodObservation) -> None:
+            pod = self._pods.find(wanted.seen.namespace, observed.name)
+            own = pod.metadata.labels if pod else labels
+            changed = {k: labels.get(k) for k in keys if own.get(k) != labels.get(k)}
+            if pod and changed and not observed.is_ending:
+                async with self._label_limit:
+                    self._pods.update(await self._cluster.label_pod(pod.key, changed))
+
+        try:
+            await for_each(wanted.pods, label, MAX_CONCURRENT_LABELS)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            log.warning("%s/%s: cannot label the pods: %s", *wanted.seen.key, error)
+            return False
+        return True
+
+    async def _patch_autoscaler(self, action: AutoscalerAction, seen: Observation) -> None:
+        autoscaler = action.autoscaler
+        log.info("audit: %s/%s: %s", *seen.key, _described(action))
+        body = action.patch if isinstance(action, ReleaseAutoscaler) else autoscaler.hold(seen.name)
+        await self._cluster.autoscalers.patch(seen.namespace, autoscaler, body)
+
+
+def _described(action: WorkloadAction) -> str:
+    if isinstance(action, MoveTraffic):
+        return f"patch {action.patch.resource.plural} {action.patch.name}"
+    if isinstance(action, AutoscalerAction):
+        verb = "hold" if isinstance(action, HoldAutoscaler) else "release"
+        return f"{verb} {name_of(action.autoscaler)}"
+    return DESCRIPTIONS[type(action)]

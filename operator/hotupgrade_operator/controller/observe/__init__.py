@@ -1,0 +1,1 @@
+"""Reads what a reconcile decides by. Start with observer.py."""

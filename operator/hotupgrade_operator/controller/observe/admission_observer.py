@@ -1,0 +1,110 @@
+"""Learns what other webhooks make of a workload's pods: before each release, and now and then."""
+
+import asyncio
+import math
+from dataclasses import dataclass, replace
+
+from hotupgrade_api import clock
+from hotupgrade_operator.admission.injection.inject import without_injection
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.admitted_pod import (
+    NOT_ASKED,
+    Admission,
+    differences,
+    likely_differences,
+    read_admitted,
+)
+from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod
+from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
+from hotupgrade_operator.objects.records.hold import hold_record
+from hotupgrade_operator.objects.template_image import image_of, version_labels, with_version
+from hotupgrade_operator.release.model.observation import Observation
+
+KEPT_SECONDS, AGAIN_SECONDS = 240.0, 10.0
+
+
+@dataclass(frozen=True)
+class _Known:
+    occasion: tuple[object, ...]
+    admission: Admission
+    time: float  # of the monotonic clock
+
+
+class AdmissionObserver:
+    def __init__(self, cluster: Cluster, pods: PodCache) -> None:
+        self._cluster = cluster
+        self._pods = pods
+        self._known: dict[ObjectKey, _Known] = {}
+
+    async def observe(self, seen: Observation) -> Admission:
+        """The result stays the same once pods have begun a release. Raises ApiError."""
+        workload, status = seen.workload, seen.status
+        if not (app := workload.app(seen.spec.container).name):
+            return NOT_ASKED
+        of_workload = (workload.spec.template, workload.hold.record, workload.rolling)
+        occasion = (seen.uid, seen.generation, status.restart.number, bool(seen.pods), *of_workload)
+        is_under_way = workload.held or status.update_revision != status.stable_revision
+        known, now = self._known.get(seen.key), clock.monotonic()
+        seconds = math.inf if is_under_way else KEPT_SECONDS
+        if known and known.admission.may_change and not status.in_flight:
+            seconds = AGAIN_SECONDS if is_under_way else KEPT_SECONDS
+        is_recent = known is not None and now - known.time < seconds
+        if not (known and is_recent and known.occasion == occasion):
+            known = self._known[seen.key] = _Known(occasion, await self._ask(seen, app), now)
+        return known.admission
+
+    def forget(self, key: ObjectKey) -> None:
+        self._known.pop(key, None)
+
+    async def _ask(self, seen: Observation, app: str) -> Admission:
+        workload, running = await asyncio.gather(
+            self._cluster.dry_runs.workload(seen.namespace, seen.spec.workload_ref),
+            self._running_pod(seen),
+        )
+        if workload is None or not image_of(workload["spec"]["template"], app):
+            return NOT_ASKED
+        new = plain_pod(workload, workload["spec"]["template"], running)
+        old = plain_pod(workload, _former_template(seen, workload, app), running)
+        before = await self._dry_run(seen, old)
+        after = before if old == new else await self._dry_run(seen, new)
+        pairs = ((new, after.admitted), (old, running))
+        pods = tuple(read_admitted(sent, pod, app) for sent, pod in pairs if pod)
+        found = Admission(pods, unknown="" if pods else after.refusal or after.error)
+        found = replace(found, may_change=before.has_failed or after.has_failed)
+        if after.admitted:
+            found = replace(found, image=image_of(after.admitted, app))
+        if before.passes_policies and after.refusal:
+            return replace(found, refused=after.refusal, may_change=True)
+        if not (before.admitted and after.admitted):
+            changed = likely_differences(old, new, running) if running else set()
+        elif changed := differences(before, after):
+            again = await self._dry_run(seen, old)  # shows what is random, or a time
+            changed -= differences(before, again) if again.admitted else set()
+        return replace(found, changed=tuple(sorted(changed)))
+
+    async def _dry_run(self, seen: Observation, pod: Object) -> DryRun:
+        if not seen.stored_images.enabled:  # the operator may create no pod
+            return DryRun(pod)
+        found = await self._cluster.dry_runs.create(seen.namespace, pod)
+        is_repeated = found.has_failed and seen.workload.held and not seen.status.in_flight
+        return await self._cluster.dry_runs.create(seen.namespace, pod) if is_repeated else found
+
+    async def _running_pod(self, seen: Observation) -> Object | None:
+        """The newest, if it has the template. A webhook may do nothing in a dry run."""
+        workload, present = seen.workload, [pod for pod in seen.pods if not pod.terminating]
+        if not present or workload.rolling or workload.unrollable or workload.hold.is_edited:
+            return None
+        pod = self._pods.find(seen.namespace, max(present, key=lambda pod: pod.created).name)
+        whole = await self._cluster.read_whole_pod(pod) if pod else None
+        return without_injection(whole) if whole else None
+
+
+def _former_template(seen: Observation, workload: Object, app: str) -> Object:
+    """Also while the workload rolls, so that the status can say why it does."""
+    template: Object = workload["spec"]["template"]
+    if hold := hold_record(workload):
+        return hold.good(template)
+    if seen.workload.rolling and (stable := seen.status.stable_images):
+        return with_version(template, app, stable[-1].ref, version_labels(template))
+    return template

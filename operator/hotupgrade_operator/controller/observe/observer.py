@@ -1,0 +1,198 @@
+"""Reads all that one reconcile decides by: HotUpgrade, workload, routes, pods and their agents."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api import clock
+from hotupgrade_api.agent_messages import trust_digest
+from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.admission.injection.inject import without_injection
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.image_inspector import ImageInspector
+from hotupgrade_operator.controller.injection_checker import InjectionChecker
+from hotupgrade_operator.controller.observe.admission_observer import AdmissionObserver
+from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
+from hotupgrade_operator.controller.observe.pod_observer import PodObserver
+from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
+from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.analysis.templates import template_names
+from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver
+from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.records.inspection import InspectionPod, Question, check_of
+from hotupgrade_operator.objects.template_edit import NO_EDIT
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_spec
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
+from hotupgrade_operator.release.validation.spec import decode_problem
+from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
+
+
+class Observer:
+    def __init__(
+        self,
+        cluster: Cluster,
+        agents: Agents,
+        pods: PodCache,
+        certificates: CertificateRotation,
+        queries: QueryRunner,
+        routes: RouteController,
+    ) -> None:
+        self._cluster = cluster
+        self.agents = AgentPoller(agents, pods)
+        self._pods = pods
+        self._certificates = certificates
+        self._queries = queries
+        self._routes = routes
+        self._autoscalers = AutoscalerObserver(cluster.autoscalers)
+        self.inspector: ImageInspector | None = None  # set if the operator may create pods
+        self.injection: InjectionChecker | None = None  # the same
+        self.readings: ReadingObserver | None = None  # set if autoscalers are watched
+        self.edits: TemplateObserver | None = None  # set if the operator may hold rollouts
+        self._admission = AdmissionObserver(cluster, pods)
+        self._pod_observers: dict[ObjectKey, PodObserver] = {}
+        self._templates: dict[ObjectKey, tuple[str, Workload]] = {}  # with a pod's UID
+
+    async def read_hot_upgrade(self, namespace: str, name: str) -> HotUpgradeObject | None:
+        """None if it does not exist. Raises ApiError."""
+        pods = self._pods.uids_of(namespace, name)
+        return await self._cluster.hot_upgrades.read((namespace, name), pods)
+
+    async def observe(self, resource: HotUpgradeObject) -> tuple[Observation, dict[str, str]]:
+        """Returns also the address of each pod's agent, by the pod's name. Raises ApiError."""
+        meta, (namespace, name) = resource.metadata, resource.key
+        status = resource.read_status()
+        try:
+            spec, unreadable = resource.read_spec(), ""
+        except msgspec.DecodeError as error:
+            spec, unreadable = accepted_spec(status) or UNREAD, decode_problem(error)
+        workload = await self._workload(namespace, name, spec.workload_ref)
+        workload = await self._cluster.claims.added_to(workload, namespace, spec)
+        seen = Observation(
+            namespace=namespace,
+            name=name,
+            uid=meta.uid,
+            generation=meta.generation,
+            spec=spec,
+            status=status,
+            pods=self._observe_pods(resource.key, spec.workload_ref, workload),
+            workload=workload,
+            unreadable=unreadable,
+            templates=await self._cluster.templates.read(namespace, template_names(spec)),
+            request=meta.annotations.request,
+            authors=resource.authors,
+            measurements=self._queries.take((namespace, name)),
+            prometheus_allowed=self._queries.measurer.prometheus.allowed,
+            webhook_allowed=self._queries.measurer.webhooks.allowed,
+            trust=self._trust_digest(),
+            stored_images=ImageView.stored(resource, status, self.inspector is not None),
+            can_follow=self._cluster.held_workloads.enabled,
+            can_change_images=self._cluster.twins.enabled,
+            can_hold_autoscalers=self._cluster.autoscalers.enabled,
+        )
+        traffic, pods = await self._routes.observe(seen), self._pod_observers[resource.key]
+        inspections = await self.inspector.observe(seen) if self.inspector else ()
+        admission = await self._admission.observe(seen)
+        injection = await self.injection.observe(seen) if self.injection else None
+        edit = await self.edits.observe(seen) if self.edits else NO_EDIT
+        seen = replace(seen, admission=admission, injection=injection, edit=edit)
+        misread = await self.readings.observe(seen) if self.readings else ()
+        # The agents come late, because their answers are the first to be outdated.
+        seen = replace(seen, pods=await pods.with_agents())
+        autoscalers = replace(await self._autoscalers.observe(seen), misread=misread)
+        seen = replace(seen, traffic=traffic, autoscalers=autoscalers)
+        return with_pods(seen, inspections, clock.now()), pods.addresses()
+
+    def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
+        """The same observation with the answers that the operator has in memory."""
+        known = (self.inspector.known(seen, each) for each in asked if self.inspector)
+        return replace(seen, shared_images=tuple(filter(None, known)))
+
+    async def observe_budgets(
+        self, seen: Observation, pods: Sequence[PodObservation]
+    ) -> Observation:
+        """The same observation with the PodDisruptionBudgets of these pods."""
+        labels = [pod.labels for pod in pods]
+        return replace(seen, budgets=await self._cluster.budgets.reserve(seen.key, labels))
+
+    async def observe_agents(self, seen: Observation) -> Observation:
+        """The same observation with the agents' new status. Does not call the API server."""
+        key = seen.key
+        self._observe_pods(key, seen.spec.workload_ref, seen.workload)
+        pods = await self._pod_observers[key].with_agents()
+        seen = replace(seen, pods=pods, trust=self._trust_digest())
+        return with_pods(seen, (*seen.inspection_pods, *seen.check_pods), clock.now())
+
+    def forget(self, key: ObjectKey) -> None:
+        """Call it when the HotUpgrade is deleted."""
+        self._pod_observers.pop(key, None)
+        self._templates.pop(key, None)
+        self._admission.forget(key)
+        if self.injection:
+            self.injection.forget(key)
+        if self.edits:
+            self.edits.forget(key)
+        if self.readings:
+            self.readings.forget(key)
+        self._cluster.workloads.remove_reader(key)
+        self.agents.forget_failure(key)
+
+    def _observe_pods(
+        self, key: ObjectKey, ref: WorkloadRef, workload: Workload
+    ) -> tuple[PodObservation, ...]:
+        if key not in self._pod_observers:
+            self._pod_observers[key] = PodObserver(self._cluster, self.agents)
+        pods = self._pods.pods_of_workload(*key, ref, workload.adopted)
+        return self._pod_observers[key].update(pods)
+
+    async def _workload(self, namespace: str, name: str, ref: WorkloadRef) -> Workload:
+        replica_sets = self._pods.replica_sets_to_look_up((namespace, name), ref)
+        adopted = await self._cluster.adopted_replica_sets(namespace, ref, replica_sets)
+        known = self._pods.uids_of(namespace, name)
+        workload = await self._cluster.workloads.read((namespace, name), ref, known)
+        if ref.api_version != APPS:
+            read = await self._template_of_pod((namespace, name), ref)
+            workload = replace(
+                workload, spec=read.spec, is_unreadable=read.is_unreadable, is_of_pod=True
+            )
+        return replace(workload, adopted=adopted)
+
+    async def _template_of_pod(self, key: ObjectKey, ref: WorkloadRef) -> Workload:
+        """The operator may not read a custom workload, so its newest pod shows what it asks for."""
+        pods = self._pods.pods_of_workload(*key, ref, frozenset())
+        newest = max(pods, key=lambda pod: pod.metadata.creation_timestamp, default=None)
+        uid, template = self._templates.get(key, ("", Workload()))
+        if newest is None or newest.metadata.uid == uid:
+            return template
+        if whole := await self._cluster.read_whole_pod(newest):
+            template = read_spec({"template": without_injection(whole)})
+            self._templates[key] = (newest.metadata.uid, template)
+        return template
+
+    def _trust_digest(self) -> str:
+        return trust_digest(self._certificates.identity.bundle.decode())
+
+
+def with_pods(seen: Observation, found: Sequence[InspectionPod], now: datetime) -> Observation:
+    """A check beside a pod counts like one in it."""
+    if not found:
+        return seen
+    checks = tuple(each for each in found if each.checks_for)
+    pods = {pod.uid: pod for pod in seen.pods}
+    for each in sorted(checks, key=lambda each: each.metadata.creation_timestamp):
+        pod, check = pods.get(each.checks_for), check_of(each, now)
+        if pod and check and not pod.image_container(check.name):
+            every = (*pod.image_containers, check)
+            pods[pod.uid] = msgspec.structs.replace(pod, image_containers=every)
+    others = tuple(each for each in found if not each.checks_for)
+    return replace(seen, pods=(*pods.values(),), inspection_pods=others, check_pods=checks)

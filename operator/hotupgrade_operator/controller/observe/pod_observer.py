@@ -1,0 +1,166 @@
+"""Observes the pods of a HotUpgrade: what the API server knows, then what their agents report.
+
+Few pods change between two reconciles. So the observation of each is kept, with what it was made
+from, and used again.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+
+import msgspec
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.controller.observe.agent_poller import NOT_CALLED, AgentPoller, Answer
+from hotupgrade_operator.objects.kube.pod_status import is_node_lost, ready_since, unready_since
+from hotupgrade_operator.objects.pod import RESTORE_HELPER, Pod
+from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.twin_pod import read_twin_pod
+from hotupgrade_operator.release.model.observation import PodObservation
+
+# What came of the operator's last changes of a pod: the error of an image's container, why it
+# cannot be resized, whether it has just been, and why an image cannot be changed.
+_Writes = tuple[ApiError | None, str, bool, str]
+_shared_record = lru_cache(maxsize=16)(read_record)  # thousands of pods have the same
+
+
+@dataclass(slots=True)
+class _Observed:
+    pod: Pod
+    writes: _Writes
+    address: str  # of its agent
+    without_agent: PodObservation
+    answer: Answer = NOT_CALLED
+    with_agent: PodObservation | None = None
+
+
+@dataclass
+class PodObserver:
+    """Of one HotUpgrade. Call `update` first."""
+
+    cluster: Cluster
+    agents: AgentPoller
+    _pods: dict[str, _Observed] = field(default_factory=dict)  # by name
+
+    def update(self, pods: Sequence[Pod]) -> tuple[PodObservation, ...]:
+        """Returns what the API server knows of them."""
+        self._pods = {pod.metadata.name: self._observed(pod) for pod in pods}
+        return tuple([each.without_agent for each in self._pods.values()])
+
+    def addresses(self) -> dict[str, str]:
+        """Of the agents, by the pod's name."""
+        return {name: each.address for name, each in self._pods.items()}
+
+    async def with_agents(self) -> tuple[PodObservation, ...]:
+        """Raises ApiError."""
+        called = []
+        for each in self._pods.values():
+            seen = each.without_agent
+            if seen.injected and seen.started and not (seen.terminating or seen.node_is_lost):
+                called.append(each.pod)
+                resized = seen.enlargement or seen.resizing
+                if resized and not self.agents.watcher.watches(seen.uid):
+                    self.agents.forget(seen.uid)  # its launcher tells the new limit
+        answers = await self.agents.statuses(called)
+        return tuple(
+            [
+                _with_agent(each, answers.get(each.pod.metadata.uid, NOT_CALLED))
+                for each in self._pods.values()
+            ]
+        )
+
+    def _observed(self, pod: Pod) -> _Observed:
+        uid, resizes = pod.metadata.uid, self.cluster.resizes
+        error = self.cluster.ephemeral_containers.error(uid)
+        refused = self.cluster.twins.refusal(uid)
+        writes = (error, resizes.refusal(uid), resizes.is_recent(uid), refused)
+        before = self._pods.get(pod.metadata.name)
+        if before is not None and before.pod is pod and before.writes == writes:
+            return before
+        return _Observed(pod, writes, pod.agent_address, _without_agent(pod, writes))
+
+
+def _with_agent(each: _Observed, answer: Answer) -> PodObservation:
+    if each.with_agent is None or each.answer != answer:
+        (agent, error), each.answer = answer, answer
+        error = error or each.without_agent.agent_error
+        each.with_agent = msgspec.structs.replace(
+            each.without_agent, agent=agent, agent_error=error
+        )
+    return each.with_agent
+
+
+def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
+    error, resize_refused, resizing, image_change_refused = writes
+    record = _shared_record(pod.metadata.annotations.injected)
+    twin = read_twin_pod(pod, record.container, record.twin) if record.twin else None
+    app = (each for each in pod.status.container_statuses if each.name == record.container)
+    # With a twin, the agent's container has the app's probe, and an upgrade restarts the others.
+    without_probe = {record.container, record.twin} if twin else {AGENT_CONTAINER}
+    unready = unready_since(pod.status.conditions, without_probe)
+    node_is_lost = is_node_lost(pod.status.conditions)
+    sharing = record.container, record.twin if twin and twin.shares_memory else ""
+    return PodObservation(
+        name=pod.metadata.name,
+        uid=pod.metadata.uid,
+        created=pod.metadata.creation_timestamp,
+        labels=pod.metadata.labels,
+        ip=pod.status.pod_ip,
+        restarts=twin.crashes if twin else sum(each.restart_count for each in app),
+        ready=pod.ready,
+        unready_since="" if pod.is_agent_newer(unready) else unready,
+        ready_since=ready_since(pod.status.conditions),
+        probes_are_gated=pod.spec.probes_are_gated(record.container),
+        has_readiness_gate=record.stop_first or pod.spec.has_readiness_gate(record.container),
+        termination=pod.spec.termination(record.container),
+        has_startup_probe=pod.spec.has_startup_probe(record.container),
+        limits=pod.spec.limits(record.container),
+        was_oom_killed=any(
+            c.was_oom_killed and c.name in sharing for c in pod.status.container_statuses
+        ),
+        terminating=bool(pod.metadata.deletion_timestamp),
+        node_is_lost=node_is_lost,
+        started=pod.started,
+        is_being_restored=not pod.started and pod.has_init_container(RESTORE_HELPER),
+        injected=pod.has_init_container(AGENT_CONTAINER),
+        record=record,
+        refused=record.refused,
+        boot_revision=record.revision,
+        crash_looping=record.container in pod.crashing,
+        start_problem=pod.start_problem(record.container),
+        injection_problem=pod.injection_problem,
+        lacks_image=record.container in pod.without_image,
+        probe_note=record.health,
+        liveness_note=record.liveness,
+        startup_note=record.startup,
+        agent_error="its node is down" if node_is_lost else pod.boot_problem,
+        restart=record.restart,
+        watches=tuple(record.restart_on),
+        first_image=record.image,
+        images=() if record.image else tuple((c.name, c.image) for c in pod.spec.containers),
+        image_digest=twin.first_digest if twin else image_digest(pod.image_id(record.container)),
+        image_id=pod.image_id(record.container),
+        command=tuple(record.command),
+        command_of_image=record.command_of_image,
+        revision_label=pod.revision,
+        running_image=pod.metadata.annotations.image,
+        named_version=pod.metadata.annotations.named_version,
+        version_annotation=pod.metadata.annotations.version,
+        init_images=tuple(
+            (c.name, c.image) for c in pod.spec.init_containers if c.name in record.init_containers
+        ),
+        image_containers=pod.image_containers,
+        image_container_error=str(error or ""),
+        image_container_forbidden=error is not None and error.refused,
+        enlargement=pod.enlargement,
+        resize_problem=pod.resize_problem,
+        resize_error=pod.resize_error,
+        resize_refused=resize_refused,
+        resizing=resizing,
+        twin=twin,
+        no_twin=record.no_twin,
+        image_change_refused=image_change_refused,
+    )

@@ -1,0 +1,87 @@
+"""Lists the objects that may select a workload's pods by their labels."""
+
+import asyncio
+from typing import TypeVar
+
+from kubernetes.aio import client
+
+from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.list_watch import list_all
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
+from hotupgrade_operator.clients.kinds.disruption_budgets import BUDGETS
+from hotupgrade_operator.features.network_policies.types import POLICIES
+from hotupgrade_operator.features.routes.istio.types import DESTINATION_RULES
+from hotupgrade_operator.objects.kube.label_selections import (
+    DestinationRule,
+    DisruptionBudget,
+    NetworkPolicy,
+    SelectingWorkload,
+    Selection,
+    Service,
+)
+from hotupgrade_operator.objects.kube.resource import (
+    NAMESPACES,
+    SERVICES,
+    LabelledMetadata,
+    ObjectName,
+    Resource,
+    workloads,
+)
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+
+T = TypeVar("T", bound=ObjectName)
+
+
+class _Namespace(ObjectName, frozen=True):
+    metadata: LabelledMetadata
+
+
+class SelectionReader:
+    def __init__(self, api: client.ApiClient) -> None:
+        self._api = api
+
+    async def read(self, namespace: str, ref: WorkloadRef) -> list[Selection]:
+        """Raises ApiError."""
+        services, budgets, policies, rules, labels, of_workloads = await asyncio.gather(
+            self._list(SERVICES, namespace, Service),
+            self._list(BUDGETS, namespace, DisruptionBudget),
+            self._list_everywhere(POLICIES, namespace, NetworkPolicy),
+            self._list_everywhere(DESTINATION_RULES, namespace, DestinationRule),
+            self._namespace_labels(namespace),
+            self._of_workloads(namespace, ref),
+        )
+        return [
+            *(found for each in services for found in each.selections()),
+            *(found for each in budgets for found in each.selections()),
+            *(found for each in policies for found in each.selections(namespace, labels)),
+            *(found for each in rules for found in each.selections(services)),
+            *of_workloads,
+        ]
+
+    async def _of_workloads(self, namespace: str, ref: WorkloadRef) -> list[Selection]:
+        found: list[Selection] = []
+        for kind in HOLD_FIELDS:
+            for each in await self._list(workloads(kind), namespace, SelectingWorkload):
+                found += each.selections(
+                    kind, is_own=(kind, each.metadata.name) == (ref.kind, ref.name)
+                )
+        return found
+
+    async def _namespace_labels(self, name: str) -> dict[str, str]:
+        raw = await ObjectClient(self._api, NAMESPACES).get("", name)
+        return (await decode_answer(raw, _Namespace)).metadata.labels if raw else {}
+
+    async def _list_everywhere(self, resource: Resource, namespace: str, kind: type[T]) -> list[T]:
+        """An operator that serves only some namespaces may not list the whole cluster."""
+        try:
+            return await self._list(resource, "", kind)
+        except ApiError as error:
+            if not error.forbidden:
+                raise
+        return await self._list(resource, namespace, kind)
+
+    async def _list(self, resource: Resource, namespace: str, kind: type[T]) -> list[T]:
+        objects = ObjectClient(self._api, resource)
+        return await list_all(ObjectList(objects, namespace=namespace, whole=True), kind)

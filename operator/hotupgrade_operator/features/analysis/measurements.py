@@ -1,0 +1,175 @@
+"""Phase 3 of a plan: records the measurements of the analysis, and says which ones are due."""
+
+from dataclasses import replace
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.agent_messages import Progress
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.features.analysis import metric_status, queries
+from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
+from hotupgrade_operator.features.analysis.metric_kinds import gates, scraped
+from hotupgrade_operator.features.analysis.processes import PodSample
+from hotupgrade_operator.features.analysis.queries import MetricQuery, Upgrade, metric_query
+from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
+from hotupgrade_operator.features.routes import weights
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.model.memory_headroom import live_processes
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import SERVING, Standing, Standings
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.pod_counts import has_flipped, weight_of
+
+UNPROVEN = Evaluation(
+    Outcome.INCONCLUSIVE,
+    "",
+    "all kept connections of a pod are on its old process, so the result may be of the old version:"
+    " measure at weight 100, or have the clients reconnect",
+)
+MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable one
+
+
+def record(
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+) -> HotUpgradeStatus:
+    """The analysis starts when the new revision can have users, or with a gate."""
+    if wanted.refusal is not None or status.going_back or not _has_begun(status, wanted):
+        return status
+    spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
+    serving = serving and not _awaits_route(wanted, status)
+    if not (status.analysis or serving or gates(spec)):
+        return status
+    if status.observed_generation != wanted.seen.generation:
+        # An edit of the spec may fix what a metric waits for.
+        restarted = metric_status.restarted(status.analysis, now)
+        status = msgspec.structs.replace(status, analysis=restarted)
+    of_old, measurements = scraped(spec), wanted.seen.measurements
+    if _must_wait(standings):
+        others = [each for each in measurements if each.metric not in of_old]
+        updated = metric_status.updated(spec, status, others, now, serving)
+        return msgspec.structs.replace(status, analysis=metric_status.waiting(spec, updated))
+    if any(progress.unproven for progress in _held(standings)):
+        # Below weight 100 the old process cannot be drained, so waiting would not help.
+        measurements = tuple(
+            replace(each, evaluation=UNPROVEN) if each.metric in of_old else each
+            for each in measurements
+        )
+    is_split = any(0 < progress.weight < 100 for progress in _held(standings))
+    known = [
+        metric_status.waiting(spec, [each])[0] if each.mixed and not is_split else each
+        for each in status.analysis
+    ]
+    status = msgspec.structs.replace(status, analysis=metric_status.after_waiting(known, now))
+    updated = metric_status.updated(spec, status, measurements, now, serving)
+    return msgspec.structs.replace(
+        status, analysis=metric_status.mixed(spec, updated) if is_split else updated
+    )
+
+
+def result(status: HotUpgradeStatus, wanted: Wanted) -> metric_status.Result:
+    """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
+    the one before."""
+    if not _has_begun(status, wanted):
+        return metric_status.NOTHING_MEASURED
+    return metric_status.result(status.analysis)
+
+
+def due(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+) -> tuple[MetricQuery, ...]:
+    """Measures also while the upgrade is paused, but not during a rollback."""
+    analysis = wanted.spec.analysis
+    if analysis is None or target.revision == status.stable_revision:
+        return ()
+    waiting = scraped(wanted.spec) if _must_wait(standings) else set()
+    metrics = [each for each in queries.due(wanted.spec, status, now) if each.name not in waiting]
+    if not metrics:
+        return ()
+    upgrade = measured(wanted.seen, status, target, standings, now)
+    return tuple(metric_query(analysis, metric, status, upgrade) for metric in metrics)
+
+
+def measured(
+    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+) -> Upgrade:
+    new, old = [], []
+    for pod, standing in sorted(standings, key=lambda each: each[0].name):
+        serves = has_flipped(pod, standing)
+        weight = weight_of(pod) if standing is Standing.HELD else 100 if serves else 0
+        if serves:
+            new.append(WebhookPod(name=pod.name, ip=pod.ip, weight=weight))
+        # Both processes of a pod may serve. Only a label of the program itself tells them apart.
+        if (standing in (Standing.WAITING, Standing.RUNNING) and not serves) or 0 < weight < 100:
+            old.append(WebhookPod(name=pod.name, ip=pod.ip, weight=100 - weight))
+    return Upgrade(
+        *seen.key,
+        seen.uid,
+        WebhookVersion(revision=target.revision, version=target.version, pods=new),
+        WebhookVersion(revision=status.stable_revision, version=status.stable_version, pods=old),
+        _samples(target, standings, now),
+    )
+
+
+def _awaits_route(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+    """Whether the step's route sends no request to the new version yet. A measurement would find
+    nothing, and pause the upgrade."""
+    steps = wanted.spec.strategy.steps[status.current_step_index :]
+    if wanted.spec.traffic_routing is None or not (steps and steps[0].set_weight):
+        return False
+    weight = weights.canary_weight(wanted.seen)
+    return not (weight and weights.has_weight(wanted.seen, weight))
+
+
+def _must_wait(standings: Standings) -> bool:
+    """Whether an old process without weight still has clients. Prometheus may be one of them."""
+    in_use = any(progress.old_in_use and progress.weight == 100 for progress in _held(standings))
+    return in_use or any(pod.in_probation for pod, _ in standings)
+
+
+def _held(standings: Standings) -> list[Progress]:
+    agents = (pod.agent for pod, standing in standings if standing is Standing.HELD)
+    return [agent.progress for agent in agents if agent and agent.progress]
+
+
+def _has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
+    return wanted.is_under_way(status) and status.update_revision == wanted.target.revision
+
+
+def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSample, ...]:
+    """Held pods come first: only they have both processes."""
+    order = sorted(standings, key=lambda each: (each[1] is not Standing.HELD, each[0].name))
+    samples = [found for each in order if (found := _sample(*each, target, now))]
+    upgraded = [each for each in samples if each.upgraded]
+    return (*upgraded[:MAX_SAMPLES], *[each for each in samples if not each.upgraded][:MAX_SAMPLES])
+
+
+def _sample(
+    pod: AssessedPod, standing: Standing, target: Target, now: datetime
+) -> PodSample | None:
+    """None if its restarts are not known. A pod that began with the new version counts anyway:
+    its launcher does not respond while it crashes."""
+    launcher = pod.launcher
+    born = pod.first_revision == pod.committed_revision == target.revision
+    if standing is Standing.ABSENT or (launcher is None and not born):
+        return None
+    sample = PodSample(
+        pod.uid,
+        seconds_since(pod.created, now),
+        pod.restarts + (launcher.restarts if launcher else 0),
+        upgraded=born or standing in SERVING,
+        born_upgraded=born,
+    )
+    if standing is not Standing.HELD or not (pod.agent and launcher and launcher.upgrade):
+        return sample
+    alive = {each.number: each for each in live_processes(launcher)}
+    # Released launchers do not report which process it replaces.
+    earlier = (number for number in alive if number < launcher.upgrade.generation)
+    return replace(
+        sample,
+        clock=pod.agent.clock,
+        weight=weight_of(pod),
+        new=alive.get(launcher.upgrade.generation),
+        old=alive.get(launcher.upgrade.replaces or max(earlier, default=0)),
+    )

@@ -1,0 +1,100 @@
+"""Makes one measurement, with the metric's provider."""
+
+from datetime import datetime, timedelta
+
+import msgspec
+
+from hotupgrade_api.analysis import AnalysisWebhook, ProcessComparison, Prometheus, RankTest
+from hotupgrade_operator.clients.kinds.secret_reader import SecretError, SecretReader
+from hotupgrade_operator.clients.outbound.sender import Sender, SendError
+from hotupgrade_operator.clients.outbound.server_access import access_to
+from hotupgrade_operator.features.analysis import processes, prometheus, rank_test, webhook
+from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome, evaluate
+from hotupgrade_operator.features.analysis.metric_kinds import rank_test_of
+from hotupgrade_operator.features.analysis.prometheus import QueryError
+from hotupgrade_operator.features.analysis.queries import MetricQuery
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
+
+
+class Measurer:
+    """Create it inside the running event loop."""
+
+    def __init__(
+        self, secrets: SecretReader, prometheus_hosts: AllowedHosts, webhook_hosts: AllowedHosts
+    ) -> None:
+        self._secrets = secrets
+        self.prometheus = Sender(prometheus_hosts)
+        self.webhooks = Sender(webhook_hosts)
+        # Of the last upgrade of each HotUpgrade: when it began, and the tracks by metric.
+        self._tracks: dict[ObjectKey, tuple[str, dict[str, processes.Tracks]]] = {}
+
+    async def close(self) -> None:
+        await self.prometheus.close()
+        await self.webhooks.close()
+
+    def forget(self, hot_upgrade: ObjectKey) -> None:
+        self._tracks.pop(hot_upgrade, None)
+
+    async def measure(self, hot_upgrade: ObjectKey, query: MetricQuery, at: datetime) -> Evaluation:
+        provider, namespace = query.provider, hot_upgrade[0]
+        try:
+            if provider.prometheus is not None:
+                return await self._query(provider.prometheus, namespace, query, at)
+            if provider.webhook is not None:
+                return await self._call(provider.webhook, namespace, query)
+        except (QueryError, SecretError) as error:
+            return Evaluation(Outcome.ERROR, message=str(error))
+        return self._compare(provider.process or ProcessComparison(), hot_upgrade, query)
+
+    async def _query(
+        self, server: Prometheus, namespace: str, query: MetricQuery, at: datetime
+    ) -> Evaluation:
+        access = await access_to(server, namespace, self._secrets)
+        client = prometheus.Prometheus(self.prometheus, server.address, access)
+        if test := rank_test_of(query.metric):
+            return await _ranked(client, test, query, at)
+        samples = await client.query(query.query, at)
+        stable = await client.query(query.stable_query, at) if query.stable_query else None
+        return evaluate(query.metric, samples, stable)
+
+    async def _call(
+        self, server: AnalysisWebhook, namespace: str, query: MetricQuery
+    ) -> Evaluation:
+        access = await access_to(server, namespace, self._secrets)
+        body = msgspec.json.encode(query.request)
+        try:
+            reply = await self.webhooks.post(
+                server.url, body, "application/json", access, server.timeout_seconds
+            )
+        except SendError as error:
+            why = f"cannot call the webhook: {error.with_advice('analysis.webhook')}"
+            return Evaluation(Outcome.ERROR, message=why)
+        return webhook.judge(query.metric, reply.status, reply.body)
+
+    def _compare(
+        self, wanted: ProcessComparison, hot_upgrade: ObjectKey, query: MetricQuery
+    ) -> Evaluation:
+        began, by_metric = self._tracks.get(hot_upgrade, ("", {}))
+        by_metric = by_metric if began == query.upgrade_started_at else {}
+        name = query.metric.name
+        late = query.measured_before and name not in by_metric
+        by_metric[name] = processes.tracked(by_metric.get(name, {}), query.pods, late)
+        self._tracks[hot_upgrade] = (query.upgrade_started_at, by_metric)
+        return processes.judge(wanted, by_metric[name])
+
+
+async def _ranked(
+    client: prometheus.Prometheus, test: RankTest, query: MetricQuery, at: datetime
+) -> Evaluation:
+    step = timedelta(seconds=test.window_seconds / rank_test.SAMPLES)
+    span = step * (rank_test.SAMPLES - 1)
+    new = await client.query_range(query.query, at - span, at, step)
+    stable: tuple[float, ...] = ()
+    before: tuple[float, ...] = ()
+    if query.stable_query != query.query:  # with only a weight, each pod runs both versions
+        stable = await client.query_range(query.stable_query, at - span, at, step)
+    if query.before is not None:
+        text, earliest, end = query.before
+        before = await client.query_range(text, max(earliest, end - span), end, step)
+    return rank_test.judge(test, new, stable, before)

@@ -1,0 +1,218 @@
+"""Counts the measurements of each metric in status.analysis, and derives the metric's phase.
+
+The counts are in the status, so they survive a restart of the operator. A metric is measured once
+per interval, from the moment a pod serves the new revision until the upgrade ends. The first
+measurement comes after one interval, when Prometheus has samples. A gate is measured only in its
+step, from the start of that until it is decided.
+
+Failed is final. Inconclusive pauses the upgrade until a person decides: more measurements would not
+make it clearer. Error pauses it until a query succeeds: a broken Prometheus says nothing about the
+new revision.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.plain_text import plain
+from hotupgrade_api.resource import HotUpgradeSpec, Metric
+from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
+from hotupgrade_operator.features.analysis import metric_kinds
+from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
+from hotupgrade_operator.objects.kube.timestamps import format_time
+
+MAX_CHARACTERS = 1024  # of a message, which may have the commands that grant a Secret
+# The phase of the whole analysis is the first of these that a metric has.
+WORST_FIRST = (
+    MetricPhase.FAILED,
+    MetricPhase.INCONCLUSIVE,
+    MetricPhase.ERROR,
+    MetricPhase.RUNNING,
+    MetricPhase.SUCCESSFUL,
+    MetricPhase.WAIVED,
+)
+PAUSING = (MetricPhase.INCONCLUSIVE, MetricPhase.ERROR)
+WAITS = "waits until the old processes have no connections in use: they may answer Prometheus"
+
+
+@dataclass(frozen=True)
+class Measurement:
+    """started_at: of the MetricStatus that the query was sent for. A metric may start over before
+    the answer arrives, and the measurement does not count then."""
+
+    metric: str
+    started_at: str
+    at: datetime  # the time that was queried
+    evaluation: Evaluation
+
+
+@dataclass(frozen=True)
+class Result:
+    """Of the whole analysis."""
+
+    phase: MetricPhase
+    message: str = ""
+
+
+NOTHING_MEASURED = Result(MetricPhase.SUCCESSFUL)
+
+
+def updated(
+    spec: HotUpgradeSpec,
+    status: HotUpgradeStatus,
+    measurements: Sequence[Measurement],
+    now: datetime,
+    serving: bool = True,
+) -> list[MetricStatus]:
+    """status.analysis with the new measurements. serving: whether a pod serves the new revision;
+    until then, only gates are measured."""
+    if spec.analysis is None:
+        return []
+    before = {metric.name: metric for metric in status.analysis}
+    by_metric = {(each.metric, each.started_at): each for each in measurements}
+    gates, of_step = metric_kinds.gates(spec), _of_current_step(spec, status)
+    begun = serving or bool(before.keys() - gates)
+    after = []
+    for metric in spec.analysis.metrics:
+        is_open = metric.name in of_step if metric.name in gates else begun
+        if not is_open and metric.name not in before:
+            continue
+        known = before.get(metric.name) or started(metric.name, format_time(now))
+        if not is_open and known.phase is MetricPhase.RUNNING:  # a person promoted past the gate
+            known = msgspec.structs.replace(known, phase=MetricPhase.WAIVED)
+        if metric.name in of_step and known.phase is not MetricPhase.FAILED:
+            # An analysis step evaluates what the steps before it did, so it counts from its start.
+            since = status.step_started_at
+            known = known if known.started_at >= since else started(metric.name, since)
+        measurement = by_metric.get((metric.name, known.started_at))
+        if measurement and format_time(measurement.at) < known.measured_at:
+            measurement = None  # from before a wait
+        known = _counted(metric, known, measurement) if measurement else known
+        success = metric_kinds.success_text(spec.analysis, metric)
+        after.append(msgspec.structs.replace(known, success=success, failure=metric.failure))
+    return after
+
+
+def started(name: str, at: str) -> MetricStatus:
+    """A metric without measurements."""
+    return MetricStatus(name=name, started_at=at)
+
+
+def waiting(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
+    """A measurement could be of an old process: each metric needs another good one."""
+    # A comparison keeps its count, because no pod may be left to compare with.
+    metrics, scraped = spec.analysis.metrics if spec.analysis else (), metric_kinds.scraped(spec)
+    most = {m.name: m.count - (not m.compare_with) for m in metrics if m.name in scraped}
+    return [
+        msgspec.structs.replace(
+            s,
+            phase=MetricPhase.RUNNING,
+            message=WAITS,
+            successful=min(s.successful, most[s.name]),
+            mixed=False,
+        )
+        if s.name in most and s.phase in (MetricPhase.RUNNING, MetricPhase.SUCCESSFUL)
+        else s
+        for s in statuses
+    ]
+
+
+def mixed(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
+    """Both processes of a pod have users, and a scrape reaches either of them."""
+    scraped = metric_kinds.scraped(spec)
+    return [msgspec.structs.replace(s, mixed=s.name in scraped) for s in statuses]
+
+
+def after_waiting(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:
+    """The next measurement comes after a whole interval, so that its range has no old samples."""
+    return [
+        msgspec.structs.replace(s, measured_at=format_time(now), message="")
+        if s.message == WAITS
+        else s
+        for s in statuses
+    ]
+
+
+def waived(statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
+    """A person promoted the upgrade: it goes on without the metrics that paused it."""
+    return [
+        msgspec.structs.replace(s, phase=MetricPhase.WAIVED) if s.phase in PAUSING else s
+        for s in statuses
+    ]
+
+
+def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:
+    """A person resumed the upgrade: the metrics that paused it start over."""
+    return [started(s.name, format_time(now)) if s.phase in PAUSING else s for s in statuses]
+
+
+def pausing(statuses: Sequence[MetricStatus]) -> set[str]:
+    """The names of the metrics that pause the upgrade."""
+    return {status.name for status in statuses if status.phase in PAUSING}
+
+
+def result(statuses: Sequence[MetricStatus]) -> Result:
+    """The worst phase of all metrics; Successful where there are none."""
+    worst = min(statuses, key=lambda status: WORST_FIRST.index(status.phase), default=None)
+    if worst is None or worst.phase is MetricPhase.WAIVED:
+        return NOTHING_MEASURED
+    counts = f"{worst.successful} good, {worst.failed} bad, {worst.inconclusive} inconclusive"
+    usual = "passed" if worst.phase is MetricPhase.SUCCESSFUL else "in progress"
+    return Result(worst.phase, f"{worst.name}: {worst.message or usual} ({counts})")
+
+
+def step_succeeded(names: Sequence[str], status: HotUpgradeStatus) -> bool:
+    """Whether each of these metrics became Successful since the current step began."""
+    good = {
+        metric.name
+        for metric in status.analysis
+        if metric.phase is MetricPhase.SUCCESSFUL and metric.started_at >= status.step_started_at
+    }
+    return good.issuperset(names)
+
+
+def _of_current_step(spec: HotUpgradeSpec, status: HotUpgradeStatus) -> list[str]:
+    steps, index = spec.strategy.steps, status.current_step_index
+    step = steps[index].analysis if index < len(steps) else None
+    return step.metrics if step is not None else []
+
+
+def _counted(metric: Metric, before: MetricStatus, measurement: Measurement) -> MetricStatus:
+    if before.phase in (MetricPhase.FAILED, MetricPhase.WAIVED):
+        return before
+    evaluation, outcome = measurement.evaluation, measurement.evaluation.outcome
+    if evaluation.is_suspect:  # the upgrade must not end before the verdict
+        before = msgspec.structs.replace(
+            before, successful=min(before.successful, metric.count - 1)
+        )
+    elif outcome is Outcome.PENDING and before.phase is MetricPhase.SUCCESSFUL:
+        evaluation = Evaluation(outcome, before.value)
+    if outcome is Outcome.NOTHING_TO_COMPARE:
+        # Once every pod serves the new revision, the stable one has no samples. A metric that
+        # succeeded before that stays Successful.
+        successful = before.successful >= metric.count
+        outcome = Outcome.GOOD if successful else Outcome.INCONCLUSIVE
+    errors = before.consecutive_errors + 1 if outcome is Outcome.ERROR else 0
+    after = msgspec.structs.replace(
+        before,
+        measured_at=format_time(measurement.at),
+        successful=before.successful + (outcome is Outcome.GOOD),
+        failed=before.failed + (outcome is Outcome.BAD),
+        inconclusive=before.inconclusive + (outcome is Outcome.INCONCLUSIVE),
+        consecutive_errors=errors,
+        value=evaluation.value,
+        message=plain(evaluation.message)[:MAX_CHARACTERS],
+    )
+    return msgspec.structs.replace(after, phase=_phase(metric, after))
+
+
+def _phase(metric: Metric, counts: MetricStatus) -> MetricPhase:
+    if counts.failed > metric.failure_limit:
+        return MetricPhase.FAILED
+    if counts.inconclusive:
+        return MetricPhase.INCONCLUSIVE
+    if counts.consecutive_errors >= metric.consecutive_error_limit:
+        return MetricPhase.ERROR
+    return MetricPhase.SUCCESSFUL if counts.successful >= metric.count else MetricPhase.RUNNING

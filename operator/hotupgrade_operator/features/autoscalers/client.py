@@ -1,0 +1,137 @@
+"""Finds and patches autoscalers, and remembers which patches failed."""
+
+import logging
+from dataclasses import dataclass
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_api import clock
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_operator.clients.api.call import api_call, decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.list_watch import list_all
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
+from hotupgrade_operator.clients.api.watch import readable
+from hotupgrade_operator.clients.kinds.held_objects import HeldObjects
+from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for, name_of
+from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
+    HorizontalPodAutoscaler,
+)
+from hotupgrade_operator.features.autoscalers.scaled_object import ScaledObject
+from hotupgrade_operator.objects.kube.resource import (
+    LabelledMetadata,
+    Object,
+    ObjectKey,
+    ObjectName,
+)
+
+log = logging.getLogger("hotupgrade.operator")
+
+CALL_SECONDS = 5.0  # an upgrade and a rollback wait for each call
+RETRY_SECONDS = 10.0
+
+
+class _Held(ObjectName, frozen=True):
+    metadata: LabelledMetadata
+
+
+class _Items(msgspec.Struct):
+    items: tuple[msgspec.Raw, ...] = ()
+
+
+@dataclass(frozen=True)
+class Failure:
+    message: str
+    until: float  # of clock.monotonic: it is not tried again before
+
+    @property
+    def is_recent(self) -> bool:
+        return clock.monotonic() < self.until
+
+
+class Autoscalers:
+    """enabled: whether the operator may list, watch and patch them."""
+
+    def __init__(self, api: client.ApiClient, *, enabled: bool) -> None:
+        self._clients = {
+            kind.kind: ObjectClient(api, kind.resource)
+            for kind in (HorizontalPodAutoscaler, ScaledObject)
+        }
+        self._failures: dict[tuple[str, str, str], Failure] = {}  # by namespace, kind and name
+        self.held = HeldObjects(enabled=enabled)
+
+    @property
+    def enabled(self) -> bool:
+        return self.held.enabled
+
+    @api_call(CALL_SECONDS)
+    async def find(self, namespace: str) -> tuple[Autoscaler, ...]:
+        """Without the HorizontalPodAutoscalers that KEDA manages. Raises ApiError."""
+        horizontal = await self._list(HorizontalPodAutoscaler.kind, namespace)
+        scaled = await self._list(ScaledObject.kind, namespace)
+        decoded = [readable(raw, HorizontalPodAutoscaler) for raw in horizontal]
+        found: list[Autoscaler] = [each for each in decoded if each and not each.is_keda]
+        found += [each for raw in scaled if (each := readable(raw, ScaledObject))]
+        names = {_key(namespace, each) for each in found}
+        for key in list(self._failures):
+            if key[0] == namespace and key not in names:  # it was deleted
+                del self._failures[key]
+        return tuple(found)
+
+    async def patch(self, namespace: str, autoscaler: Autoscaler, body: Object) -> None:
+        """Raises ApiError, with a conflict if the object has changed since it was found."""
+        try:
+            await self._patch(namespace, autoscaler, body)
+        except ApiError as error:
+            if not error.conflict:
+                failure = Failure(str(error), clock.monotonic() + RETRY_SECONDS)
+                self._failures[_key(namespace, autoscaler)] = failure
+            raise
+        self._failures.pop(_key(namespace, autoscaler), None)
+
+    async def release(self, namespace: str, hot_upgrade: str) -> bool:
+        """Releases those that are held for a deleted HotUpgrade. Returns whether all are released;
+        call it again until they are."""
+        if not self.held.names_of(namespace, hot_upgrade):
+            return True
+        try:
+            for each in await self.find(namespace):
+                if held_for(each) == hot_upgrade:
+                    log.info("audit: %s/%s: release %s", namespace, hot_upgrade, name_of(each))
+                    await self.patch(namespace, each, each.release())
+        except ApiError as error:
+            log.warning("cannot release autoscalers of %s/%s: %s", namespace, hot_upgrade, error)
+            return False
+        return True
+
+    async def list_hot_upgrades(self, namespace: str) -> set[ObjectKey]:
+        """The HotUpgrades that one is held for. namespace: empty for all. Raises ApiError."""
+        return {
+            (each.metadata.namespace, each.metadata.labels[LABEL_HELD])
+            for objects in (self._clients.values() if self.enabled else ())
+            for each in await list_all(ObjectList(objects, LABEL_HELD, namespace), _Held)
+        }
+
+    def failure(self, namespace: str, autoscaler: Autoscaler) -> Failure | None:
+        """Why its last patch failed; None if it did not."""
+        return self._failures.get(_key(namespace, autoscaler))
+
+    async def _list(self, kind: str, namespace: str) -> tuple[msgspec.Raw, ...]:
+        try:
+            raw = await self._clients[kind].list(namespace)
+        except ApiError as error:
+            if error.not_found:  # KEDA is not installed
+                return ()
+            raise
+        return (await decode_answer(raw, _Items)).items
+
+    @api_call(CALL_SECONDS)
+    async def _patch(self, namespace: str, autoscaler: Autoscaler, body: Object) -> None:
+        await self._clients[autoscaler.kind].patch_for_owner(
+            namespace, autoscaler.metadata.name, body
+        )
+
+
+def _key(namespace: str, autoscaler: Autoscaler) -> tuple[str, str, str]:
+    return namespace, autoscaler.kind, autoscaler.metadata.name

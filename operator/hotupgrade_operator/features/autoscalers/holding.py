@@ -1,0 +1,52 @@
+"""Decides when the autoscalers of the workload are held (spec.autoscaling.mode Hold).
+
+Two processes use more CPU and memory than one. An autoscaler would take that for load.
+"""
+
+from collections.abc import Iterator
+from dataclasses import replace
+
+from hotupgrade_api.resource import AutoscalingMode
+from hotupgrade_operator.release.model.actions import (
+    AutoscalerAction,
+    HoldAutoscaler,
+    ReleaseAutoscaler,
+    RollBack,
+    StartUpgrade,
+)
+from hotupgrade_operator.release.model.second_process import has_two_processes
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.plan import Plan
+
+# The metrics of autoscalers are averages, which contain the second process for a while.
+SETTLE_SECONDS = 60.0
+# Then the controller remembers its recommendations for the default of kube-controller-manager's
+# --horizontal-pod-autoscaler-downscale-stabilization.
+FORGOTTEN_SECONDS = SETTLE_SECONDS + 300.0
+
+
+def with_held_autoscalers(wanted: Wanted, plan: Plan) -> Plan:
+    """Call it for the final plan: upgrades that have to wait need no hold. If pods are rolled back,
+    the next plan patches the autoscalers."""
+    if any(isinstance(action, RollBack) for action in plan.actions):
+        return plan
+    starts = any(isinstance(action, StartUpgrade) for action in plan.actions)
+    patches = tuple(_patches(wanted, starts or any(map(has_two_processes, wanted.pods))))
+    return replace(plan, actions=(*patches, *plan.actions)) if patches else plan
+
+
+def _patches(wanted: Wanted, two_processes: bool) -> Iterator[AutoscalerAction]:
+    view = wanted.seen.autoscalers
+    settled = not two_processes and view.quiet_seconds >= SETTLE_SECONDS
+    forgotten = settled and view.quiet_seconds >= FORGOTTEN_SECONDS
+    for each in view.found:
+        must_hold = each.scales and wanted.spec.autoscaling.mode is AutoscalingMode.HOLD
+        if each.retry_later:
+            continue
+        found = each.autoscaler
+        if each.held and (forgotten or not must_hold):
+            yield ReleaseAutoscaler(found, found.release())
+        elif each.held and settled and not found.is_resumed:
+            yield ReleaseAutoscaler(found, found.resume() or found.release())
+        elif must_hold and two_processes and each.may_hold:
+            yield HoldAutoscaler(found)

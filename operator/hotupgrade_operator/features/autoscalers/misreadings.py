@@ -1,0 +1,179 @@
+"""Whether the added containers change what an autoscaler reads by more than a tenth, and what keeps
+its behaviour then. The operator and `kubectl hotupgrade enable` both decide by `misreadings`.
+
+The controller divides what all containers of a pod use by what they request. The added ones use
+little of their CPU request, and all of their memory request. The rules for its sums are those of
+pkg/controller/podautoscaler/replica_calculator.go in Kubernetes.
+"""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from decimal import Decimal
+
+from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
+from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
+    Adjustment,
+    Metric,
+    ResourceAutoscaler,
+)
+from hotupgrade_operator.objects.kube.pod_resources import pod_request
+from hotupgrade_operator.objects.kube.qos import COMPUTE
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.resource import Object
+
+TOLERANCE = Decimal("0.1")  # the controller's own default: it ignores a smaller deviation
+PERCENT = Decimal(100)
+# What is used between releases: by the agent and the launcher, and by a twin or keeper.
+USE_OF_AGENT = {"cpu": parse_quantity("2m"), "memory": parse_quantity("34Mi")}
+USE_OF_TWIN = {"cpu": parse_quantity("1m"), "memory": parse_quantity("4Mi")}
+
+
+@dataclass(frozen=True)
+class PodSize:
+    """By resource, in cores and bytes. A request is missing if no utilization can be computed."""
+
+    plain_requests: Mapping[str, Decimal]
+    requests: Mapping[str, Decimal]  # with the added containers
+    added_use: Mapping[str, Decimal]
+    is_alone: bool  # the app's container stands for the whole plain pod
+    app: str  # its name
+    app_moves: bool  # a release runs it in the twin, and its own container is idle meanwhile
+
+
+@dataclass(frozen=True)
+class Misreading:
+    """Of one autoscaler."""
+
+    problem: str
+    command: str  # for a shell; empty if no change of the autoscaler would do
+
+    @property
+    def advice(self) -> str:
+        if not self.command:
+            return f"{self.problem}. Set spec.autoscaling.mode to Hold, or use scope Path."
+        return f"{self.problem}. To keep its behaviour, make this change, also in its manifest:"
+
+
+def pod_size(plain: Object, injected: Object, app: str, *, has_keeper: bool) -> PodSize:
+    """plain, injected: the spec of one pod. has_keeper: its twin, if any, never runs the app."""
+    own, has_twin = _running(plain), len(injected["containers"]) > len(plain["containers"])
+    return PodSize(
+        plain_requests=_requests(plain),
+        requests=_requests(injected),
+        added_use={name: USE_OF_AGENT[name] + has_twin * USE_OF_TWIN[name] for name in COMPUTE},
+        is_alone=len(own) == 1 and not plain.get("resources"),
+        app=app,
+        app_moves=has_twin and not has_keeper,
+    )
+
+
+def misreadings(
+    autoscalers: Iterable[ResourceAutoscaler], spec: HotUpgradeSpec, size: PodSize
+) -> tuple[Misreading, ...]:
+    """autoscalers: of the namespace. size: of each pod of the workload."""
+    found, is_held = [], spec.autoscaling.mode is AutoscalingMode.HOLD
+    for each in sorted(autoscalers, key=lambda each: (each.kind, each.name)):
+        metrics = each.metrics if each.target.is_workload(spec.workload_ref) else ()
+        of_app = [metric for metric in metrics if metric.container == size.app]
+        if of_app and size.app_moves and not is_held:
+            found.append(_of_idle_container(each, of_app, size))
+        of_pod = (metric for metric in metrics if not metric.container)
+        if wrong := {metric: why for metric in of_pod if (why := _problem(metric, size))}:
+            problem = f"{each.kind} {each.name} also measures the containers that hotupgrade adds"
+            command = each.command([_adjustment(metric, size) for metric in wrong])
+            found.append(Misreading(f"{problem}: {'; '.join(wrong.values())}", command))
+    return tuple(found)
+
+
+def _of_idle_container(
+    autoscaler: ResourceAutoscaler, metrics: list[Metric], size: PodSize
+) -> Misreading:
+    problem = (
+        f"{autoscaler.kind} {autoscaler.name} measures only container {size.app}, which is idle "
+        "while a release runs the app in the twin, so it may remove pods then"
+    )
+    # What sidecars use is not known, so no target for the whole pod can be computed with them.
+    requested = all(m.resource in size.plain_requests for m in metrics if m.is_utilization)
+    if not (size.is_alone and requested):
+        return Misreading(problem, "")
+    return Misreading(problem, autoscaler.command([_adjustment(each, size) for each in metrics]))
+
+
+def _problem(metric: Metric, size: PodSize) -> str:
+    """Empty if there is none."""
+    if metric.is_utilization and metric.resource not in size.plain_requests:
+        return ""  # it does not work for plain pods either
+    what = f"{metric.resource} {'utilization' if metric.is_utilization else 'use'}"
+    if (plain := metric.plain_target) is not None:
+        # A target can be right for one load only, so the others do not count.
+        right = _reading(metric, size, plain)
+        if _is_near(metric.target, right) or metric.text(right) == metric.text(metric.target):
+            return ""
+        return (
+            f"its target for {what} is {_shown(metric, metric.target)}, but the "
+            f"{_shown(metric, plain)} in its annotation {metric.annotation} now read as "
+            f"{_shown(metric, right)}"
+        )
+    for load in _loads(metric):
+        if not _is_near(read := _reading(metric, size, load), load):
+            effect = "too few" if read < load else "too many"
+            return (
+                f"it reads a {what} of {_shown(metric, load)} as about {_shown(metric, read)}, "
+                f"and may run {effect} pods"
+            )
+    return ""
+
+
+def _loads(metric: Metric) -> list[Decimal]:
+    """The readings that matter: the target, one that removes pods, and one that adds some. The
+    error of an average value only shrinks with the load."""
+    return [metric.target, metric.target / 2, *[PERCENT] * metric.is_utilization]
+
+
+def _reading(metric: Metric, size: PodSize, plain: Decimal) -> Decimal:
+    """plain: what it would read without the added containers."""
+    name = metric.resource
+    if not metric.is_utilization:
+        return plain + size.added_use[name]
+    used = plain * size.plain_requests[name] + size.added_use[name] * PERCENT
+    return used / size.requests.get(name, size.plain_requests[name])
+
+
+def _adjustment(metric: Metric, size: PodSize) -> Adjustment:
+    plain = metric.plain_target
+    if size.is_alone and not size.app_moves:
+        target = metric.written if plain is None else metric.text(plain)
+        return Adjustment(metric, target, size.app)
+    # A metric for each container would scale by the busiest one, and not by their sum.
+    return Adjustment(metric, metric.text(_reading(metric, size, plain or metric.target)))
+
+
+def _is_near(amount: Decimal, right: Decimal) -> bool:
+    return abs(amount - right) <= right * TOLERANCE
+
+
+def _shown(metric: Metric, amount: Decimal) -> str:
+    return metric.text(amount) + " %" * metric.is_utilization
+
+
+def _requests(spec: Object) -> dict[str, Decimal]:
+    found = {name: _request(spec, name) for name in COMPUTE}
+    return {name: amount for name, amount in found.items() if amount}
+
+
+def _request(spec: Object, name: str) -> Decimal | None:
+    """A template lacks the API server's defaults, so a limit stands in for a missing request."""
+    if spec.get("resources"):
+        overhead = (spec.get("overhead") or {}).get(name, 0)  # counts only in this case
+        return pod_request(spec, name) + parse_quantity(overhead)
+    resources = [each.get("resources") or {} for each in _running(spec)]
+    amounts = [{**(each.get("limits") or {}), **(each.get("requests") or {})} for each in resources]
+    if any(name not in each for each in amounts):
+        return None
+    return sum((parse_quantity(each[name]) for each in amounts), Decimal(0))
+
+
+def _running(spec: Object) -> list[Object]:
+    """The containers and the native sidecars."""
+    init = spec.get("initContainers") or []
+    return [*spec["containers"], *(c for c in init if c.get("restartPolicy") == "Always")]

@@ -1,0 +1,121 @@
+"""Reads, creates and deletes NetworkPolicies, and reads the pods that they select."""
+
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
+
+import msgspec
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
+from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
+from hotupgrade_operator.features.network_policies.connections import (
+    Endpoint,
+    NamedPort,
+    PodEndpoint,
+)
+from hotupgrade_operator.features.network_policies.types import API_VERSION, KIND, POLICIES, Policy
+from hotupgrade_operator.objects.kube.resource import NAMESPACES, PODS, Watching
+from hotupgrade_operator.objects.pod import Pod
+
+MAX_PODS = 50  # of the cluster's DNS: one that can be reached is enough
+
+
+class _Policies(msgspec.Struct):
+    items: tuple[Policy, ...] = ()
+
+
+class _Pods(msgspec.Struct):
+    items: tuple[Pod, ...] = ()
+
+
+class _Labels(msgspec.Struct, frozen=True):
+    labels: dict[str, str] = {}
+
+
+class _Namespace(msgspec.Struct):
+    metadata: _Labels = _Labels()
+
+
+class NetworkPolicyClient:
+    """Every request raises ApiError."""
+
+    def __init__(self, api: client.ApiClient, watching: Watching) -> None:
+        self._policies = ObjectClient(api, POLICIES)
+        self._namespaces = ObjectClient(api, NAMESPACES)
+        self._pods = ObjectClient(api, PODS)
+        self._answers = WatchedAnswers[tuple[Policy, ...]](partial(watching, POLICIES))
+
+    def changed(self, namespace: str) -> None:
+        self._answers.forget((namespace, ""))
+
+    async def in_namespace(self, namespace: str) -> tuple[Policy, ...]:
+        """Without those that are being deleted."""
+        return await self._answers.get((namespace, ""), frozenset(), lambda: self._list(namespace))
+
+    async def _list(self, namespace: str) -> Answer[tuple[Policy, ...]]:
+        raw = await self._policies.list(namespace)
+        found = (await decode_answer(raw, _Policies)).items
+        kept = tuple(policy for policy in found if not policy.metadata.deletion_timestamp)
+        return Answer(kept, len(raw))
+
+    async def create(self, policy: Policy) -> None:
+        """Does nothing if it exists: the name contains a hash of the content."""
+        wanted = {"apiVersion": API_VERSION, "kind": KIND, **msgspec.to_builtins(policy)}
+        try:
+            await self._policies.create(policy.metadata.namespace, wanted)
+        except ApiError as error:
+            if not error.conflict:
+                raise
+        finally:
+            self.changed(policy.metadata.namespace)
+
+    async def delete(self, policy: Policy) -> None:
+        """Deletes this object, and not a later one with the same name."""
+        meta = policy.metadata
+        try:
+            await self._policies.delete(
+                meta.namespace, meta.name, {"preconditions": {"uid": meta.uid}}
+            )
+        except ApiError as error:
+            if not (error.not_found or error.conflict):  # it is deleted, or was created again
+                raise
+        finally:
+            self.changed(meta.namespace)
+
+    async def namespace_labels(self, name: str) -> dict[str, str]:
+        """Empty if the namespace does not exist."""
+        raw = await self._namespaces.get("", name)
+        return (await decode_answer(raw, _Namespace)).metadata.labels if raw else {}
+
+    async def pods_by_label(self, namespace: str, selector: str) -> tuple[Pod, ...]:
+        """At most MAX_PODS."""
+        return await self._list_pods(namespace, {"labelSelector": selector, "limit": MAX_PODS})
+
+    async def pods_by_name(self, namespace: str, name: str) -> tuple[Pod, ...]:
+        """One pod, or none."""
+        return await self._list_pods(namespace, {"fieldSelector": f"metadata.name={name}"})
+
+    async def pods_by_address(self, namespace: str, address: str) -> tuple[Pod, ...]:
+        """The running pods with this IP address. namespace: empty for all."""
+        found = await self._list_pods(namespace, {"fieldSelector": f"status.podIP={address}"})
+        return tuple(pod for pod in found if pod.started)
+
+    async def _list_pods(self, namespace: str, query: Query) -> tuple[Pod, ...]:
+        return (await decode_answer(await self._pods.list(namespace, query), _Pods)).items
+
+
+def endpoint_of(pod: Pod, namespace_labels: dict[str, str]) -> Endpoint:
+    if pod.spec.host_network:  # no policy selects a pod in its node's network
+        return Endpoint(pod.status.pod_ip)
+    containers: Sequence[Any] = (*pod.spec.init_containers, *pod.spec.containers)
+    ports = tuple(
+        NamedPort(port.name, port.container_port, port.protocol)
+        for container in containers
+        for port in container.ports
+        if port.name
+    )
+    endpoint = PodEndpoint(pod.metadata.namespace, pod.metadata.labels, namespace_labels, ports)
+    return Endpoint(pod.status.pod_ip, endpoint)

@@ -1,0 +1,163 @@
+"""Decides whether NetworkPolicies allow a connection.
+
+https://kubernetes.io/docs/concepts/services-networking/network-policies/
+"""
+
+from collections.abc import Hashable, Iterable, Mapping
+from dataclasses import dataclass, field
+from enum import IntEnum
+from functools import cached_property
+
+from hotupgrade_operator.features.network_policies.types import Direction, Peer, Policy, Port
+
+
+class Allowed(IntEnum):
+    """MAYBE: the policies alone do not tell, for example because a host name is not resolved."""
+
+    NO = 0
+    MAYBE = 1
+    YES = 2
+
+
+@dataclass(frozen=True)
+class NamedPort:
+    name: str
+    number: int
+    protocol: str = "TCP"
+
+
+@dataclass(frozen=True)
+class PodEndpoint:
+    namespace: str
+    labels: Mapping[str, str]
+    namespace_labels: Mapping[str, str] = field(default_factory=dict)
+    ports: tuple[NamedPort, ...] = ()
+
+    @cached_property
+    def identity(self) -> Hashable:
+        """The same for pods that policies cannot tell apart by anything but their address."""
+        labels = (frozenset(each.items()) for each in (self.labels, self.namespace_labels))
+        return self.namespace, *labels, self.port_set
+
+    @cached_property
+    def port_set(self) -> frozenset[NamedPort]:
+        return frozenset(self.ports)
+
+
+@dataclass(frozen=True)
+class Endpoint:
+    """One end of a connection. Without a pod: a Service, or a host outside the cluster. Without an
+    address: a host name."""
+
+    address: str = ""
+    pod: PodEndpoint | None = None
+
+
+@dataclass(frozen=True)
+class Connection:
+    source: Endpoint
+    destination: Endpoint
+    port: int
+    protocol: str = "TCP"
+
+
+@dataclass(frozen=True)
+class Decision:
+    """selected_by: the policies that select an end, if they do not surely allow the connection."""
+
+    allowed: Allowed
+    selected_by: tuple[Policy, ...] = ()
+
+
+class Decisions:
+    """Of the same policies for many connections. The pods of a workload differ only in their
+    addresses, so each end is decided once for all of them."""
+
+    def __init__(self, policies: Iterable[Policy]) -> None:
+        self._policies = tuple(policies)
+        self._known: dict[object, Decision] = {}
+
+    def decide(self, connection: Connection) -> Decision:
+        """Both ends must allow the connection. An end does if one of the policies that select it in
+        that direction does, or if no policy selects it."""
+        source, destination = connection.source, connection.destination
+        sides = (
+            self._side(connection, source.pod, destination, Direction.EGRESS),
+            self._side(connection, destination.pod, source, Direction.INGRESS),
+        )
+        allowed = min(side.allowed for side in sides)
+        return Decision(allowed, tuple(policy for side in sides for policy in side.selected_by))
+
+    def _side(
+        self, connection: Connection, pod: PodEndpoint | None, other: Endpoint, direction: Direction
+    ) -> Decision:
+        if pod is None:
+            return Decision(Allowed.YES)  # policies select only pods
+        to = (other.address, other.pod and other.pod.identity)
+        key = (direction, pod.identity, to, connection.port, connection.protocol)
+        if key not in self._known:
+            selecting = tuple(
+                policy
+                for policy in self._policies
+                if policy.isolates(pod.namespace, pod.labels, direction)
+            )
+            self._known[key] = _decided(connection, selecting, other, direction)
+        return self._known[key]
+
+
+def _decided(
+    connection: Connection, selecting: tuple[Policy, ...], other: Endpoint, direction: Direction
+) -> Decision:
+    if not selecting:
+        return Decision(Allowed.YES)
+    allowed = max(
+        (
+            min(_peers(rule.peers, other, policy), _ports(rule.ports, connection))
+            for policy in selecting
+            for rule in policy.rules(direction)
+        ),
+        default=Allowed.NO,
+    )
+    return Decision(allowed, () if allowed is Allowed.YES else selecting)
+
+
+def _peers(peers: tuple[Peer, ...], other: Endpoint, policy: Policy) -> Allowed:
+    """A rule without peers allows every peer."""
+    return max((_peer(peer, other, policy) for peer in peers), default=Allowed.YES)
+
+
+def _peer(peer: Peer, other: Endpoint, policy: Policy) -> Allowed:
+    if peer.ip_block is not None:
+        if not other.address:
+            return Allowed.MAYBE
+        if not peer.ip_block.contains(other.address):
+            return Allowed.NO
+        # Network plugins differ in whether a block of addresses includes pods.
+        return Allowed.MAYBE if other.pod else Allowed.YES
+    if other.pod is None:
+        return Allowed.MAYBE  # the address may be that of a Service, which leads to pods
+    if peer.namespace_selector is None:
+        near = policy.metadata.namespace == other.pod.namespace
+    else:
+        near = peer.namespace_selector.matches(other.pod.namespace_labels)
+    selected = peer.pod_selector is None or peer.pod_selector.matches(other.pod.labels)
+    return Allowed.YES if near and selected else Allowed.NO
+
+
+def _ports(ports: tuple[Port, ...], connection: Connection) -> Allowed:
+    """A rule without ports allows every port."""
+    return max((_port(port, connection) for port in ports), default=Allowed.YES)
+
+
+def _port(port: Port, connection: Connection) -> Allowed:
+    if port.protocol != connection.protocol:
+        return Allowed.NO
+    if port.port is None:
+        return Allowed.YES
+    if isinstance(port.port, int):
+        within = port.port <= connection.port <= (port.end_port or port.port)
+        return Allowed.YES if within else Allowed.NO
+    if connection.destination.pod is None:
+        return Allowed.MAYBE
+    named = NamedPort(port.port, connection.port, port.protocol)
+    return Allowed.YES if named in connection.destination.pod.port_set else Allowed.NO

@@ -1,0 +1,193 @@
+"""Checks the network before an upgrade starts, and creates and deletes the operator's policies.
+
+The policies that are needed follow from the observation alone. So the next operator deletes what a
+killed one left.
+"""
+
+import asyncio
+import logging
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Protocol
+
+from kubernetes.aio import client
+
+from hotupgrade_api.agent_messages import ReachRequest
+from hotupgrade_api.artifact_host import reached_first
+from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_operator.clients.api.call import api_call
+from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.features.network_policies import blocked_paths
+from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient
+from hotupgrade_operator.features.network_policies.fetching_pods import fetching_pods, starting_pods
+from hotupgrade_operator.features.network_policies.observer import NetworkObserver
+from hotupgrade_operator.features.network_policies.own_policies import desired_policies, is_own
+from hotupgrade_operator.features.network_policies.paths import NetworkView
+from hotupgrade_operator.features.network_policies.types import Peer, Policy
+from hotupgrade_operator.objects.kube.labels import LabelSelector
+from hotupgrade_operator.objects.kube.resource import Watching, not_watching
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
+from hotupgrade_operator.release.model.condition import NetworkCondition, Reason
+from hotupgrade_operator.release.model.observation import UNREAD
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.runtime.settings import Settings
+
+log = logging.getLogger("hotupgrade.operator")
+
+NAMESPACE_NAME = "kubernetes.io/metadata.name"  # a label that Kubernetes sets
+ROLLBACK_SECONDS = 2.0  # how long a rollback waits for this, at most
+
+
+class Agents(Protocol):
+    async def reach(self, address: str, request: ReachRequest) -> str | None: ...
+
+
+class NetworkPolicyController:
+    def __init__(
+        self,
+        api: client.ApiClient,
+        agents: Agents,
+        pods: PodCache,
+        settings: Settings,
+        watching: Watching = not_watching,
+    ) -> None:
+        self._client = NetworkPolicyClient(api, watching)
+        self._observer = NetworkObserver(self._client, settings)
+        self._agents = agents
+        self._pods = pods
+        self._settings = settings
+
+    async def prepare(self, wanted: Wanted, plan: Plan) -> Plan:
+        """Returns the plan with the network's condition, and without the upgrades that must wait.
+        Raises no error of the API server: a rollback must go on without it."""
+        if wanted.spec is UNREAD:
+            return plan  # keep the policies until the spec can be read
+        ref, adopted = wanted.spec.workload_ref, wanted.seen.workload.adopted
+        pods = self._pods.pods_of_workload(*wanted.seen.key, ref, adopted)
+        try:
+            async with api_call(ROLLBACK_SECONDS if plan.goal is Goal.ROLL_BACK else None):
+                return await self._prepare(wanted, plan, pods)
+        except ApiError as error:
+            message = f"cannot read the NetworkPolicies: {error}"
+            if error.forbidden:
+                return replace(plan, network=NetworkCondition("Unknown", Reason.FORBIDDEN, message))
+        starting = frozenset() if _is_ignored(wanted) else starting_pods(plan)
+        condition = NetworkCondition("Unknown", Reason.CANNOT_LOOK, message, bool(starting))
+        return _without_starts(plan, starting, condition)
+
+    async def _prepare(self, wanted: Wanted, plan: Plan, pods: Sequence[Pod]) -> Plan:
+        spec = wanted.spec.network_policy
+        if _is_ignored(wanted):
+            await self.delete_policies(*wanted.seen.key)
+            return replace(plan, network=NetworkCondition("Unknown", Reason.IGNORED))
+        host = reached_first(plan.target.artifact, self._settings.agent_proxies)
+        view = await self._observer.view(wanted.seen, host, pods)
+        if not view.isolated:
+            await self._apply(view.own, ())
+            condition = blocked_paths.condition(spec.mode, view, [], (), blocking=False)
+            return replace(plan, network=condition)
+        fetching, starting = fetching_pods(wanted, plan, _booting(pods)), starting_pods(plan)
+        own = desired_policies(wanted.seen.name, spec, view, fetching, self._operator_peer())
+        try:
+            await self._apply(view.own, own)
+        except ApiError as error:
+            if not error.status:  # no answer
+                raise
+            # For example, an admission webhook denies it.
+            message = f"cannot create or delete a NetworkPolicy: {error}"
+            condition = NetworkCondition("False", Reason.CANNOT_OPEN, message, bool(starting))
+            return _without_starts(plan, starting, condition)
+        view = replace(view, own=own)
+        errors = await self._reach_errors(view, plan, starting, pods)
+        held = blocked_paths.pods_to_hold(view, starting, errors)
+        # The condition counts the policies for egress also while no pod fetches.
+        every_pod = frozenset(view.pods)
+        own = desired_policies(wanted.seen.name, spec, view, every_pod, self._operator_peer())
+        reached = frozenset(pod.name for pod in wanted.pods if pod.agent is not None)
+        checks = blocked_paths.agent_checks(view, own, reached)
+        checks += blocked_paths.fetch_checks(view, own, errors)
+        condition = blocked_paths.condition(spec.mode, view, checks, own, bool(held))
+        return _without_starts(plan, held, condition)
+
+    async def delete_policies(self, namespace: str, name: str) -> None:
+        """Deletes the policies that the operator created for this HotUpgrade."""
+        try:
+            policies = await self._client.in_namespace(namespace)
+        except ApiError as error:
+            if error.forbidden:
+                return  # an operator that may not read policies has created none
+            raise
+        await self._apply(tuple(p for p in policies if is_own(p, name)), ())
+
+    def changed(self, namespace: str) -> None:
+        """Call it when a policy of the namespace has changed."""
+        self._client.changed(namespace)
+
+    async def _apply(self, existing: tuple[Policy, ...], desired: tuple[Policy, ...]) -> None:
+        """Creates before it deletes, so that no connection is denied in between."""
+        existing_names = {policy.metadata.name for policy in existing}
+        desired_names = {policy.metadata.name for policy in desired}
+        for policy in desired:
+            if policy.metadata.name not in existing_names:
+                log.info("audit: creates NetworkPolicy %s", _name(policy))
+                await self._client.create(policy)
+        for policy in existing:
+            if policy.metadata.name not in desired_names:
+                log.info("audit: deletes NetworkPolicy %s", _name(policy))
+                await self._client.delete(policy)
+
+    async def _reach_errors(
+        self, view: NetworkView, plan: Plan, starting: frozenset[str], pods: Sequence[Pod]
+    ) -> dict[str, str]:
+        """By the pod's name. Agents of older releases do not know this request, and are left
+        out."""
+        artifact = plan.target.artifact
+        if artifact is None:
+            return {}
+        names = blocked_paths.pods_to_try(view, starting)
+        trying = [pod for pod in pods if pod.metadata.name in names]
+        answers = await asyncio.gather(
+            *(
+                self._agents.reach(
+                    pod.agent_address, ReachRequest(pod_uid=pod.metadata.uid, artifact=artifact)
+                )
+                for pod in trying
+            )
+        )
+        return {
+            pod.metadata.name: answer
+            for pod, answer in zip(trying, answers, strict=True)
+            if answer is not None
+        }
+
+    def _operator_peer(self) -> Peer:
+        return Peer(
+            namespace_selector=LabelSelector({NAMESPACE_NAME: self._settings.namespace}),
+            pod_selector=LabelSelector(self._settings.labels),
+        )
+
+
+def _is_ignored(wanted: Wanted) -> bool:
+    return wanted.spec.network_policy.mode is NetworkPolicyMode.IGNORE
+
+
+def _without_starts(plan: Plan, held: frozenset[str], condition: NetworkCondition) -> Plan:
+    """held: the pods whose upgrade must wait."""
+    actions = tuple(
+        action
+        for action in plan.actions
+        if not (isinstance(action, StartUpgrade | Enlarge) and action.pod.name in held)
+    )
+    return replace(plan, actions=actions, network=condition)
+
+
+def _booting(pods: Sequence[Pod]) -> frozenset[str]:
+    return frozenset(pod.metadata.name for pod in pods if pod.booting)
+
+
+def _name(policy: Policy) -> str:
+    return f"{policy.metadata.namespace}/{policy.metadata.name}"

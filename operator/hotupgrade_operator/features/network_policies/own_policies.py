@@ -1,0 +1,151 @@
+"""The NetworkPolicies that the operator creates with spec.networkPolicy.mode Manage.
+
+A pod that a policy selects may only use connections that some policy allows. So a policy of the
+operator alone would cut the app off. Each therefore extends one policy of the user: it selects only
+pods that this policy selects, and is owned by it. Kubernetes deletes both together, even if no
+operator runs.
+"""
+
+import hashlib
+from collections.abc import Iterator, Mapping
+from ipaddress import ip_network
+
+import msgspec
+
+from hotupgrade_api import resource
+from hotupgrade_api.resource import LABEL_NAME, NetworkPolicyMode
+from hotupgrade_operator.features.network_policies.connections import Allowed, Decisions, Endpoint
+from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
+from hotupgrade_operator.features.network_policies.types import (
+    API_VERSION,
+    KIND,
+    Direction,
+    EgressRule,
+    IngressRule,
+    IPBlock,
+    Metadata,
+    OwnerReference,
+    Peer,
+    Policy,
+    Port,
+    Spec,
+)
+from hotupgrade_operator.objects.kube.labels import LabelSelector
+
+MANAGED_BY = "app.kubernetes.io/managed-by"
+MANAGER = "hotupgrade"
+NAME_LENGTH = 200  # of the HotUpgrade's name; the policy's name may have 253 characters
+
+
+def owner_of(labels: Mapping[str, str]) -> str:
+    """labels: of a policy. Returns the name of the HotUpgrade that the operator created it for;
+    empty if it did not."""
+    return labels.get(LABEL_NAME, "") if labels.get(MANAGED_BY) == MANAGER else ""
+
+
+def is_own(policy: Policy, hot_upgrade: str) -> bool:
+    return owner_of(policy.metadata.labels) == hot_upgrade
+
+
+def desired_policies(
+    hot_upgrade: str,
+    network: resource.NetworkPolicy,
+    view: NetworkView,
+    fetching: frozenset[str],
+    operator: Peer,
+) -> tuple[Policy, ...]:
+    """fetching: the pods that fetch, or are about to. operator: selects the operator's pods."""
+    if network.mode is not NetworkPolicyMode.MANAGE:
+        return ()
+    agents = tuple(Port(port=port) for port in sorted(set(view.agent_ports.values())))
+    ingress = Spec(
+        ingress=(
+            IngressRule(peers=(_host_network_peer(view.operator) or operator,), ports=agents),
+        ),
+        policy_types=(Direction.INGRESS,),
+    )
+    egress = Spec(egress=tuple(_egress(network, view)), policy_types=(Direction.EGRESS,))
+    policies = [
+        _extended(policy, hot_upgrade, ingress)
+        for policy in _selecting(view, _without_agent_access(view), Direction.INGRESS)
+    ]
+    if egress.egress:
+        policies += [
+            _extended(policy, hot_upgrade, egress)
+            for policy in _selecting(view, _without_host_access(view, fetching), Direction.EGRESS)
+        ]
+    return tuple(policies)
+
+
+def _egress(network: resource.NetworkPolicy, view: NetworkView) -> Iterator[EgressRule]:
+    if view.host is not None and not view.host.address:
+        yield EgressRule(ports=tuple(Port(p, port) for port in DNS_PORTS for p in ("UDP", "TCP")))
+    for rule in network.egress:
+        ports = tuple(Port(port.protocol, port.port) for port in rule.ports)
+        yield EgressRule(peers=(_peer(rule),), ports=ports)
+
+
+def _peer(rule: resource.EgressRule) -> Peer:
+    """Without namespaceLabels, podLabels select in the HotUpgrade's namespace."""
+    if rule.cidr:
+        return Peer(ip_block=IPBlock(rule.cidr))
+    return Peer(
+        pod_selector=LabelSelector(rule.pod_labels) if rule.pod_labels else None,
+        namespace_selector=LabelSelector(rule.namespace_labels) if rule.namespace_labels else None,
+    )
+
+
+def _host_network_peer(operator: Endpoint) -> Peer | None:
+    """For an operator in its node's network, which no pod selector matches."""
+    if not operator.address or operator.pod is not None:
+        return None
+    return Peer(ip_block=IPBlock(str(ip_network(operator.address))))
+
+
+def _without_agent_access(view: NetworkView) -> list[str]:
+    decisions = Decisions(view.policies)
+    return [
+        pod
+        for pod in view.pods
+        if view.agent_path(pod).decide(decisions).allowed is not Allowed.YES
+    ]
+
+
+def _without_host_access(view: NetworkView, fetching: frozenset[str]) -> list[str]:
+    decisions = Decisions(view.policies)
+    return [
+        pod
+        for pod in view.pods
+        if pod in fetching
+        and any(p.decide(decisions).allowed is not Allowed.YES for p in view.fetch_paths(pod))
+    ]
+
+
+def _selecting(view: NetworkView, pods: list[str], direction: Direction) -> list[Policy]:
+    """Every policy that selects one of the pods. Each is extended, because any of them may be
+    deleted."""
+    found = {p.metadata.uid: p for pod in pods for p in view.isolating(pod, direction)}
+    return list(found.values())
+
+
+def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
+    """The operator's policy that adds rules to this one. Its name contains a hash of its content,
+    so that changed rules make a new policy, which exists before the old one is deleted."""
+    selector = policy.spec.pod_selector
+    selector = msgspec.structs.replace(
+        selector, match_labels={**selector.match_labels, LABEL_NAME: hot_upgrade}
+    )
+    spec = msgspec.structs.replace(rules, pod_selector=selector)
+    owner = OwnerReference(API_VERSION, KIND, policy.metadata.name, policy.metadata.uid)
+    content = msgspec.json.encode((spec, owner), order="sorted")
+    digest = hashlib.sha256(content).hexdigest()[:10]
+    direction = spec.policy_types[0].lower()
+    return Policy(
+        Metadata(
+            namespace=policy.metadata.namespace,
+            name=f"hotupgrade-{hot_upgrade[:NAME_LENGTH]}-{direction}-{digest}",
+            labels={MANAGED_BY: MANAGER, LABEL_NAME: hot_upgrade},
+            owner_references=(owner,),
+        ),
+        spec,
+    )

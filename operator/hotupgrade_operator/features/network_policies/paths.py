@@ -1,0 +1,94 @@
+"""The network paths that an upgrade needs, from the observed policies and pods."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+from hotupgrade_api.artifact_host import Host
+from hotupgrade_operator.features.network_policies.connections import (
+    Connection,
+    Decision,
+    Decisions,
+    Endpoint,
+)
+from hotupgrade_operator.features.network_policies.types import Direction, Policy
+
+DNS_PORT = 53
+# The port of the DNS Service, and those of its pods in OpenShift (5353) and Gardener (8053):
+# network plugins apply policies to the port of the pod.
+DNS_PORTS = (DNS_PORT, 5353, 8053)
+DNS_PORT_NAME = "dns"
+UNKNOWN = Endpoint()
+
+
+@dataclass(frozen=True)
+class Path:
+    """One of the connections is enough. name: for messages."""
+
+    name: str
+    connections: tuple[Connection, ...]
+
+    def decide(self, decisions: Decisions) -> Decision:
+        return max(
+            (decisions.decide(connection) for connection in self.connections),
+            key=lambda decision: decision.allowed,
+        )
+
+
+@dataclass(frozen=True)
+class NetworkView:
+    """What was observed of the network of one HotUpgrade's pods.
+
+    own: the policies that the operator created for this HotUpgrade; policies: all others, of each
+    namespace that a path touches. pods and agent_ports: by the pod's name. host: where the artifact
+    comes from; source: the endpoint behind it. dns: the cluster's DNS pods.
+    """
+
+    policies: tuple[Policy, ...] = ()
+    own: tuple[Policy, ...] = ()
+    pods: Mapping[str, Endpoint] = field(default_factory=dict)
+    operator: Endpoint = UNKNOWN
+    agent_ports: Mapping[str, int] = field(default_factory=dict)
+    host: Host | None = None
+    source: Endpoint = UNKNOWN
+    dns: tuple[Endpoint, ...] = ()
+
+    def agent_path(self, pod: str) -> Path:
+        port = self.agent_ports[pod]
+        connection = Connection(self.operator, self.pods[pod], port)
+        return Path(f"operator to agent (TCP {port})", (connection,))
+
+    def fetch_paths(self, pod: str) -> tuple[Path, ...]:
+        """Empty if there is nothing to fetch."""
+        if self.host is None:
+            return ()
+        end = self.pods[pod]
+        source = Path(f"pod to {self.host} (TCP)", (Connection(end, self.source, self.host.port),))
+        if self.host.address:
+            return (source,)  # an address needs no DNS
+        servers = tuple(
+            Connection(end, server, _dns_port(server), "UDP") for server in self.dns or (UNKNOWN,)
+        )
+        return Path("pod to DNS", servers), source
+
+    def isolating(self, pod: str, direction: Direction) -> tuple[Policy, ...]:
+        """The policies that select the pod, without the operator's own."""
+        found = self.pods[pod].pod
+        if found is None:
+            return ()
+        return tuple(
+            policy
+            for policy in self.policies
+            if policy.isolates(found.namespace, found.labels, direction)
+        )
+
+    @property
+    def isolated(self) -> bool:
+        """Whether a policy selects one of the pods."""
+        return any(self.isolating(pod, direction) for pod in self.pods for direction in Direction)
+
+
+def _dns_port(server: Endpoint) -> int:
+    """The port that the pod listens on, which may differ from the port of the Service."""
+    ports = server.pod.ports if server.pod else ()
+    named = (p.number for p in ports if (p.name, p.protocol) == (DNS_PORT_NAME, "UDP"))
+    return next(named, DNS_PORT)

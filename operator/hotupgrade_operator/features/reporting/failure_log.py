@@ -1,0 +1,149 @@
+"""Pure: whose log status.failureLog gets, and which lines of it.
+
+The old and the new process write to the same output of their container, and nothing is put between
+an app and its output. So the new process's lines can only be told by their time, and by how they
+differ from what the old process wrote before.
+"""
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.plain_text import plain
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.upgrade_record import FailureLog
+from hotupgrade_operator.objects.kube.timestamps import format_exact_time
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.rejection import Rejection
+
+MAX_LINE_CHARACTERS = 500
+MAX_CHARACTERS = 16_000
+LATE_SECONDS = 0.5  # a line gets its time when the container runtime reads it
+OF_LAUNCHER = '{"component":"launcher"'
+ROLLED_BACK = '"taken back"'  # the launcher's event
+BEFORE = timedelta(seconds=60)  # shows what the old process usually writes
+WORD_WITH_DIGIT = re.compile(r"(?<![\w.:/+-])(?=[A-Za-z_.:/+-]*\d)[\w.:/+-]+")
+# With other reasons, no new process has run.
+OF_PROCESS = (
+    FailureReason.START_FAILED,
+    FailureReason.PROCESS_EXITED,
+    FailureReason.NOT_READY,
+    FailureReason.PROBE_FAILED,
+    FailureReason.OUT_OF_MEMORY,
+)
+
+
+@dataclass(frozen=True)
+class Line:
+    time: datetime
+    text: str
+
+
+def with_failure_log(
+    wanted: Wanted, rejection: Rejection | None, after: HotUpgradeStatus, now: datetime
+) -> HotUpgradeStatus:
+    """Names the log to read after a rejection. The next upgrade removes it."""
+    last = after.upgrades[-1].number if after.upgrades else 0
+    log = after.failure_log
+    if rejection is not None:
+        log = replace(_failed_pod(wanted, rejection, now), upgrade=last)
+    is_kept = wanted.spec.failure_log_lines and log.pod and log.upgrade == last
+    return replace(after, failure_log=log if is_kept else FailureLog())
+
+
+def read_lines(raw: bytes) -> list[Line]:
+    """raw: what the kubelet returns with timestamps=true."""
+    lines = []
+    for line in raw.decode(errors="replace").split("\n"):
+        time, _, text = line.partition(" ")
+        try:
+            moment = datetime.fromisoformat(time)
+        except ValueError:
+            continue  # cut off by limitBytes, or a remark of the kubelet
+        if moment.tzinfo is not None:
+            lines.append(Line(moment, text.rstrip("\r").lstrip("\ufeff")))
+    return lines
+
+
+def with_lines(
+    log: FailureLog, before: Sequence[Line], during: Sequence[Line], most: int
+) -> FailureLog:
+    """before, during: lines that were read for the time before the upgrade, and for that of it."""
+    since, until = map(datetime.fromisoformat, (log.since, log.until))
+    usual = _usual([line.text for line in before if line.time < since])
+    texts = [
+        text
+        for line in during
+        if since <= line.time <= until and (text := line.text.partition(OF_LAUNCHER)[0]).strip()
+    ]
+    unusual = [text for text in texts if _shape(text) not in usual]
+    lines = [_shortened(text) for text in unusual[-most:]]
+    while sum(map(len, lines)) > MAX_CHARACTERS:
+        del lines[0]
+    if lines:
+        shared = "" if log.twin else "; an old process shares its output"
+        note = f"the container's last lines until the failure{shared}"
+    else:
+        note = "no line of the new process was found"
+    if left_out := len(texts) - len(unusual):
+        note += f"; {left_out} lines like those before the upgrade are left out"
+    return replace(log, note=note, lines=lines)
+
+
+def last_line(lines: Sequence[Line], since: str, is_alone: bool = False) -> str:
+    """Of a process whose upgrade began at this time, and that the launcher has rolled back.
+    is_alone: no other version has run in its container."""
+    ends = [each.time for each in lines if OF_LAUNCHER in each.text and ROLLED_BACK in each.text]
+    ends = [each.time for each in lines] if is_alone else ends
+    if not ends:
+        return ""
+    # The runtime reads stdout and stderr separately, so the app's line may come after that one.
+    until = _time(ends[-1].timestamp() + LATE_SECONDS)
+    return "".join(with_lines(FailureLog(since=since, until=until), lines, lines, 1).lines)
+
+
+def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureLog:
+    """If the analysis or the deadline is the reason, any pod that has run the revision."""
+    if rejection.pod and rejection.reason not in OF_PROCESS:
+        return FailureLog()
+    for pod in wanted.pods:
+        progress = pod.progress
+        if rejection.pod not in ("", pod.name):
+            continue
+        if progress is not None and progress.revision == rejection.revision:
+            end = (progress.finished_at if progress.reason else 0.0) or now.timestamp()
+            since, until = _time(progress.started_at), _time(end + LATE_SECONDS)
+            twin = pod.twin.twin if pod.twin else None
+            name = twin.name if twin and twin.version.upgrade == progress.id else ""
+            return FailureLog(pod=pod.name, twin=name, since=since, until=until)
+        is_fresh = pod.booted == rejection.revision or pod.origin == wanted.target.image != ""
+        if is_fresh and pod.created and not pod.ready:
+            return FailureLog(pod=pod.name, since=pod.created, until=format_exact_time(now))
+    return FailureLog()
+
+
+def _usual(texts: Sequence[str]) -> set[str]:
+    """The shapes that the old process repeats. Only lines after the launcher's last one count:
+    those before it may be of an earlier try, with the same error."""
+    begin = max((at + 1 for at, text in enumerate(texts) if OF_LAUNCHER in text), default=0)
+    return {shape for shape, count in Counter(map(_shape, texts[begin:])).items() if count > 1}
+
+
+def _shape(text: str) -> str:
+    """Without times, addresses, IDs and other words with a digit."""
+    return WORD_WITH_DIGIT.sub("#", text[:MAX_LINE_CHARACTERS])
+
+
+def _shortened(text: str) -> str:
+    """Removes the secrets of URLs first: in a part of a URL, they would not be recognized."""
+    shown = plain(text.expandtabs(4))
+    return shown if len(shown) <= MAX_LINE_CHARACTERS else f"{shown[:MAX_LINE_CHARACTERS]} ..."
+
+
+def _time(seconds: float) -> str:
+    return format_exact_time(datetime.fromtimestamp(seconds, UTC))

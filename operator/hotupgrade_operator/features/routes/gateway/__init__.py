@@ -1,0 +1,1 @@
+"""The Gateway API's HTTPRoutes and GRPCRoutes, and their Services."""

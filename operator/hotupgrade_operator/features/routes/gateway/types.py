@@ -1,0 +1,85 @@
+"""The fields of HTTPRoutes, GRPCRoutes and Services that the operator reads."""
+
+from typing import Any
+
+import msgspec
+
+from hotupgrade_operator.objects.kube.json_patch import Metadata
+from hotupgrade_operator.objects.kube.resource import Resource
+
+GROUP, VERSION = "gateway.networking.k8s.io", "v1"
+ROUTES = {kind: Resource(GROUP, VERSION, f"{kind.lower()}s") for kind in ("HTTPRoute", "GRPCRoute")}
+DEFAULT_WEIGHT = 1  # of a backend without a weight
+
+
+class BackendRef(msgspec.Struct, frozen=True):
+    name: str = ""
+    group: str = ""
+    kind: str = "Service"
+    namespace: str = ""  # empty: the route's namespace
+    weight: int | None = None
+
+    @property
+    def effective_weight(self) -> int:
+        return DEFAULT_WEIGHT if self.weight is None else self.weight
+
+
+class Rule(msgspec.Struct, frozen=True, rename="camel"):
+    """matches: not decoded, only used to tell rules without a name apart."""
+
+    name: str = ""
+    matches: Any = None
+    backend_refs: tuple[BackendRef, ...] = ()
+
+
+class RouteSpec(msgspec.Struct, frozen=True):
+    rules: tuple[Rule, ...] = ()
+
+
+class Condition(msgspec.Struct, frozen=True, rename="camel"):
+    type: str = ""
+    observed_generation: int = 0
+
+
+class Parent(msgspec.Struct, frozen=True):
+    conditions: tuple[Condition, ...] = ()
+
+
+class RouteStatus(msgspec.Struct, frozen=True):
+    parents: tuple[Parent, ...] = ()
+
+
+class HttpRoute(msgspec.Struct, frozen=True):
+    """Or a GRPCRoute, which has the same fields."""
+
+    metadata: Metadata = Metadata()
+    spec: RouteSpec = RouteSpec()
+    status: RouteStatus = RouteStatus()
+    kind: str = "HTTPRoute"
+
+    @property
+    def is_observed(self) -> bool:
+        """Whether the controllers of all its gateways have observed the current generation."""
+        return all(
+            condition.observed_generation >= self.metadata.generation
+            for parent in self.status.parents
+            for condition in parent.conditions
+            if condition.type == "Accepted"
+        )
+
+
+class ServiceSpec(msgspec.Struct, frozen=True):
+    selector: dict[str, str] | None = None
+
+
+class Service(msgspec.Struct, frozen=True):
+    metadata: Metadata = Metadata()
+    spec: ServiceSpec = ServiceSpec()
+
+
+class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):
+    """weights: by the rule's key, those of stable and canary; None if the field was not set."""
+
+    stable_service: str
+    canary_service: str
+    weights: dict[str, tuple[int | None, int | None]]

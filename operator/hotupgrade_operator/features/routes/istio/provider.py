@@ -1,0 +1,67 @@
+"""Finds the VirtualServices of a HotUpgrade, with the DestinationRule of each."""
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.traffic_routing import TrafficRouting
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.istio.route import IstioRoute, revision_of
+from hotupgrade_operator.features.routes.istio.types import (
+    DESTINATION_RULES,
+    VIRTUAL_SERVICES,
+    DestinationRule,
+    OriginalWeights,
+    VirtualService,
+)
+from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
+from hotupgrade_operator.release.model.observation import Observation
+
+
+class _VirtualServices(msgspec.Struct):
+    items: tuple[VirtualService, ...] = ()
+
+
+class IstioProvider:
+    kinds, field = "VirtualServices", "istio"
+
+    def __init__(self, client: RouteClient, propagation_seconds: float) -> None:
+        self._client = client
+        self.propagation_seconds = propagation_seconds
+
+    def is_named(self, routing: TrafficRouting | None) -> bool:
+        return routing is not None and routing.istio is not None
+
+    async def find(self, seen: Observation, changes: ChangeTimes) -> list[FoundRoute]:
+        namespace, routing = seen.namespace, seen.spec.traffic_routing
+        istio = routing.istio if routing else None
+        found = []
+        raw = await self._client.list_raw(VIRTUAL_SERVICES, namespace)
+        for service in (await decode_answer(raw, _VirtualServices)).items:
+            original = original_weights.read(service.metadata, OriginalWeights).get(seen.name)
+            named = istio is not None and service.metadata.name == istio.virtual_service.name
+            if original is None and not named:
+                continue
+            named_rule = istio.destination_rule.name if istio and named else ""
+            rule_name = original.destination_rule if original else named_rule
+            rule = await self._rule(namespace, rule_name)
+            bound_to = rule and (revision_of(rule, STABLE), revision_of(rule, CANARY))
+            key = (VIRTUAL_SERVICES, service.metadata.name)
+            unchanged = changes.seconds_unchanged(key, service.spec)
+            bound = changes.seconds_unchanged((DESTINATION_RULES, *key), bound_to)
+            route = IstioRoute(
+                service,
+                rule,
+                rule_name,
+                seen.name,
+                tuple(istio.virtual_service.routes) if istio and named else (),
+                settled_weights=unchanged >= self.propagation_seconds,
+                settled_binding=bound >= self.propagation_seconds,
+            )
+            found.append(FoundRoute(route, named))
+        return found
+
+    async def _rule(self, namespace: str, name: str) -> DestinationRule | None:
+        raw = await self._client.get_raw(DESTINATION_RULES, namespace, name)
+        return decode(raw, DestinationRule) if raw else None

@@ -1,0 +1,55 @@
+"""The fields of VirtualServices and DestinationRules that the operator reads."""
+
+import msgspec
+
+from hotupgrade_operator.objects.kube.json_patch import Metadata
+from hotupgrade_operator.objects.kube.resource import Resource
+
+GROUP, VERSION = "networking.istio.io", "v1"
+VIRTUAL_SERVICES = Resource(GROUP, VERSION, "virtualservices")
+DESTINATION_RULES = Resource(GROUP, VERSION, "destinationrules")
+
+
+class Destination(msgspec.Struct, frozen=True):
+    host: str = ""
+    subset: str = ""
+
+
+class WeightedDestination(msgspec.Struct, frozen=True):
+    destination: Destination = Destination()
+    weight: int | None = None
+
+
+class HttpRoute(msgspec.Struct, frozen=True):
+    name: str = ""
+    route: tuple[WeightedDestination, ...] = ()
+
+
+class ServiceSpec(msgspec.Struct, frozen=True):
+    http: tuple[HttpRoute, ...] = ()
+
+
+class VirtualService(msgspec.Struct, frozen=True):
+    metadata: Metadata = Metadata()
+    spec: ServiceSpec = ServiceSpec()
+
+
+class Subset(msgspec.Struct, frozen=True):
+    name: str = ""
+    labels: dict[str, str] | None = None
+
+
+class RuleSpec(msgspec.Struct, frozen=True):
+    subsets: tuple[Subset, ...] | None = None
+
+
+class DestinationRule(msgspec.Struct, frozen=True):
+    metadata: Metadata = Metadata()
+    spec: RuleSpec = RuleSpec()
+
+
+class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):
+    """weights: by the route's name, those of stable and canary; None if the field was not set."""
+
+    destination_rule: str
+    weights: dict[str, tuple[int | None, int | None]]

@@ -1,0 +1,66 @@
+"""The observed routes of one HotUpgrade, and what a provider of routes can say and change.
+
+Traffic is split between two tracks, `stable` and `canary`. In Istio a track is a subset, in the
+Gateway API a Service. A track selects pods of every revision until it is bound to one.
+"""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+from hotupgrade_operator.objects.kube.json_patch import Patch
+
+STABLE, CANARY = "stable", "canary"  # the tracks
+
+
+class ObservedRoute(Protocol):
+    """A route object, with the objects that define its tracks."""
+
+    @property
+    def settled_weights(self) -> bool:
+        """Whether the weights have been unchanged for long enough that the proxies know them."""
+
+    @property
+    def settled_binding(self) -> bool:
+        """The same for the pods that the tracks select."""
+
+    @property
+    def problem(self) -> str:
+        """Why its weights cannot be changed; empty if they can."""
+
+    @property
+    def canary_weights(self) -> tuple[int, ...]:
+        """The canary's weight in percent, for each rule that splits traffic; empty if there is a
+        problem."""
+
+    def is_shifted_for(self, hot_upgrade: str) -> bool:
+        """Whether its annotation has the original weights for this HotUpgrade."""
+
+    def revision_of(self, track: str) -> str:
+        """The revision that the track is bound to; empty if it selects pods of every revision."""
+
+    def shift(self, weight: int, hot_upgrade: str) -> list[Patch]:
+        """Gives the canary this weight, and keeps the original weights in the annotation."""
+
+    def bind(self, revisions: Mapping[str, str]) -> list[Patch]:
+        """Binds tracks to revisions."""
+
+    def unbind(self, tracks: Sequence[str]) -> list[Patch]:
+        """Lets the tracks select pods of every revision again."""
+
+    def restore(self, hot_upgrade: str) -> list[Patch]:
+        """Restores the original weights, and removes them from the annotation."""
+
+
+@dataclass(frozen=True)
+class TrafficView:
+    """named: the route that the spec names. routes: that one, and every other that still has to be
+    restored."""
+
+    named: ObservedRoute | None = None
+    routes: tuple[ObservedRoute, ...] = ()
+    settled_pods: frozenset[str] = frozenset()  # names of pods that the proxies know as they are
+    problem: str = ""  # why the routes cannot be read
+
+
+NO_TRAFFIC = TrafficView()

@@ -1,0 +1,73 @@
+"""Keeps the original weights of a route in its annotation, and restores them.
+
+The annotation alone is enough to restore a route. So this also works after a restart of the
+operator, or if the HotUpgrade is deleted during its upgrade. One route may serve several
+HotUpgrades; each has its own entry.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from typing import TypeVar
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_operator.objects.kube.json_patch import Metadata, Operation, Patch, same
+from hotupgrade_operator.objects.kube.resource import Resource
+
+ANNOTATION = "hotupgrade.io/traffic"
+ANNOTATION_PATH = f"/metadata/annotations/{ANNOTATION.replace('/', '~1')}"
+
+W = TypeVar("W")  # the OriginalWeights of a provider
+
+
+def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
+    """By the HotUpgrade's name. Ignores an annotation that the operator did not write."""
+    raw = metadata.annotations.get(ANNOTATION, "{}")
+    try:  # mypy takes kind for a value, not for a type
+        return decode(raw, dict[str, kind])  # type: ignore[valid-type]
+    except msgspec.DecodeError:
+        return {}
+
+
+def names(metadata: Metadata) -> tuple[str, ...]:
+    """The HotUpgrades that have an entry."""
+    return tuple(read(metadata, msgspec.Raw))
+
+
+def write(metadata: Metadata, originals: Mapping[str, object]) -> Iterator[Operation]:
+    """Removes the annotation if there are none."""
+    if not originals:
+        yield {"op": "remove", "path": ANNOTATION_PATH}
+        return
+    if not metadata.annotations:
+        yield {"op": "add", "path": "/metadata/annotations", "value": {}}
+    value = msgspec.json.encode(originals, order="sorted").decode()
+    yield {"op": "add", "path": ANNOTATION_PATH, "value": value}
+
+
+def restore(
+    resource: Resource,
+    metadata: Metadata,
+    hot_upgrade: str,
+    kind: type[W],
+    weight_operations: Callable[[W], Iterable[Operation]],
+) -> Patch | None:
+    """Restores the weights, and removes the HotUpgrade's entry. None if it has no entry."""
+    originals = read(metadata, kind)
+    original = originals.pop(hot_upgrade, None)
+    if original is None:
+        return None
+    operations = (
+        same(metadata),
+        *weight_operations(original),
+        *write(metadata, originals),
+    )
+    return Patch(resource, metadata.name, operations, "restores the original weights")
+
+
+def set_weight(path: str, weight: int | None, observed: int | None) -> Iterator[Operation]:
+    """path: of the destination. weight: None removes the field."""
+    if weight is not None:
+        yield {"op": "add", "path": f"{path}/weight", "value": weight}
+    elif observed is not None:
+        yield {"op": "remove", "path": f"{path}/weight"}

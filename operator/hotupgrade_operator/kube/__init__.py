@@ -1,1 +1,0 @@
-"""Kubernetes' own objects and rules, as far as the operator reads them. No IO."""

@@ -1,1 +1,0 @@
-"""Limits of resources: of the operator's process, its HTTP ports, and the agent's containers."""

@@ -1,1 +1,0 @@
-"""Makes the measurements that the package `analysis` asks for. Start with runner.py."""

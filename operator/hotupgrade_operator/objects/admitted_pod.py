@@ -1,0 +1,142 @@
+"""What other webhooks make of a workload's pods, and what they would change with a release."""
+
+import re
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+
+from hotupgrade_operator.objects.kube import service_mesh
+from hotupgrade_operator.objects.kube.dry_run import DryRun
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.pod import RESTORE_HELPER
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.objects.workload_reader import read_spec
+
+Fields = dict[str, object]  # by path
+
+TOKEN_VOLUME = re.compile(r"\A(kube-api-access)-\w{5}\Z")  # its end is random
+KEYS = ("mountPath", "name")  # that identify an item of a list
+ANNOTATIONS = "metadata.annotations"
+
+
+@dataclass(frozen=True)
+class AdmittedPod:
+    """It has no value of a variable that a webhook has set."""
+
+    as_workload: Workload
+    is_wrapped: bool  # the app's command begins with another program
+    added_init: frozenset[str]  # the names of init containers
+
+
+@dataclass(frozen=True)
+class Admission:
+    pods: tuple[AdmittedPod, ...] = ()  # a fresh one and a running one, as far as they are known
+    changed: tuple[str, ...] = ()  # fields of the pod that only a webhook changes with the release
+    refused: str = ""  # why a policy refuses the new version's pod, and not the old one's
+    unknown: str = ""  # why no pod is known
+    may_change: bool = False  # a dry run has failed, or a signature may still be pushed
+    image: str = ""  # of the app in a fresh pod; empty without a dry run
+
+
+NOT_ASKED = Admission()
+
+
+def read_admitted(sent: Object, admitted: Object, app: str) -> AdmittedPod:
+    before, after = _containers(sent), _containers(admitted)
+    own, now = before[app], after.get(app, {})
+    is_wrapped = bool(now.get("command")) != bool(own.get("command"))
+    if own.get("command"):
+        is_wrapped = now.get("command", [])[: len(own["command"])] != own["command"]
+    parts = {
+        part: [
+            _without_values(each, before.get(each["name"], {}))
+            for each in admitted["spec"].get(part) or []
+            if each["name"] != RESTORE_HELPER
+        ]
+        for part in ("containers", "initContainers")
+    }
+    added = frozenset(each["name"] for each in parts["initContainers"]).difference(before)
+    return AdmittedPod(
+        read_spec({"template": {"spec": admitted["spec"] | parts}}), is_wrapped, added
+    )
+
+
+def differences(old: DryRun, new: DryRun) -> set[str]:
+    """The fields in which two fresh pods differ, and which a hot upgrade would not set as the new
+    pod has them. It takes values from the template, and has its own rules for an image's mirror."""
+    was, now = _fields(old.admitted or {}), _fields(new.admitted or {})
+    sent_before, sent = _fields(old.sent), _fields(new.sent)
+
+    def is_delivered(path: str) -> bool:
+        is_as_sent = now.get(path) == sent.get(path) or path.endswith("].image")
+        return sent_before.get(path) != sent.get(path) and is_as_sent
+
+    found = (path for path in {*was, *now} if was.get(path) != now.get(path))
+    return {path for path in found if not is_delivered(path) and _reaches_pod(path, now)}
+
+
+def likely_differences(old: Object, new: Object, running: Object) -> set[str]:
+    """The same without dry runs: what a webhook has set in a running pod, if it contains a tag or
+    another value that the release replaces. old, new: the pods as their templates have them."""
+    was, now, found = _fields(old), _fields(new), _fields(running)
+    replaced = {path: str(value) for path, value in was.items() if now.get(path) != value}
+    words = [
+        value.partition("@")[0].rpartition(":")[2] if path.endswith("].image") else value
+        for path, value in replaced.items()
+    ]
+    patterns = [re.compile(rf"(?<![\w.]){re.escape(each)}(?![\w.])") for each in words if each]
+    return {
+        path
+        for path, value in found.items()
+        if path.endswith("].value") and value != was.get(path) and _reaches_pod(path, found)
+        if path in replaced or any(each.search(str(value)) for each in patterns)
+    }
+
+
+def _reaches_pod(path: str, pod: Fields) -> bool:
+    """Webhooks keep their own records in annotations, and a mesh names the version in telemetry."""
+    if path.startswith(ANNOTATIONS):
+        field = f"{ANNOTATIONS}['{path[len(ANNOTATIONS) + 1 :]}']"
+        return any(field in str(value) for key, value in pod.items() if key.startswith("spec."))
+    of_proxy = any(f"[name={name}]." in path for name in service_mesh.PROXIES)
+    return not of_proxy and path != f"metadata.labels.{service_mesh.VERSION_LABEL}"
+
+
+def _fields(pod: Object) -> Fields:
+    metadata = {key: pod.get("metadata", {}).get(key) or {} for key in ("labels", "annotations")}
+    return dict([*_leaves("metadata", metadata), *_leaves("spec", pod.get("spec", {}))])
+
+
+def _leaves(path: str, value: object) -> Iterator[tuple[str, object]]:
+    if isinstance(value, dict):
+        for name, each in value.items():
+            yield from _leaves(f"{path}.{name}", each)
+    elif isinstance(value, list) and (key := item_key(value)):
+        for each in value:
+            yield from _leaves(f"{path}[{key}={_stable(each[key])}]", each)
+    else:
+        yield path, _stable(value)
+
+
+def item_key(items: Sequence[object]) -> str:
+    """The field that identifies each of them. Empty if there is none."""
+    return next((k for k in KEYS if all(isinstance(e, dict) and k in e for e in items)), "")
+
+
+def _stable(value: object) -> object:
+    return TOKEN_VOLUME.sub(r"\1", value) if isinstance(value, str) else value
+
+
+def _containers(pod: Object) -> dict[str, Object]:
+    spec = pod["spec"]
+    return {c["name"]: c for c in (*spec["containers"], *(spec.get("initContainers") or []))}
+
+
+def _without_values(container: Object, written: Object) -> Object:
+    """A message about a probe may quote a variable. Istio's has only the template's probes."""
+    env = [
+        each
+        if each in (written.get("env") or []) or each["name"] == service_mesh.ISTIO_PROBERS
+        else {key: value for key, value in each.items() if key != "value"}
+        for each in container.get("env") or []
+    ]
+    return {**container, "env": env}

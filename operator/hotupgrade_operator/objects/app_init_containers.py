@@ -1,0 +1,109 @@
+"""The init containers that have the app's image, and the volumes that they share."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from hotupgrade_api.init_run import InitRun, InitVolume
+from hotupgrade_operator.objects.kube.pod_template import (
+    READ_ONLY_VOLUMES,
+    Container,
+    InitContainer,
+    Mount,
+    VolumeSource,
+    WorkloadSpec,
+)
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.resource import Object
+
+MOST_SECONDS = 86400  # of a field in a message
+TEMPORARY = ("/tmp", "/var/tmp")  # noqa: S108  (containers share these as scratch space)
+
+
+def with_image(pod_spec: Object, image: str) -> list[str]:
+    """Their names, without native sidecars. pod_spec: of a pod or a pod template."""
+    found = pod_spec.get("initContainers") or []
+    return [c["name"] for c in found if c.get("image") == image and not c.get("restartPolicy")]
+
+
+def memory_needs(pod_spec: Object, image: str) -> dict[str, int]:
+    """For each one with this image: the bytes that it may use of the pod's limit; 0 without one."""
+
+    def memory(owner: Object, kind: str = "limits") -> int:
+        return int(
+            parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get("memory", 0))
+        )
+
+    init, names = pod_spec.get("initContainers") or [], with_image(pod_spec, image)
+    is_limited = names and (memory(pod_spec) or all(map(memory, [*pod_spec["containers"], *init])))
+    return {
+        each["name"]: memory(each) or memory(each, "requests") if is_limited else 0
+        for each in init
+        if each["name"] in names
+    }
+
+
+def with_init_image(template: Object, names: Collection[str], image: str) -> Object:
+    """template: or a pod."""
+    if not (names and (found := template["spec"].get("initContainers"))):
+        return template
+    changed = [{**each, "image": image} if each["name"] in names else each for each in found]
+    return {**template, "spec": {**template["spec"], "initContainers": changed}}
+
+
+@dataclass(frozen=True)
+class Reruns:
+    """The init containers of a template that run again, in their order."""
+
+    workload: WorkloadSpec
+    app: Container
+    containers: tuple[InitContainer, ...] = ()
+
+    @classmethod
+    def of(cls, workload: WorkloadSpec, app: Container, names: Collection[str] | None) -> "Reruns":
+        """names: None for all that have the app's image."""
+        found = workload.template.spec.init_containers
+        same = (c for c in found if app.image and c.image == app.image and not c.restart_policy)
+        return cls(workload, app, tuple(c for c in same if names is None or c.name in names))
+
+    @property
+    def names(self) -> list[str]:
+        return [each.name for each in self.containers]
+
+    def written(self, init: Container) -> Iterator[tuple[Mount, VolumeSource]]:
+        """Without scratch space and sockets."""
+        for mount, source in self.workload.writable_mounts(init):
+            paths = {mount.mount_path, *(each.mount_path for each in self.mounts_of_app(mount))}
+            is_scratch = source.kind == "emptyDir" and paths.issubset(TEMPORARY)
+            if not (is_scratch or source.kind in READ_ONLY_VOLUMES or source.type == "Socket"):
+                yield mount, source
+
+    def mounts_of_app(self, mount: Mount) -> list[Mount]:
+        """Those of the same volume."""
+        return [each for each in self.app.volume_mounts if each.name == mount.name]
+
+    def shared(self) -> list[tuple[InitContainer, Mount]]:
+        """What they write, and the app uses."""
+        written = ((init, mount) for init in self.containers for mount, _ in self.written(init))
+        return [(init, mount) for init, mount in written if self.mounts_of_app(mount)]
+
+    def runs(self) -> list[InitRun]:
+        """The first one that writes an emptyDir empties it."""
+        runs, filled = [], set[str]()
+        grace = min(self.workload.template.spec.termination_grace_period_seconds, MOST_SECONDS)
+        for init in self.containers:
+            written, volumes = list(self.written(init)), []
+            for mount in (mount for mount, source in written if source.kind == "emptyDir"):
+                entries = sorted({m.sub_path for m in self.mounts_of_app(mount) if m.sub_path})
+                is_first = mount.name not in filled
+                volumes.append(InitVolume(path=mount.mount_path, empty=is_first, sub_paths=entries))
+                filled.add(mount.name)
+            run = InitRun(
+                name=init.name,
+                volumes=volumes,
+                changes_data=any(source.kind != "emptyDir" for _, source in written),
+                shows_log=init.termination_message_policy == "FallbackToLogsOnError",
+                message_path=init.termination_message_path,
+                grace_seconds=grace,
+            )
+            runs.append(run)
+        return runs

@@ -1,0 +1,96 @@
+"""Why a pod cannot start: an init container fails again and again."""
+
+import re
+from collections.abc import Iterable
+
+import msgspec
+
+from hotupgrade_api.http_url import without_secrets
+from hotupgrade_api.pod_layout import (
+    AGENT_CONTAINER,
+    BOOT_CONTAINER,
+    IMAGE_CONTAINER,
+    INSTALL_CONTAINER,
+)
+from hotupgrade_operator.objects.records.image_container import STARTING, pull_problem
+
+OURS = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)  # boot may be its hook
+NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
+MOST_RESTARTS = 3
+NO_EXEC = (
+    "the launcher may not run from an emptyDir volume: the kubelet's folder must be mounted "
+    "without noexec"
+)
+# As runc and crun say it.
+NOT_EXECUTABLE = re.compile(r"/hotupgrade/\S*launcher\b.*(permission denied|not permitted)", re.I)
+BACK_OFF = "CrashLoopBackOff"  # says no more than that the container has ended
+
+
+class _Waiting(msgspec.Struct, frozen=True, gc=False):
+    reason: str = ""
+    message: str = ""
+
+
+class _Terminated(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    exit_code: int = 0
+    message: str = ""
+
+
+class _Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    started_at: str | None = None
+
+
+class _State(msgspec.Struct, frozen=True, gc=False):
+    waiting: _Waiting | None = None
+    running: _Running | None = None
+    terminated: _Terminated | None = None
+
+
+class InitStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    """An entry of status.initContainerStatuses."""
+
+    name: str
+    started: bool | None = None
+    restart_count: int = 0
+    state: _State = _State()
+    last_state: _State = _State()
+
+
+def boot_problem(statuses: Iterable[InitStatus]) -> str:
+    """Of those that injection added. Empty if there is none, as far as known. It stays
+    while the container is tried again."""
+    ours = (each for each in statuses if each.name in OURS)
+    unfinished = (each for each in ours if not (each.name == AGENT_CONTAINER and each.started))
+    found = ((each.name, _problem(each)) for each in unfinished)
+    return next((f"{name}: {why}" for name, why in found if why), "")
+
+
+def agent_problem(statuses: Iterable[InitStatus]) -> str:
+    """Why the agent cannot be pulled, or has never got as far as its start. Empty otherwise."""
+    for each in statuses:
+        reason = each.state.waiting.reason if each.state.waiting else ""
+        keeps_ending = reason == BACK_OFF and each.restart_count >= MOST_RESTARTS
+        if each.name == AGENT_CONTAINER and (reason in NOT_PULLED or keeps_ending):
+            return _problem(each)
+    return ""
+
+
+def launcher_problem(error: str) -> str:
+    """error: of the container runtime. Empty if it is not about the launcher."""
+    return NO_EXEC if NOT_EXECUTABLE.search(error) else ""
+
+
+def init_problem(statuses: Iterable[InitStatus]) -> str:
+    """The same for the pod's own, without their output."""
+    own = (each for each in statuses if each.name not in OURS and not each.started)
+    return next((f"init container {each.name} fails" for each in own if _problem(each)), "")
+
+
+def _problem(status: InitStatus) -> str:
+    waiting, ended = status.state.waiting, status.state.terminated
+    if waiting is not None and waiting.reason not in (*STARTING, BACK_OFF):
+        return pull_problem(waiting.reason, waiting.message)
+    last = ended or status.last_state.terminated
+    if last is None or last.exit_code == 0:
+        return ""
+    return without_secrets(last.message.strip()) or f"it ended with exit code {last.exit_code}"

@@ -1,0 +1,103 @@
+"""A HotUpgrade as the API server has it.
+
+Spec and status are decoded later: the schema accepts specs that our types refuse, and then the
+status must say what is wrong.
+"""
+
+from dataclasses import dataclass
+from functools import cached_property
+
+import msgspec
+
+from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import ANNOTATION_REQUEST, HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.objects.kube.managed_fields import UNKNOWN, Authors, ManagedFields, authors
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+
+# The status repeats the spec that is in force, and etcd takes 1.5 MiB for both.
+MAX_SPEC_BYTES = 256 << 10
+
+
+def check_spec_size(raw: bytes) -> None:
+    """raw: JSON as the API server sends it. Raises msgspec.DecodeError."""
+    if len(raw) > MAX_SPEC_BYTES:
+        raise msgspec.DecodeError(f"it has {len(raw)} bytes: must be {MAX_SPEC_BYTES} at most")
+
+
+class _Annotations(msgspec.Struct, frozen=True):
+    request: str = msgspec.field(default="", name=ANNOTATION_REQUEST)
+    command_from: str = msgspec.field(default="", name=ANNOTATION_COMMAND_FROM)
+
+
+class _WrittenSpec(msgspec.Struct, frozen=True):
+    handoff: dict[str, msgspec.Raw] = {}
+
+
+class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
+    name: str
+    namespace: str = ""
+    uid: str = ""
+    generation: int = 0
+    resource_version: str = ""
+    deletion_timestamp: str | None = None
+    annotations: _Annotations = _Annotations()
+    managed_fields: msgspec.Raw = msgspec.Raw(b"[]")
+
+
+class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
+    """Reconciles get the same one until it changes, so what takes long is decoded once."""
+
+    metadata: _Metadata
+    spec: msgspec.Raw = msgspec.Raw(b"{}")
+    status: msgspec.Raw = msgspec.Raw(b"{}")
+
+    @property
+    def key(self) -> ObjectKey:
+        return self.metadata.namespace, self.metadata.name
+
+    def read_spec(self) -> HotUpgradeSpec:
+        """Raises msgspec.DecodeError."""
+        check_spec_size(bytes(self.spec))
+        return decode(self.spec, HotUpgradeSpec)
+
+    def names_stop_signal(self) -> bool:
+        """No release's CRD has defaults, so a stored SIGTERM is the user's."""
+        try:
+            return "stopSignal" in decode(self.spec, _WrittenSpec).handoff
+        except msgspec.DecodeError:
+            return False
+
+    def read_command_from(self) -> ImageConfig | None:
+        """None if the annotation is missing or damaged."""
+        try:
+            return decode(self.metadata.annotations.command_from, ImageConfig)
+        except msgspec.DecodeError:
+            return None
+
+    @cached_property
+    def authors(self) -> Authors:
+        """Users can write managedFields, and a wrong one must not stop an upgrade."""
+        try:
+            return authors(decode(self.metadata.managed_fields, list[ManagedFields]))
+        except msgspec.DecodeError:
+            return UNKNOWN
+
+    def read_status(self) -> HotUpgradeStatus:
+        """Raises msgspec.DecodeError."""
+        return self._status
+
+    @cached_property
+    def _status(self) -> HotUpgradeStatus:
+        return decode(self.status, HotUpgradeStatus)
+
+
+@dataclass(frozen=True)
+class Event:
+    """What a core/v1 Event says."""
+
+    reason: str
+    message: str
+    warning: bool = False
+    key: str = ""  # of the attempt: the same Event of one attempt is written once

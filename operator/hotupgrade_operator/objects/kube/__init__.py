@@ -1,0 +1,1 @@
+"""Kubernetes' own types and rules, as far as the operator needs them."""

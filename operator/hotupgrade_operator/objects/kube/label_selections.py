@@ -1,0 +1,220 @@
+"""What selects or reads a pod's labels.
+
+A running pod gets its new labels only when the hold ends. Until then, a Service that selects the
+new value would have no endpoints, and one that selects the old value would reach the new version.
+A container never gets a new value of a variable. So a release that changes such a label rolls.
+"""
+
+import json
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from hotupgrade_operator.objects.kube.labels import LabelSelector
+from hotupgrade_operator.objects.kube.resource import Object, ObjectName
+from hotupgrade_operator.objects.kube.service_mesh import ISTIO_PROXY, ISTIO_VERSION, PROXY_VOLUMES
+
+Labels = Mapping[str, str]
+
+
+@dataclass(frozen=True)
+class Selection:
+    """by: for people, such as "the Service web". own_keys: matchLabelKeys and mismatchLabelKeys."""
+
+    by: str
+    selector: LabelSelector
+    own_keys: tuple[str, ...] = ()
+
+    def used(self, keys: Collection[str], pods: Sequence[Labels]) -> list[str]:
+        """Those of the keys that decide whether it selects one of these pods."""
+        rest = LabelSelector(
+            {k: v for k, v in self.selector.match_labels.items() if k not in keys},
+            tuple(each for each in self.selector.match_expressions if each.key not in keys),
+        )
+        named = self.selector.keys().union(self.own_keys).intersection(keys)
+        return sorted(named) if any(map(rest.matches, pods)) else []
+
+
+class _Fields(msgspec.Struct, frozen=True, rename="camel"):
+    pass
+
+
+class _ServiceSpec(_Fields, frozen=True):
+    selector: dict[str, str] | None = None
+
+
+class Service(ObjectName, frozen=True):
+    spec: _ServiceSpec = _ServiceSpec()
+
+    def selections(self) -> Iterator[Selection]:
+        if self.spec.selector:
+            yield Selection(f"the Service {self.metadata.name}", LabelSelector(self.spec.selector))
+
+
+class _BudgetSpec(_Fields, frozen=True):
+    selector: LabelSelector | None = None
+
+
+class DisruptionBudget(ObjectName, frozen=True):
+    spec: _BudgetSpec = _BudgetSpec()
+
+    def selections(self) -> Iterator[Selection]:
+        if self.spec.selector:
+            yield Selection(f"the PodDisruptionBudget {self.metadata.name}", self.spec.selector)
+
+
+class _Term(_Fields, frozen=True):
+    """Of an affinity, or a topology spread constraint."""
+
+    label_selector: LabelSelector | None = None
+    match_label_keys: tuple[str, ...] = ()
+    mismatch_label_keys: tuple[str, ...] = ()
+
+
+class _Weighted(_Fields, frozen=True):
+    pod_affinity_term: _Term = _Term()
+
+
+class _Terms(_Fields, frozen=True):
+    required_during_scheduling_ignored_during_execution: tuple[_Term, ...] = ()
+    preferred_during_scheduling_ignored_during_execution: tuple[_Weighted, ...] = ()
+
+    def every(self) -> Iterator[_Term]:
+        yield from self.required_during_scheduling_ignored_during_execution
+        for each in self.preferred_during_scheduling_ignored_during_execution:
+            yield each.pod_affinity_term
+
+
+class _Affinity(_Fields, frozen=True):
+    pod_affinity: _Terms = _Terms()
+    pod_anti_affinity: _Terms = _Terms()
+
+
+class _PodSpec(_Fields, frozen=True):
+    affinity: _Affinity = _Affinity()
+    topology_spread_constraints: tuple[_Term, ...] = ()
+
+
+class _Template(_Fields, frozen=True):
+    spec: _PodSpec = _PodSpec()
+
+
+class _WorkloadSpec(_Fields, frozen=True):
+    selector: LabelSelector = LabelSelector()
+    template: _Template = _Template()
+
+
+class SelectingWorkload(ObjectName, frozen=True):
+    spec: _WorkloadSpec = _WorkloadSpec()
+
+    def selections(self, kind: str, *, is_own: bool) -> Iterator[Selection]:
+        """Another workload's selector does not count: it never takes a pod that has an owner."""
+        name, pod = f"{kind} {self.metadata.name}", self.spec.template.spec
+        if is_own:
+            yield Selection(f"the selector of {name}", self.spec.selector)
+        parts = {
+            "podAffinity": pod.affinity.pod_affinity.every(),
+            "podAntiAffinity": pod.affinity.pod_anti_affinity.every(),
+            "topologySpreadConstraints": iter(pod.topology_spread_constraints),
+        }
+        for field, terms in parts.items():
+            for term in terms:
+                if term.label_selector is not None:  # without one, it selects no pod
+                    keys = (*term.match_label_keys, *term.mismatch_label_keys)
+                    yield Selection(f"the {field} of {name}", term.label_selector, keys)
+
+
+class _Peer(_Fields, frozen=True):
+    pod_selector: LabelSelector | None = None
+    namespace_selector: LabelSelector | None = None
+
+
+class _Rule(_Fields, frozen=True):
+    sources: tuple[_Peer, ...] = msgspec.field(default=(), name="from")
+    to: tuple[_Peer, ...] = ()
+
+
+class _PolicySpec(_Fields, frozen=True):
+    pod_selector: LabelSelector = LabelSelector()
+    ingress: tuple[_Rule, ...] = ()
+    egress: tuple[_Rule, ...] = ()
+
+
+class NetworkPolicy(ObjectName, frozen=True):
+    spec: _PolicySpec = _PolicySpec()
+
+    def selections(self, namespace: str, namespace_labels: Labels) -> Iterator[Selection]:
+        """Of pods in that namespace."""
+        rules = (*self.spec.ingress, *self.spec.egress)
+        peers = [peer for rule in rules for peer in (*rule.sources, *rule.to)]
+        for peer in (_Peer(self.spec.pod_selector), *peers):
+            spaces = peer.namespace_selector
+            is_there = self.metadata.namespace == namespace
+            if peer.pod_selector and (spaces.matches(namespace_labels) if spaces else is_there):
+                yield Selection(f"the NetworkPolicy {_name(self, namespace)}", peer.pod_selector)
+
+
+class _Subset(_Fields, frozen=True):
+    labels: dict[str, str] | None = None
+
+
+class _RuleSpec(_Fields, frozen=True):
+    host: str = ""
+    subsets: tuple[_Subset, ...] | None = None
+
+
+class DestinationRule(ObjectName, frozen=True):
+    spec: _RuleSpec = _RuleSpec()
+
+    def selections(self, services: Sequence[Service]) -> Iterator[Selection]:
+        """A subset selects among the pods of the rule's host."""
+        for service in services:
+            if service.spec.selector and self._is_for(service):
+                by = f"a subset of the DestinationRule {_name(self, service.metadata.namespace)}"
+                for subset in self.spec.subsets or ():
+                    yield Selection(
+                        by, LabelSelector(service.spec.selector | (subset.labels or {}))
+                    )
+
+    def _is_for(self, service: Service) -> bool:
+        """Istio completes a short name with the rule's namespace. A wildcard may stand for the
+        Service's name, for its namespace too, or for the whole host."""
+        name, namespace, *_ = *self.spec.host.split("."), self.metadata.namespace
+        if name == "*":
+            is_wide = self.spec.host == "*" or namespace in ("svc", "cluster", "local")
+            return is_wide or namespace == service.metadata.namespace
+        return (namespace, name) == service.key
+
+
+def selecting(keys: Collection[str], pods: Sequence[Labels], found: Sequence[Selection]) -> str:
+    """Why one of these labels cannot change in running pods; empty if nothing selects on them."""
+    uses = ((key, each.by) for each in found for key in each.used(keys, pods))
+    return next((_changed(key, f"{by} selects on it") for key, by in uses), "")
+
+
+def reading(keys: Collection[str], pod: Object) -> str:
+    """The same for what reads them in this pod, also if another webhook has added it."""
+    spec = pod["spec"]
+    names = {each["name"] for each in (*spec["containers"], *(spec.get("initContainers") or []))}
+    if ISTIO_VERSION in keys and ISTIO_PROXY in names:
+        return _changed(ISTIO_VERSION, "Istio's sidecar reads it when it starts")
+    # A mesh's proxy gets all labels in a volume, and uses the others only for telemetry.
+    volumes = [each for each in spec.get("volumes") or [] if each["name"] not in PROXY_VOLUMES]
+    read = downward_labels(keys, {**spec, "volumes": volumes})
+    return _changed(min(read), "a container reads it through the downward API") if read else ""
+
+
+def downward_labels(keys: Collection[str], pod_spec: Object) -> set[str]:
+    """Those of the keys that a variable or a volume reads."""
+    text = json.dumps(pod_spec) if keys else ""
+    reads_all = '"fieldPath": "metadata.labels"' in text
+    return {key for key in keys if reads_all or f"metadata.labels['{key}']" in text}
+
+
+def _changed(key: str, use: str) -> str:
+    return f"spec.template.metadata.labels.{key} has changed, and {use}"
+
+
+def _name(of: ObjectName, namespace: str) -> str:
+    return of.metadata.name if of.metadata.namespace == namespace else "/".join(of.key)

@@ -1,0 +1,133 @@
+"""Fits the resources of boot and agent into the LimitRanges of the pod's namespace.
+
+The API server refuses a pod that does not fit. It sets defaults later.
+https://kubernetes.io/docs/concepts/policy/limit-range/
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from decimal import Decimal
+from functools import cache, partial
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_operator.objects.kube.quantity import format_quantity, parse_quantity
+from hotupgrade_operator.objects.kube.resource import Object, Resource
+
+Amounts = dict[str, str | float]  # by the name of the resource
+ZERO = Decimal(0)
+LIMIT_RANGES = Resource("", "v1", "limitranges")
+
+
+class Range(msgspec.Struct, frozen=True, rename="camel"):
+    """One of a LimitRange's `limits`."""
+
+    type: str  # Container, Pod, PersistentVolumeClaim
+    max: Amounts = {}
+    min: Amounts = {}
+    max_limit_request_ratio: Amounts = {}
+    default: Amounts = {}  # limits
+    default_request: Amounts = {}
+
+
+class _Spec(msgspec.Struct, frozen=True):
+    limits: list[Range] = []
+
+
+class _LimitRange(msgspec.Struct, frozen=True):
+    spec: _Spec = _Spec()
+
+
+class _List(msgspec.Struct, frozen=True):
+    items: list[Object]
+
+
+def read_limit_ranges(raw: bytes) -> tuple[Range, ...]:
+    """From a LimitRangeList."""
+    return ranges_of(decode(raw, _List).items)
+
+
+def ranges_of(limit_ranges: Iterable[Object]) -> tuple[Range, ...]:
+    """Raises msgspec.ValidationError."""
+    found = (msgspec.convert(each, _LimitRange) for each in limit_ranges)
+    return tuple(limits for each in found for limits in each.spec.limits)
+
+
+def with_defaults(spec: Object, ranges: Sequence[Range]) -> Object:
+    """The spec of a pod, with the resources that the API server gives its containers before it
+    calls a webhook. A container's own limit is the default of its request."""
+
+    def defaulted(container: Object) -> Object:
+        own = container.get("resources") or {}
+        limits = own.get("limits") or {}
+        requests = {**limits, **(own.get("requests") or {})}
+        for found in (each for each in ranges if each.type == "Container"):
+            limits, requests = {**found.default, **limits}, {**found.default_request, **requests}
+        return {**container, "resources": {**own, "limits": limits, "requests": requests}}
+
+    parts = (part for part in ("containers", "initContainers") if spec.get(part))
+    return spec | {part: [defaulted(each) for each in spec[part]] for part in parts}
+
+
+def fit_resources(resources: Object, spec: Object, ranges: Iterable[Range]) -> Object:
+    """resources: of a container to add to a pod of that spec. Changes amounts, and adds none."""
+    requests: Amounts = {**(resources.get("requests") or {})}
+    limits: Amounts = {**(resources.get("limits") or {})}
+    used = cache(partial(sum_of_containers, spec, "limits"))
+    for found in ranges:
+        minimum = found.min if found.type == "Container" else {}
+        for name, value in limits.items():
+            limits[name] = _within(value, minimum.get(name), _max_of(found, name, used))
+        for name, value in requests.items():
+            limit, ratio = limits.get(name), found.max_limit_request_ratio.get(name)
+            requests[name] = _within(value, minimum.get(name), limit)
+            if limit is not None and ratio is not None:
+                by_ratio = format_quantity(parse_quantity(limit) / parse_quantity(ratio))
+                requests[name] = _within(requests[name], by_ratio, limit)
+    given = (("requests", requests), ("limits", limits))
+    return {kind: amounts for kind, amounts in given if amounts}
+
+
+def fit_pod_resources(resources: Object, ranges: Iterable[Range]) -> Object:
+    """resources: of a whole pod (`spec.resources`). Reduces what is above a maximum."""
+    fitting = {kind: {**resources[kind]} for kind in resources.keys() & {"requests", "limits"}}
+    for found in (each for each in ranges if each.type == "Pod"):
+        for amounts in fitting.values():
+            for name in (name for name in found.max if name in amounts):
+                amounts[name] = _within(amounts[name], None, found.max[name])
+    return {**resources, **fitting}
+
+
+def _max_of(found: Range, name: str, used: Callable[[str], Decimal]) -> str | float | None:
+    """The maximum of this resource for one more container. used: the pod's limit of a resource."""
+    if found.type == "Pod" and name in found.max:
+        return format_quantity(parse_quantity(found.max[name]) - used(name))
+    return found.max.get(name) if found.type == "Container" else None
+
+
+def sum_of_containers(spec: Object, kind: str, name: str) -> Decimal:
+    """As the API server adds it up: init containers end before the others start, but sidecars run
+    all the time. kind: requests or limits."""
+    init = spec.get("initContainers") or []
+    sidecars = [each for each in init if each.get("restartPolicy") == "Always"]
+    ending = [each for each in init if each.get("restartPolicy") != "Always"]
+    largest = max((_sum([each], kind, name) for each in ending), default=ZERO)
+    return _sum(sidecars, kind, name) + max(_sum(spec["containers"], kind, name), largest)
+
+
+def _sum(containers: Iterable[Object], kind: str, name: str) -> Decimal:
+    """A missing request is equal to the limit."""
+    resources = (each.get("resources") or {} for each in containers)
+    found = ({**(each.get("limits") or {}), **(each.get(kind) or {})} for each in resources)
+    return sum((parse_quantity(amounts.get(name, 0)) for amounts in found), ZERO)
+
+
+def _within(
+    value: str | float, minimum: str | float | None, maximum: str | float | None
+) -> str | float:
+    """Keeps the text of a value that fits."""
+    if minimum is not None and parse_quantity(value) < parse_quantity(minimum):
+        value = minimum
+    if maximum is not None and parse_quantity(value) > parse_quantity(maximum):
+        value = maximum
+    return value

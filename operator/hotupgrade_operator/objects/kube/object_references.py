@@ -1,0 +1,72 @@
+"""The ConfigMaps and Secrets that a container uses, as variables or as files."""
+
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from hotupgrade_api.pod_layout import API_TOKEN_DIR
+from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
+from hotupgrade_operator.objects.kube.resource import Object
+
+KINDS = {"configMap": RestartOn.CONFIG_MAP.value, "secret": RestartOn.SECRET.value}
+
+
+@dataclass(frozen=True)
+class Reference:
+    """keys: None means all. variable: that has the one key's value. prefix: of `envFrom`. Files
+    have neither."""
+
+    kind: str
+    name: str
+    optional: bool
+    keys: tuple[str, ...] | None = None
+    variable: str | None = None
+    prefix: str | None = None
+
+    @property
+    def object_name(self) -> str:
+        return f"{self.kind} {self.name}"
+
+
+def references_of(container: Object, pod_spec: Object) -> list[Reference]:
+    """Those of variables come in the order in which the kubelet applies them."""
+    return [*_of_variables(container), *_of_files(container, pod_spec)]
+
+
+def object_names(container: Object, pod_spec: Object) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(each.object_name for each in references_of(container, pod_spec)))
+
+
+def watched_kinds(restart_on: Collection[RestartOn]) -> list[str]:
+    return sorted({kind.value for kind in restart_on if kind not in OF_TEMPLATE})
+
+
+def _of_variables(container: Object) -> Iterator[Reference]:
+    for source in container.get("envFrom") or []:
+        for kind, name, ref in _named(source, "Ref"):
+            yield Reference(
+                kind, name, bool(ref.get("optional")), prefix=source.get("prefix") or ""
+            )
+    for variable in container.get("env") or []:
+        for kind, name, ref in _named(variable.get("valueFrom") or {}, "KeyRef"):
+            optional, keys = bool(ref.get("optional")), (ref.get("key") or "",)
+            yield Reference(kind, name, optional, keys, variable=variable["name"])
+
+
+def _of_files(container: Object, pod_spec: Object) -> Iterator[Reference]:
+    """Without the service account's volume: clients read its CA again by themselves."""
+    mounts = container.get("volumeMounts") or []
+    mounted = {each.get("name") for each in mounts if each.get("mountPath") != API_TOKEN_DIR}
+    for volume in pod_spec.get("volumes") or []:
+        if volume.get("name") not in mounted:
+            continue
+        for source in (volume, *((volume.get("projected") or {}).get("sources") or [])):
+            for kind, name, ref in _named(source, ""):
+                keys = tuple(item.get("key") or "" for item in ref.get("items") or [])
+                yield Reference(kind, name, bool(ref.get("optional")), keys or None)
+
+
+def _named(parent: Object, suffix: str) -> Iterator[tuple[str, str, Object]]:
+    for field, kind in KINDS.items():
+        ref = parent.get(field + suffix) or {}
+        if name := ref.get("name") or ref.get("secretName"):
+            yield kind, name, ref

@@ -1,0 +1,106 @@
+"""Whether a pod that carries a HotUpgrade's label belongs to the workload that it names.
+
+Tools that label every pod template of an application (kustomize's `includeTemplates`, a chart's
+common labels) also label those of its Jobs and of its other Deployments.
+"""
+
+from collections.abc import Collection, Iterable
+
+import msgspec
+
+from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_operator.objects.kube.resource import Object
+
+TEMPLATE_HASH = "pod-template-hash"  # a label that a Deployment sets on its ReplicaSets
+
+
+class Owner(msgspec.Struct, frozen=True, rename="camel"):
+    """One of the pod's ownerReferences."""
+
+    api_version: str = ""
+    kind: str = ""
+    name: str = ""
+    controller: bool = False
+
+
+def other_workload(
+    owners: Iterable[Owner],
+    template_hash: str,
+    ref: WorkloadRef,
+    adopted: Collection[str] = (),
+) -> str:
+    """Which other workload created the pod, for people. Empty if this one did, or none; and for a
+    custom workload, because then only the label tells.
+
+    template_hash: the value of that label. adopted: ReplicaSets that the Deployment owns though
+    their names do not say so.
+    """
+    owner = _controller(owners)
+    if owner is None or ref.api_version != "apps/v1":
+        return ""
+    if _may_be_adopted(owner, ref) and owner.name in adopted:
+        return ""
+    kind, name = ref.kind, ref.name
+    if kind == "Deployment":
+        kind, name = "ReplicaSet", f"{name}-{template_hash}"
+    same = (owner.api_version, owner.kind, owner.name) == (ref.api_version, kind, name)
+    return "" if same else f"{owner.kind} {owner.name}"
+
+
+def replica_set_to_look_up(owners: Iterable[Owner], template_hash: str, ref: WorkloadRef) -> str:
+    """The ReplicaSet that created the pod, if only its own owner tells which workload it belongs
+    to; else empty."""
+    owners = tuple(owners)
+    owner = _controller(owners)
+    if (
+        owner is None
+        or not _may_be_adopted(owner, ref)
+        or not other_workload(owners, template_hash, ref)
+    ):
+        return ""
+    return owner.name
+
+
+def workloads_of(metadata: Object) -> list[WorkloadRef]:
+    """The workload that created a pod, after the Deployment that this one may belong to."""
+    owner = _controller(msgspec.convert(metadata.get("ownerReferences") or [], list[Owner]))
+    if owner is None or owner.api_version != "apps/v1":
+        return []
+    names = [(owner.kind, owner.name)]
+    suffix = f"-{(metadata.get('labels') or {}).get(TEMPLATE_HASH, '')}"
+    if owner.kind == "ReplicaSet" and owner.name.endswith(suffix):
+        names.insert(0, ("Deployment", owner.name.removesuffix(suffix)))
+    return [WorkloadRef(api_version="apps/v1", kind=kind, name=name) for kind, name in names]
+
+
+def owns(ref: WorkloadRef, owners: Iterable[Owner]) -> bool:
+    """Whether the workload controls an object that has these owners."""
+    owner = _controller(owners)
+    wanted = (ref.api_version, ref.kind, ref.name)
+    return owner is not None and (owner.api_version, owner.kind, owner.name) == wanted
+
+
+def is_member(
+    owners: Iterable[Owner],
+    template_hash: str,
+    restart_policy: str,
+    ref: WorkloadRef,
+    adopted: Collection[str] = (),
+) -> bool:
+    """Whether the pod is one of the workload's serving pods: not one that runs to completion."""
+    return restart_policy == "Always" and not other_workload(owners, template_hash, ref, adopted)
+
+
+def controller_name(owners: Iterable[Owner]) -> str:
+    """For people; empty if none of them controls the object."""
+    owner = _controller(owners)
+    return f"{owner.kind} {owner.name}" if owner else ""
+
+
+def _controller(owners: Iterable[Owner]) -> Owner | None:
+    return next((owner for owner in owners if owner.controller), None)
+
+
+def _may_be_adopted(owner: Owner, ref: WorkloadRef) -> bool:
+    deployment = (ref.api_version, ref.kind) == ("apps/v1", "Deployment")
+    return deployment and (owner.api_version, owner.kind) == ("apps/v1", "ReplicaSet")

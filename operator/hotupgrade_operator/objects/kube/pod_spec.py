@@ -1,0 +1,144 @@
+"""The fields of a pod's spec that the operator reads."""
+
+from functools import lru_cache
+
+import msgspec
+
+from hotupgrade_api.pod_layout import STORE_PATH
+from hotupgrade_api.store_records import LAUNCHER
+from hotupgrade_operator.objects.kube.pod_template import GRACE_SECONDS, Lifecycle
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.termination import Termination
+
+# Before the command of a probe that passes while the app is stopped first.
+GATE = [f"{STORE_PATH}/{LAUNCHER}", "gate"]
+
+
+class _Port(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    container_port: int
+    name: str = ""
+    protocol: str = "TCP"
+
+
+class _SecurityContext(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    run_as_user: int | None = None
+
+
+class _Container(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    name: str
+    ports: tuple[_Port, ...] = ()
+    security_context: _SecurityContext | None = None
+
+
+class _InitContainer(_Container, frozen=True, rename="camel", gc=False):
+    image: str = ""
+
+
+class _Amounts(msgspec.Struct, frozen=True, gc=False):
+    cpu: str | float = ""
+    memory: str | float = ""
+
+
+class _Resources(msgspec.Struct, frozen=True, gc=False):
+    requests: _Amounts = _Amounts()
+    limits: _Amounts = _Amounts()
+
+
+class Limits(msgspec.Struct, frozen=True, gc=False):
+    """Of the app's container. 0: none."""
+
+    memory_bytes: int = 0
+    cpus: float = 0.0
+    cpus_of_pod: float = 0.0
+
+
+@lru_cache(maxsize=256)  # the pods of a workload have the same
+def _limits(own: _Amounts, of_pod: _Amounts) -> Limits:
+    memory, cpus, shared = (parse_quantity(each or 0) for each in (own.memory, own.cpu, of_pod.cpu))
+    return Limits(int(memory), float(cpus or shared), float(shared))
+
+
+class _ResizePolicy(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    resource_name: str = ""
+    restart_policy: str = ""
+
+
+class _ResourceRef(msgspec.Struct, frozen=True, gc=False):
+    resource: str = ""
+
+
+class _ValueFrom(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    resource_field_ref: _ResourceRef = _ResourceRef()
+
+
+class _Variable(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    value_from: _ValueFrom = _ValueFrom()
+
+
+class _Exec(msgspec.Struct, frozen=True, gc=False):
+    command: tuple[str, ...] = ()
+
+
+class _Probe(msgspec.Struct, frozen=True, gc=False):
+    exec: _Exec = _Exec()
+
+    @property
+    def is_gated(self) -> bool:
+        return list(self.exec.command[:2]) == GATE
+
+
+class _RegularContainer(_Container, frozen=True, rename="camel", gc=False):
+    image: str = ""
+    image_pull_policy: str = ""
+    resources: _Resources = _Resources()
+    resize_policy: tuple[_ResizePolicy, ...] = ()
+    env: tuple[_Variable, ...] = ()
+    lifecycle: Lifecycle = Lifecycle()
+    startup_probe: _Probe | None = None
+    readiness_probe: _Probe | None = None
+    liveness_probe: _Probe | None = None
+
+    @property
+    def notices_cpu_request(self) -> bool:
+        """Whether it restarts for another request, or has the request in a variable."""
+        policies = ((each.resource_name, each.restart_policy) for each in self.resize_policy)
+        read = (each.value_from.resource_field_ref.resource for each in self.env)
+        return ("cpu", "RestartContainer") in policies or "requests.cpu" in read
+
+
+class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    init_containers: tuple[_InitContainer, ...] = ()
+    containers: tuple[_RegularContainer, ...] = ()
+    ephemeral_containers: tuple[_Container, ...] = ()
+    security_context: _SecurityContext | None = None
+    resources: _Resources = _Resources()
+    host_network: bool = False
+    restart_policy: str = "Always"
+    termination_grace_period_seconds: int = GRACE_SECONDS
+
+    def termination(self, container: str) -> Termination:
+        hooks = next((c.lifecycle for c in self.containers if c.name == container), Lifecycle())
+        return Termination(hooks.pre_stop, self.termination_grace_period_seconds)
+
+    def limits(self, container: str) -> Limits:
+        own = next((c.resources for c in self.containers if c.name == container), self.resources)
+        return _limits(own.limits, self.resources.limits)
+
+    def named_ports(self) -> dict[str, int]:
+        """As a Service finds them: the first container with that name wins, and sidecars last."""
+        containers = (*self.containers, *self.init_containers)
+        ports = [port for each in containers for port in each.ports if port.name]
+        return {port.name: port.container_port for port in reversed(ports)}
+
+    def has_startup_probe(self, container: str) -> bool:
+        return any(c.name == container and c.startup_probe is not None for c in self.containers)
+
+    def probes_are_gated(self, container: str) -> bool:
+        """Whether the kubelet's probes would not notice a gap."""
+        apps = (each for each in self.containers if each.name == container)
+        probes = (p for c in apps for p in (c.startup_probe, c.readiness_probe, c.liveness_probe))
+        return all(each is None or each.is_gated for each in probes)
+
+    def has_readiness_gate(self, container: str) -> bool:
+        probes = (each.readiness_probe for each in self.containers if each.name == container)
+        return any(each is not None and each.is_gated for each in probes)

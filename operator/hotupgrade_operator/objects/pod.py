@@ -1,0 +1,259 @@
+"""The few fields of a pod that the operator reads.
+
+Whole pods would take 66 kB each; of these, 10,000 fit into 30 MB.
+"""
+
+from collections.abc import Collection, Hashable
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT, AGENT_PORT_NAME
+from hotupgrade_api.resource import (
+    ANNOTATION_INJECTED,
+    ANNOTATION_VERSION,
+    LABEL_NAME,
+    LABEL_REVISION,
+    WorkloadRef,
+)
+from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
+from hotupgrade_operator.objects.boot_problem import (
+    NOT_PULLED,
+    InitStatus,
+    agent_problem,
+    boot_problem,
+    init_problem,
+    launcher_problem,
+)
+from hotupgrade_operator.objects.kube import pod_status
+from hotupgrade_operator.objects.kube.ownership import (
+    TEMPLATE_HASH,
+    Owner,
+    is_member,
+    replica_set_to_look_up,
+)
+from hotupgrade_operator.objects.kube.pod_spec import PodSpec
+from hotupgrade_operator.objects.kube.pod_status import ContainerStatus, PodCondition
+from hotupgrade_operator.objects.kube.resource import LabelledMetadata, ObjectKey, ObjectName
+from hotupgrade_operator.objects.kube.service_mesh import has_late_proxy
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records import enlargement, running_image, running_version
+from hotupgrade_operator.objects.records.enlargement import Enlargement
+from hotupgrade_operator.objects.records.image_container import (
+    STARTING,
+    EphemeralStatus,
+    ImageContainer,
+    image_containers,
+    last_tries,
+)
+
+RESTORE_HELPER = "restore-wait"  # of Velero: it ends when the volumes have their files
+ENDED = ("Failed", "Succeeded")  # phases
+EXITED = ("Error", "Completed", "CrashLoopBackOff", "PostStartHookError")  # that hook is ours
+REPORT_SECONDS = 5  # the kubelet reports the end of a container within this time
+
+
+class _Annotations(msgspec.Struct, frozen=True, gc=False):
+    version: str = msgspec.field(default="", name=ANNOTATION_VERSION)
+    image: str = msgspec.field(default="", name=running_image.IMAGE)
+    named_version: str = msgspec.field(default="", name=running_version.ANNOTATION)
+    injected: str = msgspec.field(default="", name=ANNOTATION_INJECTED)
+    enlarged: str = msgspec.field(default="", name=enlargement.ANNOTATION)
+    app_version: str = msgspec.field(default="", name=ANNOTATION_APP)
+    twin_version: str = msgspec.field(default="", name=ANNOTATION_TWIN)
+    image_changes: str = msgspec.field(default="", name=ANNOTATION_CHANGES)
+
+
+class _Meta(LabelledMetadata, frozen=True, gc=False):
+    """labels: all of them, because policies select by any."""
+
+    uid: str = ""
+    creation_timestamp: str = ""
+    annotations: _Annotations = _Annotations()
+    owner_references: tuple[Owner, ...] = ()
+    deletion_timestamp: str = ""
+
+
+class _Status(msgspec.Struct, frozen=True, rename="camel", gc=False):
+    phase: str = ""
+    container_statuses: tuple[ContainerStatus, ...] = ()
+    init_container_statuses: tuple[InitStatus, ...] = ()
+    ephemeral_container_statuses: tuple[EphemeralStatus, ...] = ()
+    pod_ip: str = msgspec.field(default="", name="podIP")
+    conditions: tuple[PodCondition, ...] = ()
+
+
+class Pod(ObjectName, frozen=True, gc=False):
+    """A v1 Pod."""
+
+    metadata: _Meta
+    spec: PodSpec = PodSpec()
+    status: _Status = _Status()
+
+    @property
+    def hot_upgrade(self) -> str:
+        """The name of its HotUpgrade; empty if it has none."""
+        return self.metadata.labels.get(LABEL_NAME, "")
+
+    @property
+    def hot_upgrade_key(self) -> ObjectKey:
+        return self.metadata.namespace, self.hot_upgrade
+
+    @property
+    def revision(self) -> str:
+        """The revision that it runs, as its label says."""
+        return self.metadata.labels.get(LABEL_REVISION, "")
+
+    @property
+    def published(self) -> tuple[str, str]:
+        """The revision and the version that the operator has written on it."""
+        return self.revision, self.metadata.annotations.version
+
+    @property
+    def ready(self) -> bool:
+        return any(c.type == "Ready" and c.status == "True" for c in self.status.conditions)
+
+    @property
+    def enlargement(self) -> Enlargement | None:
+        """What the operator has added to the memory of its app; None: nothing."""
+        return enlargement.read_enlargement(self.metadata.annotations.enlarged)
+
+    @property
+    def resize_problem(self) -> str:
+        return pod_status.resize_problem(self.status.conditions)
+
+    @property
+    def resize_error(self) -> str:
+        return pod_status.resize_error(self.status.conditions)
+
+    @property
+    def crashing(self) -> tuple[str, ...]:
+        """The containers that the kubelet restarts with a back-off, because they crash."""
+        return self._waiting_for("CrashLoopBackOff")
+
+    @property
+    def without_image(self) -> tuple[str, ...]:
+        """The containers that cannot start, because their node cannot pull the image."""
+        return self._waiting_for(*NOT_PULLED)
+
+    def _waiting_for(self, *reasons: str) -> tuple[str, ...]:
+        return tuple(each.name for each in self.status.container_statuses if each.reason in reasons)
+
+    @property
+    def boot_problem(self) -> str:
+        """See boot_problem.boot_problem."""
+        return "" if self.started else boot_problem(self.status.init_container_statuses)
+
+    @property
+    def injection_problem(self) -> str:
+        """Why the agent or the launcher cannot start; empty if nothing shows that."""
+        errors = (each.runtime_error for each in self.status.container_statuses)
+        if why := next(filter(None, map(launcher_problem, errors)), ""):
+            return why
+        return "" if self.started else agent_problem(self.status.init_container_statuses)
+
+    def is_agent_newer(self, time: str) -> bool:
+        """Whether its container has started again since about this time, or is about to."""
+        for each in self.status.init_container_statuses if time else ():
+            if each.name == AGENT_CONTAINER and (
+                each.last_state.terminated or each.state.terminated
+            ):
+                began = each.state.running and each.state.running.started_at
+                return (
+                    not began
+                    or seconds_since(began, datetime.fromisoformat(time)) <= REPORT_SECONDS
+                )
+        return False
+
+    def start_problem(self, app: str) -> str:
+        """What the kubelet reports of this container, or of an init container; empty if nothing."""
+        own = (each for each in self.status.container_statuses if each.name == app)
+        # In a new sandbox, the container has ended only because the old one has.
+        waits = (each.reason for each in own if self.started or each.state.waiting)
+        if reason := next((each for each in waits if each not in STARTING), ""):
+            what = "keeps exiting" if reason in EXITED else f"does not run: {reason}"
+            return f"container {app} {what}"
+        return init_problem(self.status.init_container_statuses)
+
+    @property
+    def started(self) -> bool:
+        """Whether its containers run, and it has an address."""
+        return self.status.phase == "Running" and bool(self.status.pod_ip)
+
+    @property
+    def origin(self) -> Hashable:
+        """Pods with the same origin belong to the same workloads, or to none."""
+        meta = self.metadata
+        ended = self.status.phase in ENDED
+        return (
+            meta.owner_references,
+            meta.labels.get(TEMPLATE_HASH),
+            self.spec.restart_policy,
+            ended,
+        )
+
+    def replica_set_to_look_up(self, workload: WorkloadRef) -> str:
+        """See ownership.replica_set_to_look_up."""
+        template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
+        return replica_set_to_look_up(self.metadata.owner_references, template_hash, workload)
+
+    def belongs_to(self, workload: WorkloadRef, adopted: Collection[str] = ()) -> bool:
+        """Whether it is one of the workload's serving pods: not one that ended (for example, by an
+        eviction) or that runs to completion, and not one that another workload created."""
+        owners, policy = self.metadata.owner_references, self.spec.restart_policy
+        template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
+        ended = self.status.phase in ENDED
+        return not ended and is_member(owners, template_hash, policy, workload, adopted)
+
+    @property
+    def booting(self) -> bool:
+        """Whether it has an address, and may fetch its first version. Behind a late proxy the agent
+        does that, before it reports a revision."""
+        is_new = self.started and not (self.ready or self.revision)
+        if is_new and has_late_proxy(each.name for each in self.spec.containers):
+            return True
+        return self.status.phase == "Pending" and bool(self.status.pod_ip)
+
+    @property
+    def agent_port(self) -> int:
+        """The port when the pod was created: the operator's setting may have changed since."""
+        declared = (
+            port.container_port
+            for container in self.spec.init_containers
+            if container.name == AGENT_CONTAINER
+            for port in container.ports
+            if port.name == AGENT_PORT_NAME
+        )
+        return next(declared, AGENT_PORT)
+
+    @property
+    def agent_address(self) -> str:
+        """HOST:PORT."""
+        ip = self.status.pod_ip
+        return f"[{ip}]:{self.agent_port}" if ":" in ip else f"{ip}:{self.agent_port}"
+
+    @property
+    def image_containers(self) -> tuple[ImageContainer, ...]:
+        return last_tries(self.all_tries)
+
+    @property
+    def all_tries(self) -> tuple[ImageContainer, ...]:
+        """The operator's ephemeral containers, with the names that they have in the spec."""
+        names = (container.name for container in self.spec.ephemeral_containers)
+        return image_containers(names, self.status.ephemeral_container_statuses)
+
+    @property
+    def agent_user(self) -> int | None:
+        """The agent's UID; None if its image decides."""
+        agents = (c for c in self.spec.init_containers if c.name == AGENT_CONTAINER)
+        for part in (next(agents, None), self.spec):
+            if part and part.security_context and part.security_context.run_as_user is not None:
+                return part.security_context.run_as_user
+        return None
+
+    def image_id(self, container: str) -> str:
+        """Its image as the node reports it; empty if it has not started."""
+        return next((c.image_id for c in self.status.container_statuses if c.name == container), "")
+
+    def has_init_container(self, name: str) -> bool:
+        return any(c.name == name for c in self.spec.init_containers)

@@ -1,0 +1,50 @@
+"""Compares pods: what has changed, and which parts two of them can share in memory."""
+
+from typing import TypeVar
+
+from msgspec.structs import replace
+
+from hotupgrade_api.resource import LABEL_REVISION
+from hotupgrade_operator.objects.pod import Pod
+
+T = TypeVar("T")
+
+
+def sharing(pod: Pod, other: Pod) -> Pod:
+    """The same pod. Parts that the other one has too are the other one's, which saves memory."""
+    mine, theirs = pod.metadata, other.metadata
+    meta = replace(
+        mine,
+        labels=_shared(mine.labels, theirs.labels),
+        annotations=_shared(mine.annotations, theirs.annotations),
+        owner_references=_shared(mine.owner_references, theirs.owner_references),
+    )
+    # Nobody asks for the init containers of a pod that has started.
+    status = replace(pod.status, init_container_statuses=()) if pod.started else pod.status
+    spec, status = _shared(pod.spec, other.spec), _shared(status, other.status)
+    return replace(pod, metadata=meta, spec=spec, status=status)
+
+
+def differs(before: Pod, pod: Pod) -> bool:
+    """Whether any field that the operator acts on is another, besides `Pod.published`."""
+    if _metadata(before) != _metadata(pod) or before.spec != pod.spec:
+        return True
+    return before.status != pod.status and _state(before) != _state(pod)
+
+
+def _metadata(pod: Pod) -> object:
+    meta = pod.metadata
+    labels = {**meta.labels, LABEL_REVISION: ""}
+    annotations = replace(meta.annotations, version="", image="")
+    return replace(meta, resource_version="", labels=labels, annotations=annotations)
+
+
+def _state(pod: Pod) -> tuple[object, ...]:
+    status = pod.status
+    how = (pod.ready, status.container_statuses, status.phase, status.pod_ip)
+    problems = (pod.resize_problem, pod.resize_error, pod.boot_problem, pod.injection_problem)
+    return (*how, *problems, status.ephemeral_container_statuses)
+
+
+def _shared(mine: T, theirs: T) -> T:
+    return theirs if mine == theirs else mine

@@ -1,0 +1,324 @@
+"""The hold of a rollout: its states, and how it is written on the workload.
+
+While a rollout is held, its controller replaces no pod, and the operator upgrades the pods hot. No
+field of the spec changes, so deploy tools see an ordinary rollout that has not finished.
+
+                    +- held ------------------------------------------+
+         HOT_CHANGE |        +-- PROGRESS --> UPGRADING   These four  | DELIVERED,
+    FREE ---------->| NEW ---+-- STUCK -----> WAITING     also follow | MUST_ROLL
+                    |  ^     +-- REJECTED --> FAILED      each other. |-----------> FREE
+                    |  |     +-- PAUSE -----> PAUSED                  |              ^
+                    |  +-------- HOT_CHANGE ----+                     |              |
+                    +-------------------------------------------------+              |
+                        | the image changes while the webhook does not answer        |
+                        +-----------------------> STALE -----------------------------+
+
+Two functions choose the event: `_event` in admission/holds/changed_workload.py for a change of the
+workload, and `_event` in release/rollout/end_of_hold.py for a reconcile. A hold also ends with the
+operator's own rolling update (release/ways/rolling.py), and when a user removes the hold's label,
+the template's label or the HotUpgrade. None begins if `_rolls` in
+admission/holds/rollout_webhook.py finds an obstacle in the template.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum, StrEnum, auto
+from types import MappingProxyType
+from typing import Any
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import LABEL_HELD
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.objects.app_init_containers import with_image, with_init_image
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.template_image import (
+    differ_only_in_image,
+    digest_without_image,
+    image_of,
+    plain_template,
+    with_labels,
+    with_version,
+)
+from hotupgrade_operator.objects.template_settings import TemplateSettings, with_settings
+
+ANNOTATION_HOLD = "hotupgrade.io/hold"
+ANNOTATION_STATE = "hotupgrade.io/hold-state"
+ANNOTATION_REPLACED = "hotupgrade.io/hold-replaced"
+ANNOTATION_STARTED = "hotupgrade.io/hold-started"
+ANNOTATION_GUARDED = "hotupgrade.io/hold-guarded"
+NOT_STARTED = StartedVersion()
+
+
+class HoldState(StrEnum):
+    """ANNOTATION_STATE has one of the last four, and after FAILED the reason."""
+
+    FREE = "Free"
+    STALE = "Stale"  # only the label is left
+    NEW = "New"  # the operator has not reported yet
+    UPGRADING = "Upgrading"
+    PAUSED = "Paused"  # for a person, a time or an analysis: Argo CD's sync must not wait for that
+    WAITING = "Waiting"  # nothing progresses, so a Deployment's own deadline runs
+    FAILED = "Failed"  # the pods keep the good version, and the pipeline fails
+
+    @property
+    def is_held(self) -> bool:
+        return self not in (HoldState.FREE, HoldState.STALE)
+
+    @property
+    def goes_on(self) -> bool:
+        """Whether the operator has reported an upgrade that is neither stuck nor rejected."""
+        return self in (HoldState.UPGRADING, HoldState.PAUSED)
+
+
+class HoldEvent(Enum):
+    HOT_CHANGE = auto()  # another image, or settings that a restart brings; see HoldRecord.rolls
+    NO_CHANGE = auto()
+    PROGRESS = auto()  # also after `retry`
+    PAUSE = auto()
+    STUCK = auto()  # the spec is refused, or the upgrade is overdue
+    REJECTED = auto()
+    DELIVERED = auto()  # every pod runs the template's version
+    # More than the image has changed, no running pod can pull it or responds, or a check fails.
+    MUST_ROLL = auto()
+
+
+REPORTED = {
+    HoldEvent.PROGRESS: HoldState.UPGRADING,
+    HoldEvent.PAUSE: HoldState.PAUSED,
+    HoldEvent.STUCK: HoldState.WAITING,
+    HoldEvent.REJECTED: HoldState.FAILED,
+}
+
+
+def next_state(state: HoldState, event: HoldEvent) -> HoldState:
+    if event is HoldEvent.HOT_CHANGE:
+        return HoldState.NEW
+    if not state.is_held or event in (HoldEvent.DELIVERED, HoldEvent.MUST_ROLL):
+        return HoldState.FREE
+    return REPORTED.get(event, state)
+
+
+class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """good_image, good_labels: the image and the version labels of the template that the pods had
+    when the hold began. rest: the digest of everything else in that template. good_settings: what
+    that template had where spec.restartOn has let it change. init_containers: those whose image has
+    changed with the app's. rolls: more than that has changed with the image, and the hold is kept
+    for the steps, or until new pods can get a launcher. former_labels: the version labels that have
+    changed during the hold, with their values before; None for one that was missing."""
+
+    container: str
+    image: str  # that is held
+    good_image: str
+    rest: str
+    good_labels: dict[str, str] = {}
+    user: str = ""  # who set the image
+    good_settings: TemplateSettings | None = None
+    init_containers: list[str] = []
+    rolls: bool = False
+    former_labels: dict[str, str | None] = {}
+
+    def is_edited(self, template: Object) -> bool:
+        """Whether the pods lack more of this template than a hot upgrade brings."""
+        following = with_image(template["spec"], image_of(template, self.container))
+        rest = digest_without_image(self.with_good_rest(template), self.container)
+        return rest != self.rest or not {*following}.issuperset(self.init_containers)
+
+    def good(self, template: Object) -> Object:
+        """The template or pod with what it had when the hold began."""
+        before = self.with_good_rest(template)
+        return with_version(before, self.container, self.good_image, self.good_labels)
+
+    def new_settings(self, template: Object) -> TemplateSettings | None:
+        """None if the template has the good ones."""
+        good = self.good_settings
+        found = good and good.found_in(template, self.container)
+        return None if found == good else found
+
+    def changed_labels(self, labels: Mapping[str, str]) -> dict[str, str | None]:
+        """The new values of those that differ from before the hold. labels: of the template."""
+        former = self.former_labels
+        return {key: labels.get(key) for key in former if labels.get(key) != former[key]}
+
+    def with_good_rest(self, template: Object) -> Object:
+        """Without what a hot upgrade brings besides the app's image."""
+        good, template = self.good_settings, with_labels(template, self.former_labels)
+        template = with_init_image(template, self.init_containers, self.good_image)
+        return with_settings(template, self.container, good) if good else template
+
+
+@dataclass(frozen=True)
+class Hold:
+    state: HoldState = HoldState.FREE
+    record: HoldRecord | None = None  # None also for a hold by field
+    failure: str = ""  # why the image was rejected
+    is_edited: bool = False  # the template has changed in more than a hot upgrade brings
+    new_settings: TemplateSettings | None = None  # what a restart has to bring
+    replaced: int = (
+        0  # so many pods are created with the held image: release/ways/rolling_in_steps.py
+    )
+    # A copy of status.started. A restore drops the status, and the hold would then give the good
+    # image to a pod whose data a later version has changed.
+    started: StartedVersion = NOT_STARTED
+    # An app with data was rolled back. The chart's admission-rejected.yaml then lets no pod get the
+    # held image, because its successor would start the good one on newer data.
+    is_guarded: bool = False
+
+    @property
+    def has_good_image(self) -> bool:
+        """After an undo, or if only settings have changed."""
+        return self.record is not None and self.record.image == self.record.good_image
+
+    @property
+    def rolls(self) -> bool:
+        """Whether only new pods get the release, because it changes more than the image."""
+        return self.is_edited and self.record is not None and self.record.rolls
+
+
+FREE = Hold()
+
+
+def read_hold(workload: Object) -> Hold:
+    if workload["kind"] not in HOLD_FIELDS or not is_labelled(workload):
+        return FREE
+    if (record := hold_record(workload)) is None:
+        return Hold(HoldState.NEW if is_held_by_field(workload) else HoldState.STALE)
+    name, _, failure = _annotations(workload).get(ANNOTATION_STATE, "").partition(": ")
+    state = HoldState(name) if name in REPORTED.values() else HoldState.NEW
+    template = workload["spec"]["template"]
+    count = _annotations(workload).get(ANNOTATION_REPLACED, "")
+    replaced = int(count[:9]) if count.isdecimal() else 0
+    is_edited, new_settings = record.is_edited(template), record.new_settings(template)
+    started, is_guarded = _started(workload), ANNOTATION_GUARDED in _annotations(workload)
+    return Hold(state, record, failure, is_edited, new_settings, replaced, started, is_guarded)
+
+
+def _started(workload: Object) -> StartedVersion:
+    try:
+        return decode(_annotations(workload).get(ANNOTATION_STARTED, "{}"), StartedVersion)
+    except msgspec.DecodeError:
+        return NOT_STARTED
+
+
+def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
+    """A merge patch that writes the hold, or removes all that is left of one."""
+    record = msgspec.json.encode(hold.record).decode() if hold.record else None
+    return {
+        "labels": {LABEL_HELD: hot_upgrade if hold.state.is_held else None},
+        "annotations": {
+            ANNOTATION_HOLD: record,
+            **state_annotation(hold),
+            **started_annotation(hold.started),
+        },
+    }
+
+
+def started_annotation(started: StartedVersion) -> dict[str, str | None]:
+    return {ANNOTATION_STARTED: msgspec.json.encode(started).decode() if started.revision else None}
+
+
+def state_annotation(hold: Hold) -> dict[str, str | None]:
+    text = f"{hold.state}: {hold.failure}" if hold.state is HoldState.FAILED else hold.state.value
+    return {
+        ANNOTATION_STATE: text if hold.state in REPORTED.values() else None,
+        ANNOTATION_REPLACED: str(hold.replaced) if hold.replaced else None,
+        ANNOTATION_GUARDED: "true" if hold.is_guarded and hold.state is HoldState.FAILED else None,
+    }
+
+
+def hold_record(workload: Object) -> HoldRecord | None:
+    """None also if the image was changed while the webhook did not answer."""
+    if not is_labelled(workload):
+        return None
+    try:
+        hold = decode(_annotations(workload).get(ANNOTATION_HOLD, ""), HoldRecord)
+    except msgspec.DecodeError:
+        return None
+    return hold if image_of(workload["spec"]["template"], hold.container) == hold.image else None
+
+
+def brought_templates(workload: Object) -> list[Object]:
+    """Pods that differ from one of these only in their image have the workload's template after the
+    hot upgrade."""
+    template, hold = workload["spec"]["template"], hold_record(workload)
+    brings_more = hold and (hold.good_settings or hold.init_containers or hold.former_labels)
+    return [template, hold.good(template)] if hold and brings_more else [template]
+
+
+def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
+    """Whether pods with this template have the workload's after the hot upgrade. They may have the
+    version labels of any image that was held in between."""
+    hold = hold_record(workload)
+    former = hold.former_labels if hold else {}
+    own, brought = with_labels(of_pods, former), brought_templates(workload)
+    return any(
+        differ_only_in_image(plain_template(own), plain_template(with_labels(e, former)), container)
+        for e in brought
+    )
+
+
+def is_labelled(workload: Object) -> bool:
+    return LABEL_HELD in (workload["metadata"].get("labels") or {})
+
+
+def has_lost_label(workload: Object) -> bool:
+    """Whether a user removed it. A manifest that replaces the object lacks the record, too."""
+    return not is_labelled(workload) and ANNOTATION_HOLD in _annotations(workload)
+
+
+def is_held_by_field(workload: Object) -> bool:
+    """Whether it has the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
+    without_record = is_labelled(workload) and ANNOTATION_HOLD not in _annotations(workload)
+    return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
+
+
+def is_stopped_by_user(workload: Object) -> bool:
+    """Whether its controller would not replace every pod anyway."""
+    strategy = (workload["spec"].get("updateStrategy") or {}).get("type")
+    return strategy == "OnDelete" or not HOLD_FIELDS[workload["kind"]].is_free(workload)
+
+
+@dataclass(frozen=True)
+class HoldField:
+    """A field below `spec` that keeps the controller from replacing pods. free: the value of a
+    workload that replaces its pods, also if the field is missing."""
+
+    path: tuple[str, ...]
+    held: object
+    free: object
+
+    def is_held(self, workload: Object) -> bool:
+        return self._value(workload) == self.held
+
+    def is_free(self, workload: Object) -> bool:
+        return self._value(workload) in (self.free, None)
+
+    def spec(self, value: object) -> Object:
+        """A merge patch for `spec`."""
+        patch: Any = value
+        for name in reversed(self.path):
+            patch = {name: patch}
+        return dict(patch)
+
+    def _value(self, workload: Object) -> object:
+        found: Any = workload["spec"]
+        for name in self.path:
+            found = (found or {}).get(name)
+        return found
+
+
+HOLD_FIELDS: Mapping[str, HoldField] = MappingProxyType(
+    {
+        "Deployment": HoldField(("paused",), held=True, free=False),
+        # Pods with a lower ordinal than the partition are not replaced.
+        "StatefulSet": HoldField(
+            ("updateStrategy", "rollingUpdate", "partition"), held=(1 << 31) - 1, free=0
+        ),
+        "DaemonSet": HoldField(("updateStrategy", "type"), held="OnDelete", free="RollingUpdate"),
+    }
+)
+
+
+def _annotations(workload: Object) -> dict[str, str]:
+    return workload["metadata"].get("annotations") or {}

@@ -1,0 +1,266 @@
+"""Reads the pods in which a node reports an image's command and stop signal, or checks an image.
+
+admission/injection/inspection_pod.py makes them, and says how they work. Other webhooks may add
+containers to them, in any place.
+"""
+
+import re
+from collections.abc import Iterable
+from dataclasses import dataclass
+from datetime import datetime
+from typing import get_args
+
+import msgspec
+
+from hotupgrade_api.handoff import StopSignalName
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.plain_text import one_line
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.image_container import (
+    MAY_NOT_PULL,
+    NOT_CREATED,
+    PREFIX,
+    STARTING,
+    EphemeralStatus,
+    ImageContainer,
+    image_containers,
+    pull_problem,
+)
+
+LABEL = "hotupgrade.io/inspects-for"  # the UID of the HotUpgrade
+LABEL_VALUE = "hotupgrade-inspection"  # of all other labels, so that no Service selects the pod
+OF_CONTROLLERS = re.compile(
+    r"(hotupgrade\.io|(apps|batch|statefulset|topology)\.kubernetes\.io)/"
+    r"|(pod-template-(hash|generation)|controller-revision-hash)\Z"
+)
+ANNOTATION_IMAGE, ANNOTATION_DIGEST = "hotupgrade.io/image", "hotupgrade.io/digest"
+PROGRAM, COMMAND, ENTRYPOINT, SIGNAL = "program", "command", "entrypoint", "signal"  # containers
+COPY = "copy"  # the init container
+ANNOTATION_POD = "hotupgrade.io/checks-for"  # the UID of the app's pod
+ANNOTATION_CHECK = "hotupgrade.io/check"  # on the app's pod: the name of its last check
+START_SECONDS = 120.0  # until a check's pod must have its network and the launcher
+KILLED = 137  # also the exit code of a container that the kubelet has lost
+DEADLINE_SECONDS = 600  # for a large image
+DEADLINE_EXCEEDED = "DeadlineExceeded"
+STUCK_SECONDS = 15.0  # the kubelet repeats a failed pull after 10 s
+MAX_PROBLEM_CHARACTERS = 500  # a webhook may name its policy only after 250
+# The errors of runc, and then those of crun. A name with escapes is not read.
+NAMES_PROGRAM = re.compile(
+    r'exec (/[^"\\\n]+): (?:argument list too long|permission denied)'
+    r'|exec: \\?"([^"\\]+)\\?": '
+    r"|(?:exec container process|executable file|the path) `([^`\\]+)`"
+)
+HAS_NO_PROGRAM = "no command specified"  # containerd and CRI-O
+DIGEST = re.compile(r"sha256:[0-9a-f]{64}\Z")
+# The launcher counts all real-time signals from the first, and Kubernetes half from the last.
+SIGNALS: dict[str, str] = {name: name for name in get_args(StopSignalName)} | {
+    f"SIGRTMIN+{30 - n}": f"SIGRTMAX-{n}" if n else "SIGRTMAX" for n in range(15)
+}
+
+
+@dataclass(frozen=True)
+class Question:
+    """digest: empty for what the tag names now. pull: the name that gets this image. of_command:
+    whether more than the stop signal is needed."""
+
+    ref: str
+    digest: str
+    pull: str
+    of_command: bool
+
+
+@dataclass(frozen=True)
+class Program:
+    """The first word of an image's command; empty if it has none."""
+
+    word: str
+    image_id: str
+    node: str
+
+
+class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
+    name: str
+    creation_timestamp: str = ""
+    deletion_timestamp: str = ""
+    annotations: dict[str, str] = {}
+
+
+class _Container(msgspec.Struct, frozen=True):
+    name: str = ""
+    image: str = ""
+
+
+class _Spec(msgspec.Struct, frozen=True, rename="camel"):
+    containers: tuple[_Container, ...]
+    node_name: str = ""
+
+
+class _Condition(msgspec.Struct, frozen=True):
+    type: str
+    status: str = ""
+    message: str = ""
+
+
+class _Status(msgspec.Struct, frozen=True, rename="camel"):
+    phase: str = ""
+    reason: str = ""
+    message: str = ""
+    conditions: tuple[_Condition, ...] = ()
+    init_container_statuses: tuple[EphemeralStatus, ...] = ()
+    container_statuses: tuple[EphemeralStatus, ...] = ()
+
+
+class InspectionPod(msgspec.Struct, frozen=True):
+    metadata: _Metadata
+    spec: _Spec
+    status: _Status = _Status()
+
+    @property
+    def containers(self) -> tuple[_Container, ...]:
+        """Without those of other webhooks. Never empty: anybody can give a pod the label."""
+        names, every = (PROGRAM, COMMAND, ENTRYPOINT, SIGNAL), self.spec.containers
+        return tuple(c for c in every if c.name in names or c.name.startswith(PREFIX)) or every
+
+    @property
+    def statuses(self) -> list[EphemeralStatus]:
+        """Of `containers`."""
+        names = {each.name for each in self.containers}
+        return [each for each in self.status.container_statuses if each.name in names]
+
+    @property
+    def has_ended(self) -> bool:
+        """Another webhook's sidecar may still run."""
+        ended = sum(each.state.terminated is not None for each in self.statuses)
+        return self.status.phase in ("Failed", "Succeeded") or ended == len(self.containers)
+
+    @property
+    def question(self) -> Question:
+        notes, first = self.metadata.annotations, self.containers[0]
+        ref, digest = notes.get(ANNOTATION_IMAGE, ""), notes.get(ANNOTATION_DIGEST, "")
+        return Question(ref, digest, first.image, first.name != SIGNAL)
+
+    @property
+    def checks_for(self) -> str:
+        """The UID of the pod whose next image it checks; empty if it inspects one."""
+        return self.metadata.annotations.get(ANNOTATION_POD, "")
+
+    @property
+    def check_name(self) -> str:
+        return self.containers[0].name
+
+    @property
+    def has_expired(self) -> bool:
+        """Before it had a result. With another webhook's sidecar, every pod meets its deadline."""
+        ended = (each.state.terminated for each in self.statuses)
+        has_result = any(each and each.exit_code != KILLED for each in ended)
+        return self.status.reason == DEADLINE_EXCEEDED and not has_result
+
+    @property
+    def is_interrupted(self) -> bool:
+        every = (*self.status.init_container_statuses, *self.statuses)
+        return any(each.is_interrupted for each in every)
+
+    @property
+    def finds_program(self) -> bool:
+        return self.containers[0].name == PROGRAM
+
+
+class _Report(msgspec.Struct, frozen=True, rename="camel"):
+    words: list[str]
+    stop_signal: str = ""
+
+
+def with_keys(pod: Object, labels: Iterable[str]) -> Object:
+    """For a policy that demands labels. labels: the keys that a pod of the app has."""
+    added = {key: LABEL_VALUE for key in labels if not OF_CONTROLLERS.match(key)}
+    return pod | {"metadata": pod["metadata"] | {"labels": added | pod["metadata"]["labels"]}}
+
+
+def digest_of(image_id: str) -> str:
+    """Also of an image that no registry has."""
+    found = DIGEST.search(image_id)
+    return found.group() if found else ""
+
+
+def failure(asked: Question, why: str) -> ImageConfig:
+    problem = one_line(why)[:MAX_PROBLEM_CHARACTERS]
+    return ImageConfig(ref=asked.ref, digest=asked.digest, problem=problem)
+
+
+def outcome(pod: InspectionPod, now: datetime) -> ImageConfig | Program | None:
+    """None while the node works on it."""
+    if found := _program(pod) if pod.finds_program else _config(pod):
+        return found
+    why = _problem(pod, seconds_since(pod.metadata.creation_timestamp, now))
+    return failure(pod.question, why) if why else None
+
+
+def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
+    """The state of its check. None: this pod cannot tell, but the image may be good."""
+    status, name = pod.status, pod.check_name
+    copied = (each.state.terminated for each in status.init_container_statuses if each.name == COPY)
+    waits = any(each.type == "Initialized" and each.status == "False" for each in status.conditions)
+    if pod.has_expired:
+        return ImageContainer(name, problem=f"the node has not pulled it in {DEADLINE_SECONDS} s")
+    if pod.is_interrupted:  # it is created again
+        return ImageContainer(name)
+    if waits or not any(each and not each.exit_code for each in copied):
+        is_late = seconds_since(pod.metadata.creation_timestamp, now) > START_SECONDS
+        return None if is_late or status.phase == "Failed" else ImageContainer(name)
+    ended = (each.state.terminated for each in pod.statuses)
+    is_evicted = status.reason not in ("", DEADLINE_EXCEEDED)
+    if is_evicted or any(each and each.exit_code == KILLED for each in ended):
+        return None
+    found = next(iter(image_containers([name], status.container_statuses)), None)
+    # The right to pull may come with the app's ServiceAccount.
+    return None if found and found.problem.startswith(MAY_NOT_PULL) else found
+
+
+def _program(pod: InspectionPod) -> Program | None:
+    for each in pod.statuses:
+        state = each.state.terminated or each.state.waiting
+        text = state.message if state else ""
+        if (found := NAMES_PROGRAM.search(text)) or HAS_NO_PROGRAM in text:
+            word = "".join(found.groups("")) if found else ""
+            return Program(word, each.image_id, pod.spec.node_name)
+    return None
+
+
+def _config(pod: InspectionPod) -> ImageConfig | None:
+    asked, statuses = pod.question, pod.statuses
+    ended = {each.name: each.state.terminated for each in statuses if each.state.terminated}
+    try:
+        reports = {c.name: decode(ended[c.name].message, _Report) for c in pod.containers}
+    except (KeyError, msgspec.DecodeError):
+        return None
+    signal = next((each.stop_signal for each in reports.values() if each.stop_signal), "")
+    entrypoint = reports[ENTRYPOINT].words[:-1] if ENTRYPOINT in reports else None
+    return ImageConfig(
+        ref=asked.ref,
+        digest=asked.digest or digest_of(statuses[0].image_id),
+        entrypoint=entrypoint,
+        cmd=reports[COMMAND].words[len(entrypoint or ()) :] if COMMAND in reports else [],
+        stop_signal=SIGNALS.get(signal, ""),
+    )
+
+
+def _problem(pod: InspectionPod, age: float) -> str:
+    status = pod.status
+    states = [each.state for each in (*status.init_container_statuses, *pod.statuses)]
+    if pod.has_ended:
+        said = (each.terminated.message.strip() for each in states if each.terminated)
+        why = status.message or next(filter(None, said), "")
+        # The kubelet may read the end of the log before the runtime has written it.
+        return why or ("" if age < STUCK_SECONDS else "the container runtime reported nothing")
+    if age < STUCK_SECONDS:
+        return ""
+    for waiting in (each.waiting for each in states if each.waiting):
+        if waiting.reason in NOT_CREATED:
+            return waiting.message or waiting.reason
+        if waiting.reason not in (*STARTING, "PostStartHookError"):
+            return pull_problem(waiting.reason, waiting.message)
+    if why := next((c.message for c in status.conditions if c.type == "PodScheduled"), ""):
+        return f"no node takes a pod that inspects it: {why}"
+    return f"no node has reported within {DEADLINE_SECONDS} s" if age > DEADLINE_SECONDS else ""

@@ -1,0 +1,183 @@
+"""Tells a Deployment's controller that its pods need no replacement.
+
+The controller finds the ReplicaSet of the template by comparing templates: FindNewReplicaSet in
+k8s.io/kubernetes/pkg/controller/deployment/util. So the ReplicaSet whose pods were upgraded hot
+gets the new template, and another one without pods keeps the old template for `rollout undo`.
+
+If the new version may migrate data, the active ReplicaSet gets its template before it starts. An
+annotation keeps that an old template for the controller, so a rolling update can still take over.
+"""
+
+import copy
+import hashlib
+import json
+from collections.abc import Sequence
+
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.hold import gets_template, hold_record
+
+ANNOTATION_STORED = "hotupgrade.io/stored-early"
+REVISION = "deployment.kubernetes.io/revision"
+
+
+def active_replica_set(replica_sets: Sequence[Object]) -> Object | None:
+    """None if several have pods, or none has."""
+    active = [each for each in replica_sets if each["spec"].get("replicas")]
+    return active[0] if len(active) == 1 else None
+
+
+def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
+    """What to write, in this order; one without a resourceVersion is new. Empty if only the active
+    ReplicaSet has the template. replica_sets: all that the Deployment owns; one is active."""
+    active = active_replica_set(replica_sets)
+    if active is None:
+        return []
+    template, old = deployment["spec"]["template"], _old_template(deployment, active)
+    if _without_hash(old) == _without_hash(template):
+        return []
+    others = [each for each in replica_sets if each is not active]
+    # The controller takes the oldest ReplicaSet with the template, so only one may have it. They
+    # come last, because it creates another one whenever none has the template.
+    annotations = active["metadata"].get("annotations") or {}
+    twins = [
+        _with_annotations(with_template(e, old), annotations)
+        for e in others
+        if has_template(e, template)
+    ]
+    if has_template(active, template):
+        return twins
+    if twins or any(has_template(each, old) for each in others):
+        return [with_template(active, template), *twins]
+    # `kubectl rollout undo` goes back to the highest revision, which is one of the annotations, and
+    # gives the Deployment all others.
+    kept = _with_annotations(_empty_replica_set(deployment, active, old), annotations)
+    return [kept, with_template(active, template)]
+
+
+def stored_replica_sets(
+    deployment: Object, replica_sets: Sequence[Object], template: Object
+) -> list[Object]:
+    """What to write, in this order, so that the successor of each pod has this template."""
+    written, marked = [], _marked(template, True)
+    for active in (each for each in replica_sets if each["spec"].get("replicas")):
+        if has_template(active, template) or has_template(active, marked):
+            continue
+        old, notes = active["spec"]["template"], active["metadata"].get("annotations") or {}
+        is_kept = any(has_template(each, old) for each in replica_sets if each is not active)
+        if not (is_kept or old == _marked(old, True)):
+            written.append(_with_annotations(_empty_replica_set(deployment, active, old), notes))
+        # Without a revision, `kubectl rollout undo` never chooses it.
+        rest = {key: value for key, value in notes.items() if key != REVISION}
+        written.append(_with_annotations(with_template(active, marked), rest))
+    return written
+
+
+def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
+    """One without pods for the template, if none has it."""
+    active, template = active_replica_set(replica_sets), deployment["spec"]["template"]
+    if active is None or any(has_template(each, template) for each in replica_sets):
+        return []
+    return [_empty_replica_set(deployment, active, template)]
+
+
+def is_seen(deployment: Object) -> bool:
+    """Whether the controller knows that every pod belongs to the template's ReplicaSet. It starts
+    another ReplicaSet if the rollout goes on before. Pods that a quota forbids do not count."""
+    status = deployment.get("status") or {}
+    generation: int = deployment["metadata"].get("generation", 0)
+    # The webhook keeps the observed generation of a complete rollout one behind while it is held.
+    current: bool = status.get("observedGeneration", 0) >= generation - bool(
+        hold_record(deployment)
+    )
+    updated: int = status.get("updatedReplicas", 0)
+    return current and updated > 0 and updated >= status.get("replicas", 0)
+
+
+def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container: str) -> bool:
+    """Whether the pods need nothing but the image that they were upgraded to. Else a change that
+    was made just before is still to be rolled out."""
+    active, new = active_replica_set(replica_sets), deployment["spec"]["template"]
+    if active is None or not gets_template(
+        _marked(active["spec"]["template"], False), deployment, container
+    ):
+        return False
+    # The controller prefers an older ReplicaSet with the template, unless that gets another one.
+    same = [each for each in replica_sets if has_template(each, new)]
+    oldest = min(
+        same, key=lambda each: each["metadata"].get("creationTimestamp", ""), default=active
+    )
+    return oldest is active or bool(changed_replica_sets(deployment, replica_sets))
+
+
+def _old_template(deployment: Object, active: Object) -> Object:
+    """The hold still knows it if the active ReplicaSet was written already."""
+    template, hold = deployment["spec"]["template"], hold_record(deployment)
+    if hold is None or not has_template(active, template):
+        return dict(active["spec"]["template"])
+    return hold.good(template)
+
+
+def _marked(template: Object, is_stored: bool) -> Object:
+    """With or without ANNOTATION_STORED."""
+    metadata = dict(template["metadata"])
+    notes = {k: v for k, v in metadata.pop("annotations", {}).items() if k != ANNOTATION_STORED}
+    notes |= {ANNOTATION_STORED: "true"} if is_stored else {}
+    return {**template, "metadata": metadata | ({"annotations": notes} if notes else {})}
+
+
+def has_template(replica_set: Object, template: Object) -> bool:
+    return bool(_without_hash(replica_set["spec"]["template"]) == _without_hash(template))
+
+
+def _without_hash(template: Object) -> Object:
+    """The hash is each ReplicaSet's own."""
+    metadata = template.get("metadata") or {}
+    labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != TEMPLATE_HASH}
+    return {**template, "metadata": {**metadata, "labels": labels}}
+
+
+def with_template(replica_set: Object, template: Object) -> Object:
+    spec = replica_set["spec"]
+    own = _selected(replica_set).get(TEMPLATE_HASH, "")
+    return {**replica_set, "spec": {**spec, "template": _with_hash(template, own)}}
+
+
+def _with_annotations(replica_set: Object, annotations: Object) -> Object:
+    return {**replica_set, "metadata": {**replica_set["metadata"], "annotations": annotations}}
+
+
+def _with_hash(template: Object, value: str) -> Object:
+    """value: empty for a ReplicaSet that the Deployment adopted, which selects no hash."""
+    after = copy.deepcopy(_without_hash(template))
+    if value:
+        after["metadata"]["labels"][TEMPLATE_HASH] = value
+    return after
+
+
+def _selected(replica_set: Object) -> dict[str, str]:
+    return replica_set["spec"]["selector"].get("matchLabels") or {}
+
+
+def _empty_replica_set(deployment: Object, active: Object, template: Object) -> Object:
+    meta = active["metadata"]
+    identity = json.dumps([_without_hash(template), deployment["metadata"]["generation"]])
+    value = hashlib.sha256(identity.encode()).hexdigest()[:10]
+    selector = {
+        **active["spec"]["selector"],
+        "matchLabels": _selected(active) | {TEMPLATE_HASH: value},
+    }
+    # To block the owner's deletion, the operator would need the right to change its finalizers.
+    owners = [{**each, "blockOwnerDeletion": False} for each in meta["ownerReferences"]]
+    empty = {
+        "apiVersion": "apps/v1",
+        "kind": "ReplicaSet",
+        "metadata": {
+            "name": f"{deployment['metadata']['name']}-{value}",
+            "namespace": meta["namespace"],
+            "labels": _with_hash(template, value)["metadata"]["labels"],
+            "ownerReferences": owners,
+        },
+        "spec": {"replicas": 0, "selector": selector},
+    }
+    return with_template(empty, template)

@@ -1,0 +1,93 @@
+"""Tells the controller of a StatefulSet or DaemonSet that its pods need no replacement.
+
+It compares a pod's label with the ControllerRevision of the present template: with its name for a
+StatefulSet, with its hash for a DaemonSet.
+"""
+
+from collections.abc import Iterable, Sequence
+
+import msgspec
+
+from hotupgrade_operator.objects.kube.pod_status import PodCondition, is_node_lost
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.hold import brought_templates, gets_template
+from hotupgrade_operator.objects.template_image import digest_without_image, plain_template
+
+REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSets, of revisions
+
+
+def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
+    """What the label of a pod with the present template must be; empty until the controller has
+    seen the template. revisions: the ControllerRevisions that the workload owns."""
+    template = plain_template(workload["spec"]["template"])
+    same = [each for each in revisions if template_of(each) == template]
+    newest = max(same, key=lambda each: each.get("revision", 0), default=None)
+    return label_of(workload, newest) if newest else ""
+
+
+def held_revision(template: Object, container: str) -> str:
+    """The label of a pod that was created from this template, but with the last good image."""
+    return f"held-{digest_without_image(template, container)}"
+
+
+def labels_to_replace(workload: Object, revisions: Iterable[Object], container: str) -> set[str]:
+    """The labels of the pods that lack nothing but the new image. container: whose image it is."""
+    templates = brought_templates(workload)
+    return {held_revision(template, container) for template in templates} | {
+        label_of(workload, each)
+        for each in revisions
+        if gets_template(template_of(each), workload, container)
+    }
+
+
+def pods_with(labels: set[str], pods: Iterable[Object]) -> list[str]:
+    """The names of the pods whose label is one of these. Those of a lost node are left to the
+    controller: they may come back with the old version."""
+    return [
+        pod["metadata"]["name"]
+        for pod in pods
+        if (pod["metadata"].get("labels") or {}).get(REVISION_HASH) in labels and not _is_lost(pod)
+    ]
+
+
+def updated_pods(workload: Object) -> int:
+    """How many pods with the present template the controller has seen. It replaces the others if
+    the rollout goes on."""
+    updated = "updatedNumberScheduled" if workload["kind"] == "DaemonSet" else "updatedReplicas"
+    return int((workload.get("status") or {}).get(updated, 0))
+
+
+def generations_behind(workload: Object) -> int:
+    """How many changes of the spec its status does not show yet. During a hold, the webhook keeps a
+    status without old pods one behind."""
+    observed = (workload.get("status") or {}).get("observedGeneration", 0)
+    return int(workload["metadata"].get("generation", 0) - observed)
+
+
+def has_old_pods(workload: Object) -> bool:
+    """Whether its controller has seen pods of an older template."""
+    pods = "currentNumberScheduled" if workload["kind"] == "DaemonSet" else "replicas"
+    return updated_pods(workload) < int((workload.get("status") or {}).get(pods, 0))
+
+
+def has_seen(workload: Object, updated: int) -> bool:
+    """Whether its controller knows of so many updated pods. A DaemonSet does not count those on
+    nodes where it would start none, as after a taint."""
+    leaves_some_out = bool((workload.get("status") or {}).get("numberMisscheduled"))
+    return updated_pods(workload) >= updated or (leaves_some_out and not has_old_pods(workload))
+
+
+def _is_lost(pod: Object) -> bool:
+    conditions = (pod.get("status") or {}).get("conditions") or []
+    return is_node_lost(msgspec.convert(conditions, list[PodCondition]))
+
+
+def label_of(workload: Object, revision: Object) -> str:
+    meta = revision["metadata"]
+    if workload["kind"] == "StatefulSet":
+        return str(meta["name"])
+    return str((meta.get("labels") or {}).get(REVISION_HASH, ""))
+
+
+def template_of(revision: Object) -> Object:
+    return plain_template(revision["data"]["spec"]["template"])

@@ -1,0 +1,26 @@
+"""The annotation that says which named version has a pod's data, so that a backup has that too.
+
+The pod's spec keeps the version that it was created with, and a restore drops the status of the
+HotUpgrade. admission/injection/restored_pod.py reads it, and so does boot if no webhook has
+answered.
+"""
+
+import msgspec
+
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.json_input import decode
+
+ANNOTATION = "hotupgrade.io/running-version"
+
+
+def encode(config: BootConfig | None) -> str:
+    return msgspec.json.encode(config).decode() if config else ""
+
+
+def read(annotation: str) -> BootConfig | None:
+    """None if it is missing or damaged."""
+    try:
+        config = decode(annotation or "{}", BootConfig)
+    except msgspec.DecodeError:
+        return None
+    return config if config.artifact else None

@@ -1,0 +1,223 @@
+"""The app's container and its twin in one pod, and the changes of their images.
+
+The kubelet restarts a container whose image has changed. What the operator must remember of such a
+change is in an annotation, which the same patch writes.
+"""
+
+import hashlib
+from dataclasses import dataclass
+from datetime import datetime
+from typing import TypeVar
+
+import msgspec
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.twin import ContainerVersion, Role
+from hotupgrade_operator.objects.boot_problem import NOT_PULLED
+from hotupgrade_operator.objects.kube.pod_status import ContainerStatus
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.image_container import NOT_CREATED
+
+# The kubelet's back-off: https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/
+FIRST_BACK_OFF_SECONDS, MOST_BACK_OFF_SECONDS = 10, 300
+BACK_OFF_FORGOTTEN_SECONDS = 660
+MOST_NAMES = 64
+CLOCK_SECONDS = 2  # times in a status are whole seconds, and of another machine
+READY_AGAIN_SECONDS = 5  # after its start, a container without probes is reported ready by then
+CANNOT_START = frozenset({*NOT_CREATED, *NOT_PULLED, "StartError", "CrashLoopBackOff"})
+
+T = TypeVar("T")
+
+
+class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
+    """The annotation hotupgrade.io/image-changes.
+
+    role, at: of the last change. restarts, ready_since: that container's count and the time of the
+    pod's Ready before it; empty if the pod was not ready. next_image: for the app's container, once
+    the app has moved to the twin. starts: how often the app's container has started with each of
+    its earlier image names, by the name's digest. app_restarts: its count before its present name.
+    app_changes: how many images it has got. twin_millicores: the twin's first CPU request.
+    last_image, last_revision: what the app last served with before it was stopped first.
+    """
+
+    role: Role = Role.TWIN
+    at: str = ""
+    restarts: int = 0
+    ready_since: str = ""
+    first_digest: str = ""
+    next_image: str = ""
+    starts: dict[str, int] = {}
+    app_restarts: int = -1
+    app_changes: int = 0
+    twin_millicores: int = 0
+    last_image: str = ""
+    last_revision: str = ""
+
+
+@dataclass(frozen=True)
+class Container:
+    """millicores: its CPU request."""
+
+    name: str
+    image: str
+    version: ContainerVersion
+    status: ContainerStatus
+    millicores: int = 0
+    pulls_always: bool = False
+    notices_cpu_request: bool = False
+
+
+@dataclass(frozen=True)
+class ImageChange:
+    """The next image of one container, with the annotations that go with it."""
+
+    role: Role
+    container: Container
+    image: str
+    version: ContainerVersion
+    changes: Changes
+
+
+@dataclass(frozen=True)
+class TwinPod:
+    """ready_changed: when the condition Ready last changed. shares_memory: the pod has a limit."""
+
+    app: Container
+    twin: Container
+    changes: Changes
+    ready: bool = True
+    ready_changed: str = ""
+    shares_memory: bool = False
+
+    def of(self, role: Role) -> Container:
+        return self.app if role is Role.APP else self.twin
+
+    @property
+    def first_digest(self) -> str:
+        """Of the image that the pod was created with; empty if its node reports none."""
+        return self.changes.first_digest or image_digest(self.app.status.image_id)
+
+    @property
+    def idle_millicores(self) -> int:
+        """The twin's CPU request outside of upgrades: 0, unless a LimitRange demands more."""
+        return self.changes.twin_millicores if self.changes.at else self.twin.millicores
+
+    @property
+    def crashes(self) -> int:
+        """The restarts of the app's container that no change of its image has caused."""
+        changes, count = self.changes, self.app.status.restart_count
+        return max(0, count - changes.app_changes + (count == changes.app_restarts))
+
+    @property
+    def has_restarted(self) -> bool:
+        """Whether the container of the last change runs again, for the first time."""
+        status = self.of(self.changes.role).status
+        is_next = status.restart_count == self.changes.restarts + 1
+        return bool(self.changes.at and status.started_at) and is_next
+
+    @property
+    def stayed_ready(self) -> bool:
+        """Whether the last change is over, and left the pod ready."""
+        return self.has_restarted and self.ready and self.ready_changed == self.changes.ready_since
+
+    @property
+    def became_unready(self) -> bool:
+        """Whether the last change made the pod unready. What comes later has another cause."""
+        if not (self.has_restarted and self.changes.ready_since) or self.stayed_ready:
+            return False
+        started = datetime.fromisoformat(self.of(self.changes.role).status.started_at)
+        latest = READY_AGAIN_SECONDS if self.ready else 0
+        return -seconds_since(self.ready_changed, started) <= latest
+
+    def back_off_left(self, image: str, now: datetime) -> float:
+        """Seconds until the kubelet would start the app's container with this name at once. Its
+        back-off doubles with each start of a name, and counts from the container's last exit."""
+        starts = self.changes.starts.get(_key(image), 0)
+        if not starts:
+            return 0.0
+        back_off = min(FIRST_BACK_OFF_SECONDS << min(starts - 1, 10), MOST_BACK_OFF_SECONDS)
+        return max(0.0, back_off + CLOCK_SECONDS - seconds_since(self.app.status.started_at, now))
+
+    def has_had(self, image: str, now: datetime) -> bool:
+        """Whether the kubelet may have a back-off for the app's container with this name."""
+        return image == self.app.image or _key(image) in self._starts(now)
+
+    def change(
+        self, role: Role, image: str, version: ContainerVersion, now: datetime, next_image: str = ""
+    ) -> ImageChange:
+        container = self.of(role)
+        changes = msgspec.structs.replace(
+            self.changes,
+            role=role,
+            at=format_time(now),
+            restarts=container.status.restart_count,
+            ready_since=self.ready_changed if self.ready else "",
+            first_digest=self.first_digest,
+            next_image=next_image,
+            twin_millicores=self.idle_millicores,
+        )
+        if role is Role.APP:
+            changes = msgspec.structs.replace(
+                changes,
+                starts=self._starts(now),
+                app_restarts=container.status.restart_count,
+                app_changes=changes.app_changes + 1,
+            )
+        return ImageChange(role, container, image, version, changes)
+
+    def _starts(self, now: datetime) -> dict[str, int]:
+        """With the starts of the present name."""
+        status, key = self.app.status, _key(self.app.image)
+        if seconds_since(status.started_at, now) >= BACK_OFF_FORGOTTEN_SECONDS:
+            return {}
+        starts = dict(self.changes.starts)
+        starts[key] = starts.pop(key, 0) + max(1, status.restart_count - self.changes.app_restarts)
+        return dict(list(starts.items())[-MOST_NAMES:])
+
+
+def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
+    """app, twin: the containers' names. None if the pod has no such containers."""
+    notes = pod.metadata.annotations
+    first = _container(pod, app, notes.app_version)
+    second = _container(pod, twin, notes.twin_version)
+    if first is None or second is None:
+        return None
+    ready = next((each for each in pod.status.conditions if each.type == "Ready"), None)
+    return TwinPod(
+        app=first,
+        twin=second,
+        changes=_read(notes.image_changes, Changes),
+        ready=pod.ready,
+        ready_changed=ready.since if ready else "",
+        shares_memory=bool(pod.spec.resources.limits.memory),
+    )
+
+
+def _container(pod: Pod, name: str, version: str) -> Container | None:
+    statuses = (each for each in pod.status.container_statuses if each.name == name)
+    for each in pod.spec.containers:
+        if each.name == name:
+            return Container(
+                name=name,
+                image=each.image,
+                version=_read(version, ContainerVersion),
+                status=next(statuses, ContainerStatus(name)),
+                millicores=int(parse_quantity(each.resources.requests.cpu or 0) * 1000),
+                pulls_always=each.image_pull_policy == "Always",
+                notices_cpu_request=each.notices_cpu_request,
+            )
+    return None
+
+
+def _read(annotation: str, kind: type[T]) -> T:
+    try:
+        return decode(annotation, kind)
+    except msgspec.DecodeError:
+        return kind()
+
+
+def _key(image: str) -> str:
+    return hashlib.sha256(image.encode()).hexdigest()[:8]

@@ -1,0 +1,104 @@
+"""A workload and its containers, in the fields that the operator reads."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+import msgspec
+
+from hotupgrade_api.injection_record import SharedState
+from hotupgrade_api.upgrade_record import Author
+from hotupgrade_operator.objects.kube.pod_template import Container, WorkloadSpec
+from hotupgrade_operator.objects.records.data_version import DataVersion
+from hotupgrade_operator.objects.records.hold import FREE, Hold
+
+
+class _ClaimSpec(msgspec.Struct, frozen=True, rename="camel"):
+    access_modes: tuple[str, ...] = ()
+
+
+class Claim(msgspec.Struct, frozen=True):
+    """A PersistentVolumeClaim."""
+
+    spec: _ClaimSpec = _ClaimSpec()
+
+
+@dataclass(frozen=True)
+class Workload:
+    """replicas: of its spec, or the nodes of a DaemonSet; None if that is not known.
+
+    rolling: a rolling update is under way, so pods of two templates exist. token: the value of the
+    annotation hotupgrade.io/rolled-for on its pod template. unrollable: why a change of that
+    template does not replace its pods; empty if it does.
+    template_writers: who wrote a part of the template, as managedFields names them.
+    creation_failure: why it cannot create pods, in the API server's words; empty if it can.
+    """
+
+    found: bool = True
+    uid: str = ""
+    hold: Hold = FREE
+    data_version: DataVersion | None = None
+    hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
+    settings_digest: str = ""  # of its template's variables and checksums
+    template_digest: str = ""
+    generation: int = 0
+    replicas: int | None = None
+    rolling: bool = False
+    only_unobserved: bool = False  # its status is of an earlier generation, and shows no old pod
+    token: str = ""
+    unrollable: str = ""
+    spec: WorkloadSpec = field(default_factory=WorkloadSpec)
+    is_of_pod: bool = False  # the kind is a custom one, so its newest pod is the template
+    is_unreadable: bool = False  # the spec has only the names, images and commands of containers
+    # By container: the ConfigMaps and Secrets that it uses, as "Secret login".
+    objects: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    template_writers: tuple[str, ...] = ()
+    image_authors: Mapping[str, Author] = field(default_factory=dict, compare=False)  # by container
+    creation_failure: str = ""
+    left_behind: int = 0  # pods with an earlier template that its controller will not replace
+    owner: str = ""  # the kind and name of the object that controls it
+    kernels: frozenset[str] = frozenset()  # of the nodes that its pods may get, as far as known
+    # ReplicaSets that a Deployment owns though it did not create them.
+    adopted: frozenset[str] = frozenset()
+    # By container and probe: why it cannot ask a new process.
+    unusable_probes: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
+    # Of those, the ones that look at files or processes.
+    shared_state: Mapping[str, Mapping[str, SharedState]] = field(default_factory=dict)
+    fields: frozenset[str] = frozenset()  # see field_names.py
+    # The access modes of the claims that the app writes to. None: they were not looked up.
+    claims: Mapping[str, tuple[str, ...]] | None = None
+
+    @property
+    def held(self) -> bool:
+        return self.hold.state.is_held
+
+    @property
+    def min_ready_seconds(self) -> int:
+        """For so long a version must be ready before the workload gives up an old pod for it."""
+        return self.spec.min_ready_seconds
+
+    @property
+    def containers(self) -> tuple[Container, ...]:
+        """Those that a new pod gets; empty if that is not known."""
+        return () if self.is_of_pod else self.spec.template.spec.containers
+
+    def objects_of_app(self, container: str) -> tuple[str, ...]:
+        return self.objects.get(self.app(container).name, ())
+
+    def writable_claims(self, container: str) -> set[str]:
+        """The names of the app's PersistentVolumeClaims. container: spec.container."""
+        mounts = self.spec.writable_mounts(self.spec.app(container))
+        return {source.claim_name for _, source in mounts if source.claim_name}
+
+    def objects_of_others(self, container: str) -> dict[str, str]:
+        """What a new pod would read besides the app, each with a container that uses it. A changed
+        annotation may mean any container. container: spec.container."""
+        held = self.hold.record
+        rerun = held.init_containers if held and not self.hold.has_good_image else []
+        others = [c.name for c in self.spec.template.spec.init_containers if c.name not in rerun]
+        if (settings := self.hold.new_settings) and settings.annotations:
+            others += [each.name for each in self.containers if each is not self.app(container)]
+        return {name: each for each in others for name in self.objects.get(each, ())}
+
+    def app(self, container: str) -> Container:
+        """Without a name if it is not known. container: spec.container."""
+        return Container("") if self.is_of_pod else self.spec.app(container)

@@ -1,0 +1,158 @@
+"""Checks running pods. Each check returns why a pod cannot go hot, or an empty text."""
+
+from collections.abc import Collection, Iterable, Mapping
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
+from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, reader_name
+from hotupgrade_operator.release.model import second_process
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.standing import (
+    failed_hand_over,
+    fetch_failed,
+    found_other_libraries,
+)
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+MAY_NOT_ADD = "the operator may not add a container to running pods"
+CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
+MORE_MEMORY = "raise the limit, or set spec.handoff.resources to Resize or Ignore"
+# Kubernetes never removes one, and their results share 12 KiB.
+MOST_CONTAINERS = 100
+MOST_IMAGES = 10  # of one pod: the kubelet removes no image that one of its containers has had
+
+
+def no_launcher(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    return f"{pod.name} has no launcher"
+
+
+def not_capable(_: HotUpgradeSpec, pod: AssessedPod) -> str:
+    return f"{pod.name}: {pod.reason}"
+
+
+def no_response(_: HotUpgradeSpec, pod: AssessedPod) -> str:
+    why = pod.reason
+    if pod.lacks_image:
+        why = f"its container cannot restart, because the node cannot pull {pod.first_image}"
+    return f"{pod.name} does not respond: {why}" if pod.needs_replacement else ""
+
+
+def no_memory(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    if not second_process.is_short(pod, spec.handoff):
+        return ""
+    # Without figures, which change all the time: the preflight check has them.
+    text = f"{pod.name}: its memory limit leaves no room for a second process"
+    why = second_process.why_not_enlarged(pod, spec.handoff)
+    return f"{text}; {why or MORE_MEMORY}"
+
+
+def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    """With HotOnly, the release would never arrive."""
+    why = second_process.why_throttled(pod, spec.handoff)
+    return f"{pod.name}: {why}" if why and spec.strategy.type is not StrategyType.HOT_ONLY else ""
+
+
+def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    """An upgrade that failed because of the pod or its old process. The version may be good."""
+    failed = failed_hand_over(pod) or found_other_libraries(pod)
+    if failed is None and image_source(spec.artifact) is not None:
+        failed = fetch_failed(pod)
+    return f"{pod.name}: {failed.message}" if failed else ""
+
+
+def forbidden_container(pods: Iterable[PodObservation]) -> str:
+    """Why the cluster allows no ephemeral containers."""
+    return next((pod.image_container_error for pod in pods if pod.image_container_forbidden), "")
+
+
+def no_copy(spec: HotUpgradeSpec, pod: PodObservation) -> str:
+    source = image_source(spec.artifact)
+    own = pod.copiers(source) if source else []
+    why = own[-1].problem if own and own[-1].finished_at else ""
+    if pod.image_container_forbidden:
+        why = pod.image_container_error
+    return f"{pod.name} cannot get a copy: {why}" if why else ""
+
+
+def no_init_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    """While its agent waits for one."""
+    found = map(pod.image_container, pod.progress.awaits_init if pod.progress else ())
+    why = next((each.problem for each in found if each and each.cannot_start), "")
+    return f"{pod.name} cannot run an init container again: {why}" if why else ""
+
+
+def abandoned_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
+    name = next((each.name for each in pod.image_containers if each.abandoned), "")
+    return f"the kubelet of {pod.name} has not started container {name}" if name else ""
+
+
+def no_init_run(pod: PodObservation, names: Collection[str]) -> str:
+    """names: of the init containers that must run again."""
+    for name in names:
+        if name not in pod.record.init_containers or (pod.agent and not pod.agent.stops_first):
+            why = "its agent is of an earlier release, or a webhook has changed an image"
+            return f"it cannot run init container {name} again: {why}"
+    return ""
+
+
+def no_image_change(spec: HotUpgradeSpec, pod: PodObservation) -> str:
+    source = image_source(spec.artifact)
+    why = _why_no_image_change(pod, source.ref if source else "")
+    return f"{pod.name}: {why}" if why else ""
+
+
+def too_many_images(pod: PodObservation, digest: str) -> str:
+    """digest: of the next image."""
+    kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
+    if (count := len(kept - {"", digest})) < MOST_IMAGES:
+        return ""
+    return f"{pod.name} keeps {count} images on its node, which only a new pod frees"
+
+
+def missing_twin(pod: PodObservation) -> str:
+    """Why a pod with a launcher has no twin; empty if it has one."""
+    if pod.twin is not None or not pod.injected:
+        return ""
+    return f"it has no twin: {pod.no_twin or CREATED_BEFORE}"
+
+
+def no_restart(
+    pod: PodObservation, revision: str, kinds: set[str], others: Mapping[str, str]
+) -> str:
+    """kinds: of the app's objects that its agent must watch. others: Workload.objects_of_others."""
+    for name, container in others.items():
+        if name not in pod.record.objects_of_others:  # else its agent sees whether it has changed
+            return f"container {container} uses {name}, and would not start again"
+    if not kinds <= {*pod.watches}:
+        return "it was created before spec.restartOn, and would miss the next change"
+    if not pod.is_configurable:
+        return "its agent or launcher is of an earlier release"
+    if pod.image_container_forbidden:
+        advice = "; install the chart with images.enabled: true"
+        error = pod.image_container_error
+        return f"the operator may not add a container that reads the values: {error}" + (
+            advice if NO_PERMISSION in error else ""
+        )
+    own = [each for each in pod.image_containers if each.name.startswith(reader_name(revision))]
+    if not own and len(pod.image_containers) >= MOST_CONTAINERS:
+        return f"it has {MOST_CONTAINERS} ephemeral containers, which Kubernetes never removes"
+    return own[-1].problem if own else ""
+
+
+def _why_no_image_change(pod: PodObservation, ref: str) -> str:
+    if pod.twin is None:
+        return missing_twin(pod)
+    if pod.image_container_forbidden:
+        return f"the operator may not add a container that tries {ref}: {pod.image_container_error}"
+    if pod.image_change_refused:
+        return f"the operator may not change an image: {pod.image_change_refused}"
+    if pod.twin.became_unready:
+        name = pod.twin.of(pod.twin.changes.role).name
+        return (
+            f"its kubelet reported it unready while the image of container {name} changed. "
+            "Unless a container was killed then, scope Image does not work in this cluster"
+        )
+    if pod.twin.app.status.image_id and not pod.twin.first_digest:
+        return f"its node reports no digest of {pod.first_image}, which a rollback would need"
+    return ""

@@ -1,0 +1,283 @@
+"""The table of all checks, and the functions that apply it.
+
+A release goes hot only if no check excludes the hot way of its spec. Otherwise Kubernetes replaces
+the pods, unless spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes
+a reason and the check's message to status.upgrades:
+
+    RequiresRestart   "needs new pods": a row of CHECKS or IMAGE_CHECKS. `required_restart` passes
+                      on what a node found in a followed image (status.image.refused): files outside
+                      the copied path (ways/image_comparison.py), or another command or stop signal
+    NotHotCapable     a row of POD_CHECKS; also a pod that is older than a field of the spec, or
+                      cannot restart hot (`incapable` in wanted/pods.py)
+    ResourceShortage  a pod's last try (ways/rolling.py)
+    another Cause     the row that has it
+    WorkloadRolling   no check: the rollout was not held to its end (MUST_ROLL in records/hold.py)
+    PodReplaced       no check: a single pod did not stay (`replaced_pod` in that file)
+    ScaledToZero      no check: there were no pods
+
+tools/rolling_causes.py has the cause and the cure of each row, for the manual.
+"""
+
+from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass, replace
+from functools import lru_cache
+
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
+from hotupgrade_operator.release.delivery import (
+    cluster_checks,
+    init_checks,
+    lifecycle_checks,
+    overlap_checks,
+    pod_checks,
+    stop_checks,
+    workload_checks,
+)
+from hotupgrade_operator.release.delivery.facts import Facts, scope_of
+from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.model.delivery import (
+    HOT,
+    OVERLAPPING,
+    STOPPING,
+    Cause,
+    Delivery,
+    Finding,
+    Obstacle,
+    Obstacles,
+    Way,
+)
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.revisions import STABLE
+from hotupgrade_operator.release.model.standing import Standing, Standings, killed_for_memory
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+
+
+@dataclass(frozen=True)
+class Check:
+    find: Callable[[Facts], Iterator[Finding]]
+    reported_as: PreflightCheck | None = None  # None: it is about one release, or the user's wish
+    cause: Cause = Cause.REQUIRES_RESTART
+    excludes: frozenset[Way] = HOT
+
+
+STOP_WITH_PATH = frozenset({Way.STOP_FIRST})
+# One of these makes the old process stop first.
+ALONE = (
+    Check(overlap_checks.recreate, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.lasting_volumes, PreflightCheck.SHARED_VOLUMES, Cause.NO_OVERLAP),
+    Check(overlap_checks.devices, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(init_checks.shared_volumes, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.one_name, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.no_surge, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.one_identity, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.never, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
+    Check(stop_checks.found_in_pods, cause=Cause.NO_OVERLAP),
+)
+# For all pods. The first obstacle is the one that the status names.
+CHECKS = (
+    Check(workload_checks.rolling_strategy, cause=Cause.ROLLING_UPDATE),
+    Check(cluster_checks.suspended_injection, PreflightCheck.INJECTION, Cause.NOT_INJECTED),
+    Check(cluster_checks.on_delete, PreflightCheck.ROLLOUT),
+    Check(cluster_checks.owner, PreflightCheck.ROLLOUT),
+    Check(cluster_checks.kernels, PreflightCheck.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
+    Check(cluster_checks.kernels_for_a_stop, PreflightCheck.NODES, Cause.NOT_CAPABLE, STOPPING),
+    Check(stop_checks.mode, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(stop_checks.no_unavailable_pod, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(stop_checks.steps, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(stop_checks.migration, PreflightCheck.POD_START, excludes=STOP_WITH_PATH),
+    Check(stop_checks.named_version, PreflightCheck.POD_START, excludes=STOPPING),
+    Check(workload_checks.edited_template),
+    Check(workload_checks.required_restart),
+    Check(cluster_checks.changed_by_others),
+    Check(cluster_checks.added_at_start, PreflightCheck.ADMISSION),
+    Check(workload_checks.unreadable_template, PreflightCheck.UNKNOWN_FIELDS),
+    Check(workload_checks.changed_unknown_fields),
+    Check(lifecycle_checks.post_start, PreflightCheck.POD_START, excludes=HOT - {Way.KEEPER}),
+    Check(lifecycle_checks.post_start_request, PreflightCheck.POD_START),
+    Check(workload_checks.readiness_gates, PreflightCheck.POD_START),
+    Check(workload_checks.fetched_volumes, PreflightCheck.POD_START),
+    Check(workload_checks.prepared_files, PreflightCheck.POD_START),
+    Check(init_checks.cannot_run, PreflightCheck.POD_START),
+    Check(init_checks.memory, PreflightCheck.POD_START, excludes=OVERLAPPING),
+    Check(workload_checks.stop_signal, PreflightCheck.STOP_SIGNAL),
+    Check(workload_checks.ports, PreflightCheck.PORTS),
+    Check(lifecycle_checks.probes, PreflightCheck.PROBES),
+    Check(lifecycle_checks.probes_of_processes, PreflightCheck.PROBES, excludes=OVERLAPPING),
+    Check(lifecycle_checks.probes_of_files, PreflightCheck.PROBES, excludes=HOT - {Way.KEEPER}),
+    Check(lifecycle_checks.exec_probes, PreflightCheck.PROBES, excludes=OVERLAPPING),
+    Check(lifecycle_checks.termination, PreflightCheck.PRE_STOP_HOOKS, excludes=OVERLAPPING),
+    Check(lifecycle_checks.hook, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
+    Check(lifecycle_checks.hook_of_replica, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
+    Check(workload_checks.twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),
+    Check(workload_checks.second_container, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN})),
+    Check(workload_checks.no_twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),
+    Check(overlap_checks.scratch_volumes, PreflightCheck.SHARED_VOLUMES, excludes=OVERLAPPING),
+    Check(workload_checks.present_unknown_fields, PreflightCheck.UNKNOWN_FIELDS),
+)
+# For each pod, while a followed image is held. An obstacle in one pod applies to all.
+IMAGE_CHECKS = {
+    OciScope.PATH: (
+        pod_checks.no_copy,
+        pod_checks.no_init_container,
+        pod_checks.abandoned_container,
+    ),
+    OciScope.IMAGE: (
+        pod_checks.no_image_change,
+        pod_checks.no_init_container,
+        pod_checks.abandoned_container,
+    ),
+}
+# The same, but only once, before an image begins. They never apply to HotOnly or to a way back.
+NEW_IMAGE_CHECKS = (pod_checks.too_many_images,)
+# For each pod with this standing. One with another standing keeps the way that it began.
+POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Cause]]] = {
+    Standing.WAITING: [
+        (stop_checks.unable_pod, Cause.NO_OVERLAP),
+        (lifecycle_checks.unhonoured_in_pod, Cause.NOT_CAPABLE),
+        (pod_checks.no_cpu, Cause.NOT_CAPABLE),
+        (pod_checks.no_memory, Cause.MEMORY_HEADROOM),
+    ],
+    Standing.FAILED: [
+        (stop_checks.no_version_starts, Cause.NOT_CAPABLE),
+        (pod_checks.failed_in_pod, Cause.HAND_OVER_FAILED),
+    ],
+    Standing.NOT_INJECTED: [(pod_checks.no_launcher, Cause.NOT_INJECTED)],
+    Standing.NOT_CAPABLE: [(pod_checks.not_capable, Cause.NOT_CAPABLE)],
+    Standing.UNREACHABLE: [(pod_checks.no_response, Cause.UNREACHABLE)],
+}
+
+
+@lru_cache(maxsize=16)  # few reconciles of a release have other facts than the one before
+def delivery(facts: Facts) -> Delivery:
+    """The one decision. A reconcile makes it in wanted/find.py, and reads `wanted.delivery`."""
+    is_whole, of_overlap = facts.scope is OciScope.IMAGE, _found(facts, ALONE)
+    hot = Way.TWIN if is_whole else Way.SIDE_BY_SIDE
+    if reasons := tuple(each for each in of_overlap if not each.finding.warning):
+        hot, of_overlap = Way.KEEPER if is_whole else Way.STOP_FIRST, []
+    checks = [check for check in CHECKS if hot in check.excludes]
+    found = of_overlap + _found(facts, checks)
+    obstacles = tuple(_with_reason(each, reasons) for each in found if not each.finding.warning)
+    # A pod is made to stop first only for what its template shows.
+    obstacles = obstacles or _of_admitted_pod(facts, checks if reasons else [*ALONE, *checks])
+    otherwise = Way.ROLLING if may_roll(facts.spec) else None
+    goes_back = stop_checks.goes_back(facts)
+    can_replace = _can_replace_pods(facts, keeps_data=bool(reasons) and not goes_back)
+    return Delivery(
+        way=otherwise if obstacles else hot,
+        scope=facts.scope,
+        obstacles=obstacles,
+        warnings=tuple(each for each in found if each.finding.warning),
+        reasons=reasons,
+        rules=facts.rules,
+        reruns=facts.reruns,
+        goes_back=goes_back,
+        can_replace_pods=can_replace,
+        can_roll_in_steps=can_replace and is_gated(facts.spec),
+    )
+
+
+def _of_admitted_pod(facts: Facts, checks: Iterable[Check]) -> tuple[Obstacle, ...]:
+    admitted = facts.as_admitted()
+    found = (
+        [each for each in _found(admitted, checks) if not each.finding.warning] if admitted else []
+    )
+    return tuple(
+        Obstacle(
+            each.cause,
+            Finding("", f"as other webhooks change the pod, {each.finding.fact}"),
+            PreflightCheck.ADMISSION,
+        )
+        for each in found
+    )
+
+
+def _with_reason(obstacle: Obstacle, reasons: tuple[Obstacle, ...]) -> Obstacle:
+    """An obstacle to a stop also says why one is needed."""
+    if obstacle.cause is not Cause.NO_OVERLAP:
+        return obstacle
+    message = f"{obstacle.finding.message} ({reasons[0].finding.fact})"
+    return replace(obstacle, finding=replace(obstacle.finding, message=message))
+
+
+def _found(facts: Facts, checks: Iterable[Check]) -> list[Obstacle]:
+    """Without repetitions: the webhook refuses a twin for some of the same reasons."""
+    found = dict[tuple[str, bool], Obstacle]()
+    for check in checks:
+        for finding in check.find(facts):
+            key = finding.text, check.reported_as is None
+            found.setdefault(key, Obstacle(check.cause, finding, check.reported_as))
+    return [*found.values()]
+
+
+def may_roll(spec: HotUpgradeSpec) -> bool:
+    return spec.strategy.type is not StrategyType.HOT_ONLY
+
+
+def is_gated(spec: HotUpgradeSpec) -> bool:
+    """Whether steps or an analysis decide how far a release gets."""
+    return bool(spec.strategy.steps) or spec.analysis is not None
+
+
+def _can_replace_pods(facts: Facts, *, keeps_data: bool) -> bool:
+    """The workload must allow two versions, and only a StatefulSet tells which data a version has
+    had."""
+    kind = facts.spec.workload_ref.kind
+    if not may_roll(facts.spec) or facts.rules.recreates:
+        return False
+    if facts.workload.hold.rolls and kind != "Deployment":
+        return False  # only a ReplicaSet keeps the whole good template
+    if kind == "DaemonSet" and not facts.rules.unavailable:
+        return False  # only its controller can start a second pod on a node
+    return kind == "StatefulSet" or not keeps_data
+
+
+def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
+    """Why a pod cannot get the followed image; empty if each may. The agents are not needed."""
+    checks = IMAGE_CHECKS[scope_of(spec)]
+    found = (check(spec, pod) for pod in observed if not pod.terminating for check in checks)
+    return next(filter(None, found), "")
+
+
+def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> str:
+    """Why the image with this digest is to come in new pods, although it could come hot."""
+    stable = (image_source(each.artifact) for each in seen.status.history if each.result == STABLE)
+    had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
+    if digest in had or seen.workload.hold.has_good_image or not may_roll(spec):
+        return ""
+    present = (pod for pod in seen.pods if not pod.terminating)
+    return next(filter(None, (check(p, digest) for p in present for check in NEW_IMAGE_CHECKS)), "")
+
+
+def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
+    """Of the pods that have not begun, and cannot go hot."""
+    left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
+    if left and (of_all := wanted.delivery.obstacles):
+        return {pod.name: of_all[0] for pod, _ in left}
+    found = {
+        pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
+    }
+    is_new = wanted.stops_first and wanted.is_under_way(wanted.status)
+    if found and is_new and may_roll(wanted.spec):  # no pod is to stop twice, or out of order
+        return {pod.name: found.get(pod.name, next(iter(found.values()))) for pod, _ in left}
+    failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]
+    if not failed:
+        return found
+    text = f"in {len(failed)} pods, {found[failed[0]].message}"
+    counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text))
+    found |= dict.fromkeys(failed, counted)
+    did_harm = any(killed_for_memory(pod) for pod, where in left if where is Standing.FAILED)
+    if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
+        return found
+    return {pod.name: found.get(pod.name, counted) for pod, _ in left}  # it would fail there too
+
+
+def _of_pod(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obstacle | None:
+    for check, cause in POD_CHECKS[standing]:
+        if why := check(spec, pod):
+            lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
+            room = pod.headroom if cause is Cause.MEMORY_HEADROOM else None
+            may_pass = room is not None and room.fits_twice
+            return Obstacle(cause, Finding("", why), lasting=lasting, may_pass=may_pass)
+    return None

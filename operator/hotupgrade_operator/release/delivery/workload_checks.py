@@ -1,0 +1,126 @@
+"""Checks what a HotUpgrade and its workload ask for that only a new pod would get."""
+
+from collections.abc import Iterator
+
+from hotupgrade_api.resource import ArtifactRequires, StrategyType
+from hotupgrade_operator.objects.app_init_containers import TEMPORARY
+from hotupgrade_operator.objects.kube.pod_template import POD_SPEC
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.fields import FIELDS
+from hotupgrade_operator.release.delivery.overlap_checks import allocated_devices
+from hotupgrade_operator.release.model.delivery import Finding
+
+HANDED_OVER = ("TCP", "UDP")
+# These gates wait until a load balancer knows the pod's address, or belong to OpenKruise. They say
+# nothing about a version.
+GATES_OF_THE_POD = (
+    "target-health.elbv2.k8s.aws/",
+    "target-health.alb.ingress.k8s.aws/",
+    "cloud.google.com/load-balancer-neg-ready",
+    "InPlaceUpdateReady",
+    "KruisePodReady",
+)
+
+
+def rolling_strategy(facts: Facts) -> Iterator[Finding]:
+    if facts.spec.strategy.type is StrategyType.ROLLING_UPDATE:
+        yield Finding("", "spec.strategy.type is RollingUpdate")
+
+
+def required_restart(facts: Facts) -> Iterator[Finding]:
+    artifact = facts.spec.artifact
+    if artifact is not None and artifact.requires is ArtifactRequires.RESTART:
+        yield Finding("", facts.refused_image or "spec.artifact.requires is Restart")
+
+
+def edited_template(facts: Facts) -> Iterator[Finding]:
+    if facts.workload.hold.rolls:
+        yield Finding("", facts.edit.text or "spec.template has changed in more than the image")
+    if facts.edit.used_label:
+        yield Finding("", facts.edit.used_label)
+
+
+def unreadable_template(facts: Facts) -> Iterator[Finding]:
+    if facts.workload.is_unreadable:
+        yield Finding("spec.template", "has a value of a type that hotupgrade does not know")
+
+
+def changed_unknown_fields(facts: Facts) -> Iterator[Finding]:
+    for name in sorted(facts.changed.difference(FIELDS)):
+        yield Finding(name, "has changed, and this release of hotupgrade does not know it")
+
+
+def present_unknown_fields(facts: Facts) -> Iterator[Finding]:
+    """No obstacles: a later Kubernetes may give every workload such a field."""
+    for name in sorted(facts.workload.fields.difference(FIELDS)):
+        why = "is not known to this release of hotupgrade, so a hot upgrade may not honour it"
+        yield Finding(name, why, "check its spelling, or upgrade hotupgrade", warning=True)
+
+
+def readiness_gates(facts: Facts) -> Iterator[Finding]:
+    for gate in facts.pod.readiness_gates:
+        if not gate.condition_type.startswith(GATES_OF_THE_POD):
+            field = f"{POD_SPEC}.readinessGates[conditionType={gate.condition_type}]"
+            why = "keeps users from a new pod, and would not keep them from a new process"
+            yield Finding(field, why, "use a webhook in spec.analysis instead")
+
+
+def fetched_volumes(facts: Facts) -> Iterator[Finding]:
+    for mount, source in facts.workload.spec.mounts(facts.app):
+        field = f"{POD_SPEC}.volumes[name={mount.name}].{source.kind}"
+        if source.kind == "gitRepo":
+            yield Finding(field, "is cloned only for a new pod")
+        elif source.pull_policy == "Always":
+            yield Finding(f"{field}.pullPolicy", "is Always, and only a new pod pulls")
+
+
+def prepared_files(facts: Facts) -> Iterator[Finding]:
+    """An init container that writes the app's files from configuration, which may have changed."""
+    read = {each.name for each in facts.app.volume_mounts if each.mount_path not in TEMPORARY}
+    used = facts.workload.objects
+    for init in facts.pod.init_containers:
+        mounts = facts.workload.spec.writable_mounts(init)
+        written = [m.name for m, source in mounts if m.name in read and source.kind == "emptyDir"]
+        runs_again = init.restart_policy == "Always" or init.name in facts.reruns.names
+        if written and used.get(init.name) and not runs_again:
+            why = f"writes the volume {written[0]} from {used[init.name][0]} only in a new pod"
+            yield Finding(init.path, why, "move that into the app's command")
+
+
+def stop_signal(facts: Facts) -> Iterator[Finding]:
+    if facts.unknown_stop_signal:
+        yield Finding("", facts.unknown_stop_signal)
+
+
+def ports(facts: Facts) -> Iterator[Finding]:
+    for port in facts.app.ports:
+        if port.protocol not in HANDED_OVER and facts.spec.handoff.signal is None:
+            field = f"{facts.app.path}.ports[containerPort={port.container_port}]"
+            yield Finding(field, f"is {port.protocol}: must be TCP or UDP to be handed over")
+
+
+def twin(facts: Facts) -> Iterator[Finding]:
+    """What a restart of the app's container would break."""
+    app = facts.app
+    if facts.spec.handoff.signal is not None:
+        why = "in mode Signal the app starts its successor itself, in its own container"
+        yield Finding("", why, "spec.handoff.mode must be Transparent or Activation")
+    if any(rule.action == "RestartAllContainers" for rule in app.restart_policy_rules):
+        why = "restarts all containers when it ends, as an upgrade makes it do"
+        yield Finding(app.path, why, "remove that rule")
+
+
+def second_container(facts: Facts) -> Iterator[Finding]:
+    """What keeps the app from running in the twin. A keeper does not run it."""
+    app = facts.app
+    for field in allocated_devices(app):
+        remedy = "use scope Path, or let the app stop first"
+        yield Finding(f"{app.path}.{field}", "is given to one container", remedy)
+    if app.lifecycle.pre_stop.http_get is not None:
+        why = "has a preStop hook of kind httpGet, which would reach the new process"
+        yield Finding(app.path, why, "it must be sleep")
+
+
+def no_twin(facts: Facts) -> Iterator[Finding]:
+    if facts.no_twin:
+        yield Finding("", facts.no_twin)

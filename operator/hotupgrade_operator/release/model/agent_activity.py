@@ -1,0 +1,86 @@
+"""What the status of an agent says about its next changes, and which changes matter."""
+
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FINAL, AgentStatus, FailureReason, PodState
+from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_api.twin import Part
+from hotupgrade_operator.release.model.identity import keeps_connections, signs
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.memory_headroom import headroom_of
+from hotupgrade_operator.release.model.second_process import reports_two_processes, start_costs
+from hotupgrade_operator.release.model.wanted import Wanted
+
+# A plan does the same in all of these.
+PASSING = (
+    PodState.STAGED,
+    PodState.STARTING,
+    PodState.PROBING,
+    PodState.FLIPPING,
+    PodState.COMMITTING,
+)
+
+
+def is_idle(status: AgentStatus) -> bool:
+    """Whether it changes only by a command, or with its pod."""
+    twin = status.launchers.twin if status.launchers else None
+    twin_is_busy = twin is not None and twin.part is not Part.IDLE
+    return _launcher_runs(status) and not reports_two_processes(status) and not twin_is_busy
+
+
+def is_watchable(status: AgentStatus) -> bool:
+    """Whether a watch reports its next change: only those of an upgrade are reported."""
+    progress = status.recovery or status.progress
+    upgrading = progress is not None and progress.state not in FINAL
+    return status.watchable and upgrading and _launcher_runs(status)
+
+
+def acts_on_fetches(wanted: Wanted) -> bool:
+    """Whether pods get something while they fetch: a container for an image, or a network path."""
+    artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.status.history))
+    opens = wanted.spec.network_policy.mode is NetworkPolicyMode.MANAGE
+    return opens or any(image_source(each) is not None for each in artifacts)
+
+
+def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodState, ...]:
+    """The states that a watch need not report after this status. reports_fetch: it has to report
+    the end of a fetch."""
+    fetching = status.progress is not None and status.progress.state is PodState.FETCHING
+    stops_first = status.progress is not None and status.progress.stop_first is not None
+    return () if stops_first or (fetching and reports_fetch) else PASSING
+
+
+def is_failed(status: AgentStatus) -> bool:
+    """Whether its last upgrade has failed."""
+    return status.progress is not None and status.progress.state is PodState.FAILED
+
+
+def waits(status: AgentStatus) -> bool:
+    """Whether the pod waits for a retry or for memory."""
+    room = headroom_of(status.launcher) if status.launcher else None
+    return is_failed(status) or (room is not None and room.lacks)
+
+
+def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
+    """Whether the upgrade has failed meanwhile, and not because the operator asked for that."""
+    requested = now.progress is not None and now.progress.reason is FailureReason.REQUESTED
+    return is_failed(now) and not requested and before.progress != now.progress
+
+
+def differs(before: AgentStatus, now: AgentStatus) -> bool:
+    """Without what changes all the time. Of the memory, it matters whether there is enough."""
+    if before.progress != now.progress:  # the usual case, and the quicker comparison
+        return True
+    return _content(before) != _content(now)
+
+
+def _launcher_runs(status: AgentStatus) -> bool:
+    return status.launcher is not None and not status.launcher.stopping
+
+
+def _content(status: AgentStatus) -> tuple[object, ...]:
+    rest = replace(status, token="", sequence=0, clock=0.0, launcher=None, store_room_bytes=None)
+    room = headroom_of(status.launcher) if status.launcher else None
+    limits = room and (room.lacks, room.tight), start_costs(status.launcher)
+    peers = status.launcher and (keeps_connections(status.launcher), *signs(status.launcher))
+    return is_idle(status), is_watchable(status), rest, limits, peers

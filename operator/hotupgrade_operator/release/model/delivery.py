@@ -1,0 +1,114 @@
+"""How a release reaches the pods, and the obstacles to that. delivery/table.py decides it."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import Enum
+
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_operator.objects.app_init_containers import Reruns
+from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
+from hotupgrade_operator.release.model.condition import PreflightCheck
+
+
+class Way(Enum):
+    SIDE_BY_SIDE = "side by side"  # a second process in the app's container
+    TWIN = "twin"  # a second process in a second container
+    STOP_FIRST = "stop first"  # the old process ends, and the new one starts in its container
+    KEEPER = "keeper"  # the same with the whole image: the twin keeps the sockets meanwhile
+    ROLLING = "rolling"  # new pods
+
+
+HOT = frozenset(Way) - {Way.ROLLING}
+STOPPING = frozenset({Way.STOP_FIRST, Way.KEEPER})
+OVERLAPPING = HOT - STOPPING
+
+
+class Cause(Enum):
+    """The reason of the condition Fallback."""
+
+    ROLLING_UPDATE = "RollingUpdate"  # strategy.type
+    REQUIRES_RESTART = "RequiresRestart"  # artifact.requires, the image, or a field of the workload
+    NO_OVERLAP = "NoOverlap"  # only one process may run at a time
+    NOT_INJECTED = "NotInjected"
+    NOT_CAPABLE = "NotHotCapable"
+    MEMORY_HEADROOM = "MemoryHeadroom"  # the limit leaves no room for a second process
+    RESOURCE_SHORTAGE = "ResourceShortage"  # of processes, files or kernel memory, in every try
+    HAND_OVER_FAILED = "HandOverFailed"  # of the old process: the new version may be healthy
+    UNREACHABLE = "AgentUnreachable"  # for so long that only a new pod helps
+
+
+@dataclass(frozen=True)
+class Finding:
+    """What a check has found. field: its path; empty if the message names the place."""
+
+    field: str
+    message: str
+    remedy: str = ""
+    warning: bool = False  # no obstacle, or none that the facts show
+
+    @property
+    def fact(self) -> str:
+        return f"{self.field} {self.message}".strip()
+
+    @property
+    def advice(self) -> str:
+        return f"{self.message}; {self.remedy}" if self.remedy else self.message
+
+    @property
+    def text(self) -> str:
+        return f"{self.field} {self.advice}" if self.field else self.advice
+
+
+@dataclass(frozen=True)
+class Obstacle:
+    cause: Cause
+    finding: Finding
+    check: PreflightCheck | None = None  # that reports it before a release
+    lasting: bool = False  # a new pod would not get the version either
+    may_pass: bool = False  # it may end by itself, so a rolling update waits a while
+
+    @property
+    def message(self) -> str:
+        return self.finding.text
+
+
+Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
+
+
+@dataclass(frozen=True)
+class Delivery:
+    """way: None if the spec allows none that is possible. obstacles: to the spec's hot way."""
+
+    way: Way | None
+    scope: OciScope  # of the hot way
+    obstacles: tuple[Obstacle, ...]
+    warnings: tuple[Obstacle, ...]  # they include what could not be checked
+    reasons: tuple[Obstacle, ...]  # why no second process may run
+    rules: RolloutRules  # the workload's, unless the user lets one more pod stop
+    reruns: Reruns
+    goes_back: bool  # after a stop, the previous version starts again if the new one fails
+    can_replace_pods: bool  # the operator can replace single pods while the rollout is held
+    can_roll_in_steps: bool  # steps and analysis also apply if the pods are replaced
+
+    @property
+    def keeps_data(self) -> bool:
+        """Whether the previous version must not follow one that has started."""
+        return not (self.may_overlap or self.goes_back)
+
+    @property
+    def may_overlap(self) -> bool:
+        return not self.reasons
+
+    @property
+    def stops_first(self) -> bool:
+        return self.way in STOPPING
+
+    @property
+    def has_peers(self) -> bool:
+        """Whether other pods serve while one stops first."""
+        return self.stops_first and self.rules.replicas > 1 and not self.rules.recreates
+
+    @property
+    def why_not_hot(self) -> str:
+        """Empty if it goes hot."""
+        return self.obstacles[0].message if self.obstacles else ""

@@ -1,0 +1,192 @@
+"""The command and the stop signal that the app gets from its image, and what follows from them.
+
+Both are fixed when a container is created, so an image that changes one needs new pods.
+"""
+
+import hashlib
+import shlex
+from collections.abc import Sequence
+from dataclasses import dataclass
+from functools import cached_property
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.records.inspection import SIGNALS, Question, digest_of
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.image_source import (
+    exact_name,
+    name_to_pull,
+    with_image_digest,
+)
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.observation import PodObservation
+
+MAX_COMMAND_CHARACTERS = 120  # in a message
+SET_COMMAND = "set the container's command"
+
+
+@dataclass(frozen=True)
+class ImageFacts:
+    images: ImageView
+    spec: HotUpgradeSpec
+    workload: Workload
+    pods: Sequence[PodObservation]
+
+    @cached_property
+    def app(self) -> Container:
+        return self.workload.app(self.spec.container)
+
+
+def questions(facts: ImageFacts, image: ResolvedImage) -> list[Question]:
+    """All that must be known. Of two images with one tag, the newer comes last."""
+    app = facts.app
+    of_command = bool(app.name) and not app.command
+    if not facts.images.enabled or not (of_command or uses_signal_of_image(facts)):
+        return []
+    images = {
+        (pod.first_image, pod.image_digest, pod.image_id): pod
+        for pod in sorted(facts.pods, key=lambda pod: pod.created)
+        if pod.first_image and pod.image_id and not pod.terminating
+    }
+    found = []
+    for pod in sorted(images.values(), key=lambda pod: pod.created):
+        ref, digest = _first_image(pod)
+        has_it = pod.image_id.endswith(digest)  # with a twin, it may have another by now
+        pull = exact_name(ref, pod.image_id) if has_it else with_image_digest(ref, digest)
+        found.append(Question(ref, digest, pull, of_command))
+    if of_command and (hold := facts.workload.hold.record):  # new pods get it
+        found.append(Question(hold.good_image, "", hold.good_image, of_command))
+    if facts.workload.held and image.ref == app.image and image_digest(image.image):
+        pull = name_to_pull(image.image, app.image)
+        found.append(Question(app.image, image_digest(image.image), pull, of_command))
+    elif of_command or (facts.workload.held and any(map(_has_keeper, facts.pods))):
+        found.append(Question(app.image, "", app.image, of_command))
+    return found
+
+
+def _has_keeper(pod: PodObservation) -> bool:
+    """Its next image is inspected while it is checked. Afterwards, that pod would start during the
+    gap, and slow the app's start down."""
+    return pod.twin is not None and pod.record.stop_first
+
+
+def image_command(facts: ImageFacts) -> list[str]:
+    """For the status: spec.command, if it is or was the command of the pods' image."""
+    app, view = facts.app, facts.images
+    if app.command or not view.own_command(facts.spec):
+        return view.image_command if app.command else facts.spec.command
+    images = {_first_image(pod) for pod in facts.pods} or {(app.image, "")}
+    is_of_image = any(_command(facts, view.find(*each)) == facts.spec.command for each in images)
+    return facts.spec.command if is_of_image else []
+
+
+def uses_command_of_image(facts: ImageFacts) -> bool:
+    app = facts.app
+    is_set = app.command or facts.images.own_command(facts.spec)
+    return facts.images.enabled and bool(app.name) and not is_set
+
+
+def uses_signal_of_image(facts: ImageFacts) -> bool:
+    return not _chosen_signal(facts)
+
+
+def stop_signal(facts: ImageFacts, pod: PodObservation) -> str:
+    """For the pod's processes. Empty if it is not known."""
+    config = facts.images.find(*_first_image(pod))
+    return SIGNALS.get(_chosen_signal(facts) or (config.stop_signal if config else ""), "")
+
+
+def awaits_stop_signal(facts: ImageFacts, pod: PodObservation) -> bool:
+    is_asked = any(each.ref == pod.first_image for each in facts.images.open)
+    return is_asked and not stop_signal(facts, pod)
+
+
+def unknown_stop_signal(facts: ImageFacts) -> str:
+    """Why an old process would not get its stop signal; empty if nothing speaks against it."""
+    if chosen := _chosen_signal(facts):
+        why = f"lifecycle.stopSignal is {chosen}, which spec.handoff.stopSignal cannot be"
+        return "" if chosen in SIGNALS else why
+    failed = {
+        (each.ref, each.digest): each for each in facts.images.configs if not each.stop_signal
+    }
+    pods = facts.pods if failed and facts.images.enabled else ()
+    images = (_first_image(pod) for pod in pods if pod.injected and not pod.terminating)
+    return next((_no_signal(failed[each]) for each in images if each in failed), "")
+
+
+def process_change(facts: ImageFacts, ref: str, image: ResolvedImage) -> str:
+    """Why running pods would not start or stop the followed image as a new pod does. Empty also
+    while that is not known."""
+    new = facts.images.find(ref, image_digest(image.image))
+    if new is None or not facts.images.enabled or facts.workload.hold.has_good_image:
+        return ""
+    kinds = {
+        (pod.first_image, pod.first_image_key, pod.command): pod
+        for pod in facts.pods
+        if pod.injected and not pod.is_ending
+    }
+    found = (_other_command(facts, p, new) or _other_signal(facts, p, new) for p in kinds.values())
+    return next(filter(None, found), "")
+
+
+def moved_tag(facts: ImageFacts) -> str:
+    """A token for a rolling update, if pods got the command of an image that their tag no longer
+    named. It stays the same while nodes have different images with that tag."""
+    config = facts.images.find(facts.app.image) if uses_command_of_image(facts) else None
+    if config is None or (command := _command(facts, config)) is None:
+        return ""
+    others = (p for p in facts.pods if p.command_of_image and p.command != tuple(command))
+    present = (pod for pod in others if pod.injected and not pod.is_ending)
+    if not any(_first_image(pod)[1] == config.digest for pod in present):
+        return ""
+    digests = sorted(each.digest for each in facts.images.configs if each.ref == config.ref)
+    return f"command.{hashlib.sha256(' '.join(digests).encode()).hexdigest()[:16]}"
+
+
+def unknown_command(config: ImageConfig) -> str:
+    return f"cannot learn ENTRYPOINT and CMD of {config.ref}: {config.problem}; {SET_COMMAND}"
+
+
+def _other_command(facts: ImageFacts, pod: PodObservation, new: ImageConfig) -> str:
+    if not uses_command_of_image(facts):
+        return ""
+    if (command := _command(facts, new)) is None:
+        return unknown_command(new) if new.problem else ""
+    if tuple(command) == pod.command:
+        return ""
+    old = facts.images.find(*_first_image(pod))
+    field = "ENTRYPOINT or CMD"
+    if old is not None and _command(facts, old) == list(pod.command):
+        field = "CMD" if old.entrypoint == new.entrypoint else "ENTRYPOINT"
+    words = shlex.join(command)[:MAX_COMMAND_CHARACTERS]
+    return f"its {field} differs from the command of the running pods: it runs {words!r}"
+
+
+def _other_signal(facts: ImageFacts, pod: PodObservation, new: ImageConfig) -> str:
+    if not uses_signal_of_image(facts):
+        return ""
+    if not new.stop_signal:
+        return _no_signal(new)
+    if (old := stop_signal(facts, pod)) not in ("", new.stop_signal):
+        return f"its STOPSIGNAL is {new.stop_signal}, and that of {pod.first_image} is {old}"
+    return unknown_stop_signal(facts)
+
+
+def _no_signal(config: ImageConfig) -> str:
+    why = config.problem or "the launcher cannot send or receive it"
+    return f"cannot learn the STOPSIGNAL of {config.ref}: {why}; set spec.handoff.stopSignal"
+
+
+def _chosen_signal(facts: ImageFacts) -> str:
+    return facts.images.own_stop_signal(facts.spec) or facts.app.lifecycle.stop_signal
+
+
+def _command(facts: ImageFacts, config: ImageConfig | None) -> list[str] | None:
+    return config.command(bool(facts.app.args)) if config else None
+
+
+def _first_image(pod: PodObservation) -> tuple[str, str]:
+    return pod.first_image, pod.image_digest or digest_of(pod.image_id)

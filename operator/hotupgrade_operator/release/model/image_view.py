@@ -1,0 +1,64 @@
+"""What a reconcile or the webhook knows about the commands and stop signals of images."""
+
+from dataclasses import dataclass, field
+from typing import Self
+
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
+from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
+from hotupgrade_operator.objects.records.inspection import Program, Question
+from hotupgrade_operator.release.model.condition import PreflightCheck
+
+
+@dataclass(frozen=True)
+class ImageView:
+    enabled: bool = False  # whether the operator may inspect images
+    configs: tuple[ImageConfig, ...] = ()  # of one tag, the newest last
+    of_enable: ImageConfig | None = None  # from which `enable` took spec.command
+    image_command: list[str] = field(default_factory=list)  # see the status
+    names_stop_signal: bool = False  # the spec does, be it the default
+    unknown_stop_signal: str = ""  # why an old process would not get its own
+    pods_may_wait: bool = True  # for a command; not if their predecessor stops first
+    open: tuple[Question, ...] = ()
+    to_create: tuple[tuple[Question, Program | None], ...] = ()  # pods
+    to_delete: tuple[str, ...] = ()
+
+    @classmethod
+    def stored(cls, resource: HotUpgradeObject, status: HotUpgradeStatus, enabled: bool) -> Self:
+        blocking = {each.check for each in status.preflight if each.level == PreflightLevel.BLOCK}
+        stops_first = blocking & {PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES}
+        stops_first |= {each.check for each in status.preflight} & {PreflightCheck.STOP_FIRST}
+        return cls(
+            pods_may_wait=not (stops_first and status.stable_images),
+            enabled=enabled,
+            configs=tuple(status.image_configs),
+            of_enable=resource.read_command_from(),
+            image_command=status.image_command,
+            names_stop_signal=resource.names_stop_signal(),
+        )
+
+    @property
+    def is_busy(self) -> bool:
+        return bool(self.open or self.to_delete)
+
+    def find(self, ref: str, digest: str = "") -> ImageConfig | None:
+        """Without a digest: the image that the tag named last."""
+        named = (each for each in reversed(self.configs) if ref in (each.ref, each.alias or None))
+        return next((each for each in named if digest in ("", each.digest)), None)
+
+    def own_command(self, spec: HotUpgradeSpec) -> list[str]:
+        """spec.command, unless it only repeats the command of an image."""
+        of_images: list[list[str] | None] = [self.image_command]
+        if self.of_enable is not None:
+            of_images += [self.of_enable.command(has_arguments) for has_arguments in (False, True)]
+        return [] if self.enabled and spec.command in of_images else spec.command
+
+    def own_stop_signal(self, spec: HotUpgradeSpec) -> str:
+        """Empty if the spec leaves it to the container. In mode Signal, the profile has one."""
+        signal = spec.handoff.stop_signal
+        is_set = self.names_stop_signal or signal != "SIGTERM" or spec.handoff.signal is not None
+        return signal if is_set else ""
+
+
+NO_IMAGES = ImageView()

@@ -1,0 +1,18 @@
+"""What a reconcile observes about the injection of new pods."""
+
+from dataclasses import dataclass
+
+from hotupgrade_operator.objects.records.inspection import InspectionPod
+
+
+@dataclass(frozen=True)
+class InjectionView:
+    occasion: str  # see `tried_for` in the status
+    refused: str  # why the API server refuses an injected pod
+    is_confirmed: bool = True  # a quota's count may be behind, so a new refusal is tried again
+    unknown: str = ""  # why the dry run has no result
+    stuck: frozenset[str] = frozenset()  # UIDs of pods whose injection has kept failing
+    failed_node: str = ""  # of the first of them
+    trial: InspectionPod | None = None
+    no_trial: str = ""  # why that pod cannot be created
+    kernel: str = ""  # of its node

@@ -1,0 +1,90 @@
+"""Whether a container's memory limit leaves room for a second process.
+
+The estimate for the new process is the peak of the old one. Both must leave a margin below the
+limit, or the launcher kills the new one. With `resources: Resize`, the container is enlarged until
+there is room. The launcher's guard/memory.go has the same rule.
+"""
+
+import msgspec
+
+from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
+from hotupgrade_operator.objects.records.enlargement import MEBIBYTE
+
+KILL_PERCENT = 95
+START_MARGIN = 32 * MEBIBYTE  # or an eighth of the limit, if that is less
+
+
+class Headroom(msgspec.Struct, frozen=True, gc=False):
+    """In bytes. used: by the whole container; process, peak: by the one that serves. A struct,
+    because a plan makes one for each pod."""
+
+    limit: int
+    used: int
+    process: int
+    peak: int
+
+    @property
+    def room(self) -> int:
+        return max(0, self._usable - self.used)
+
+    @property
+    def lacks(self) -> bool:
+        return self.room < self.peak
+
+    @property
+    def fits_twice(self) -> bool:
+        """If nothing else used memory, such as a probe or a process that has just ended."""
+        return self.process + self.peak <= self._usable
+
+    @property
+    def tight(self) -> bool:
+        """There is room, but not for a process that uses 50 % more."""
+        return not self.lacks and self.room < self._wanted
+
+    @property
+    def enough(self) -> int:
+        """The limit with room for a process that uses 50 % more, in whole MiB; the present one if
+        it has that."""
+        if self.room >= self._wanted:
+            return self.limit
+        both = self.used + self._wanted
+        least = max(both * 100 // KILL_PERCENT, both + min(START_MARGIN, both // 7)) + 1
+        return (least // MEBIBYTE + 1) * MEBIBYTE
+
+    @property
+    def _usable(self) -> int:
+        margin = min(START_MARGIN, self.limit // 8)
+        return min(self.limit * KILL_PERCENT // 100, self.limit - margin)
+
+    @property
+    def _wanted(self) -> int:
+        return self.peak * 3 // 2
+
+    def __str__(self) -> str:
+        return (
+            f"the memory limit, {mebibytes(self.limit)}, leaves {mebibytes(self.room)} for a "
+            f"second process, and the first took {mebibytes(self.peak)} at its peak"
+        )
+
+
+def headroom_of(launcher: LauncherStatus, declared_limit: int = 0) -> Headroom | None:
+    """None: there is no limit, or no estimate, as while two processes run. declared_limit: in the
+    pod's spec, for a launcher that cannot read its cgroup."""
+    limit = launcher.memory_limit_bytes or declared_limit
+    if limit <= 0 or len(alive := live_processes(launcher)) != 1:
+        return None
+    # A figure of 0 is unknown. If both are, the launcher refuses the start.
+    used = launcher.memory_bytes or alive[0].rss_bytes
+    resident = alive[0].rss_bytes or used
+    # Forked workers share pages, and each counts them: their sum may exceed the container's use.
+    process = min(resident, used)
+    peak = min(process + max(0, alive[0].peak_bytes - resident), limit)
+    return Headroom(limit, used, process, peak) if used else None
+
+
+def live_processes(launcher: LauncherStatus) -> list[ProcessGeneration]:
+    return [each for each in launcher.generations if each.state is not ProcessState.EXITED]
+
+
+def mebibytes(count: int) -> str:
+    return f"{count / MEBIBYTE:.0f} MiB"

@@ -1,0 +1,259 @@
+"""What a reconcile observes of one HotUpgrade. Once the observer returns it, it never changes.
+
+What follows from it is in wanted.py.
+"""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from types import MappingProxyType
+
+import msgspec
+
+from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
+from hotupgrade_api.analysis import AnalysisTemplateSpec
+from hotupgrade_api.image_copy import copy_name
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_api.resource import (
+    IMAGE_REVISION,
+    LABEL_NAME,
+    HotUpgradeSpec,
+    OciSource,
+    WorkloadRef,
+)
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.stop_first import StopProgress
+from hotupgrade_operator.features.analysis.metric_status import Measurement
+from hotupgrade_operator.features.autoscalers.view import NO_AUTOSCALERS, AutoscalerView
+from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
+from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
+from hotupgrade_operator.objects.kube import managed_fields
+from hotupgrade_operator.objects.kube.disruption_budget import Budget
+from hotupgrade_operator.objects.kube.pod_spec import Limits
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.kube.termination import Termination
+from hotupgrade_operator.objects.records.enlargement import Enlargement
+from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.objects.records.inspection import InspectionPod
+from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit
+from hotupgrade_operator.objects.twin_pod import TwinPod
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
+from hotupgrade_operator.release.model.injection_view import InjectionView
+from hotupgrade_operator.runtime import allowed_requests
+from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
+
+# The spec of a HotUpgrade that cannot be read, or that does not exist.
+UNREAD = HotUpgradeSpec(workload_ref=WorkloadRef(api_version="", kind="", name=""))
+
+BEFORE_RELEASE = (
+    PodState.FETCHING,
+    PodState.STAGED,
+    PodState.STARTING,
+    PodState.STOPPING,
+    PodState.STOPPED,
+    PodState.PROBING,
+    PodState.ROLLING_BACK,
+)
+
+Templates = Mapping[str, AnalysisTemplateSpec | str]  # by name; or why it cannot be read
+
+
+class PodObservation(msgspec.Struct, frozen=True):
+    """One pod of the workload. agent is None where it was not asked or did not respond.
+
+    A struct, because a copy takes a tenth of a dataclass' time, and each reconcile makes some for
+    every pod.
+    """
+
+    name: str
+    uid: str
+    created: str = ""  # RFC 3339
+    labels: Mapping[str, str] = MappingProxyType({})
+    ip: str = ""
+    restarts: int = 0  # of the app's container
+    ready: bool = True
+    unready_since: str = ""  # RFC 3339; empty also if the cause says nothing about the app
+    ready_since: str = ""  # RFC 3339
+    probes_are_gated: bool = False  # the app has none that would fail while it is stopped first
+    has_readiness_gate: bool = False  # its agent can make it unready
+    termination: Termination = Termination()
+    has_startup_probe: bool = False
+    limits: Limits = Limits()
+    was_oom_killed: bool = False  # the last end of a container that shares the app's memory limit
+    crash_looping: bool = False  # CrashLoopBackOff of the app
+    start_problem: str = ""  # why the app's container or an init container does not run
+    injection_problem: str = ""  # why its agent or its launcher cannot start
+    lacks_image: bool = False  # its node cannot pull the app's first image again
+    terminating: bool = False
+    node_is_lost: bool = False  # Kubernetes has noticed it. The agent is not asked then
+    started: bool = True  # its containers run, and it has an IP
+    is_being_restored: bool = False  # a new pod would start on half of the files
+    injected: bool = True
+    refused: str = ""  # why it was not injected
+    record: InjectionRecord = InjectionRecord()
+    probe_note: str = ""  # why its readiness probe cannot be the dark probe
+    liveness_note: str = ""  # the same for its liveness probe
+    startup_note: str = ""  # the same for its startup probe
+    boot_revision: str = IMAGE_REVISION  # that the webhook gave it
+    restart: int = 0  # it was created with the configuration of every restart up to this number
+    watches: tuple[str, ...] = ()  # the kinds of objects whose changes its agent reports
+    first_image: str = ""  # that the app's container was created with
+    images: tuple[tuple[str, str], ...] = ()  # name and image, if the webhook has recorded none
+    image_digest: str = ""  # of the first image, as the node reports it
+    image_id: str = ""  # of the app's container now, as the node reports it
+    command: tuple[str, ...] = ()  # that the webhook gave the app
+    command_of_image: bool = False  # it was left to the image; without a launcher: and not known
+    revision_label: str = ""
+    version_annotation: str = ""
+    running_image: str = ""  # its annotation; see objects/records/running_image.py
+    named_version: str = ""  # its annotation; see objects/records/running_version.py
+    agent: AgentStatus | None = None
+    agent_error: str = ""  # why it did not respond; of a pod that has not started: why it cannot
+    init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers
+    image_containers: tuple[ImageContainer, ...] = ()
+    image_container_error: str = ""  # why the last one could not be added
+    image_container_forbidden: bool = False  # neither can others
+    enlargement: Enlargement | None = None  # memory for a second process, not given back yet
+    resize_problem: str = ""  # of the kubelet
+    resize_error: str = ""  # of the kubelet, after it has accepted the resize
+    resize_refused: str = ""  # why the last enlargement failed
+    resizing: bool = False  # the operator has just resized it: the kubelet may still be at it
+    twin: TwinPod | None = None
+    no_twin: str = ""  # why it has none, although its scope was Image
+    image_change_refused: str = ""  # by the API server
+
+    @property
+    def first_image_key(self) -> str:
+        """Pods with the same key have the same files."""
+        return self.image_digest or self.first_image
+
+    def image_container(self, name: str) -> ImageContainer | None:
+        return next((each for each in self.image_containers if each.name == name), None)
+
+    def copiers(self, source: OciSource) -> list[ImageContainer]:
+        """The containers that were added to copy this source, the oldest first."""
+        begins = f"{PREFIX}{copy_name(source)}-"
+        return [each for each in self.image_containers if each.name.startswith(begins)]
+
+    @property
+    def progress(self) -> Progress | None:
+        """Of its last upgrade."""
+        return self.agent.progress if self.agent else None
+
+    @property
+    def recovery(self) -> Progress | None:
+        """The agent's own upgrade, which brings a process back after a failure."""
+        return self.agent.recovery if self.agent else None
+
+    @property
+    def stop(self) -> StopProgress | None:
+        """Of its last upgrade, if that stops first."""
+        return self.agent.progress.stop_first if self.agent and self.agent.progress else None
+
+    @property
+    def is_down(self) -> bool:
+        """Whether it is in a gap: no process serves, even if the kubelet calls it ready."""
+        return self.stop is not None and self.stop.gap_since > 0
+
+    @property
+    def is_starting(self) -> bool:
+        """Whether the new version has started after a stop, and does not serve yet."""
+        return self.is_down and self.stop is not None and self.stop.started
+
+    @property
+    def keeps_crashing(self) -> bool:
+        """The kubelet reports CrashLoopBackOff only for a part of its back-off. A container also
+        ends when it gets its next image."""
+        is_expected = any(each and each.awaits for each in (self.progress, self.recovery))
+        is_repeated = not self.started or (self.restarts > 0 and not is_expected)
+        return self.crash_looping or self.lacks_image or bool(self.start_problem and is_repeated)
+
+    @property
+    def is_stopping_first(self) -> bool:
+        """Whether it has such an upgrade, whose new process has not got the clients yet."""
+        progress = self.progress
+        return progress is not None and self.stop is not None and progress.state in BEFORE_RELEASE
+
+    @property
+    def launcher(self) -> LauncherStatus | None:
+        return self.agent.launcher if self.agent else None
+
+    @property
+    def in_probation(self) -> bool:
+        """Whether its old process is drained before the commit, so that users reach the new one."""
+        progress = self.progress
+        return progress is not None and progress.probation and progress.state is PodState.WATCHING
+
+    @property
+    def responds(self) -> bool:
+        """Both the agent and the launcher."""
+        return self.agent is not None and self.agent.launcher is not None
+
+    @property
+    def is_configurable(self) -> bool:
+        """Whether its agent and launcher can restart the app with new configuration."""
+        return self.launcher is not None and self.launcher.configurable
+
+    @property
+    def is_enlarged(self) -> bool:
+        """Whether its launcher has the memory that the operator asked for."""
+        launcher, asked = self.launcher, self.enlargement
+        return bool(launcher and asked and launcher.memory_limit_bytes >= asked.limit_bytes)
+
+    @property
+    def is_ending(self) -> bool:
+        """Deleted, or its launcher is stopping: a node that shuts down or evicts the pod stops the
+        containers while the API server still shows them running."""
+        launcher = self.launcher
+        return self.terminating or (launcher is not None and launcher.stopping)
+
+    @property
+    def is_at_hand(self) -> bool:
+        """Whether a container that is added to it can report a result."""
+        return not (self.is_ending or self.node_is_lost)
+
+
+@dataclass(frozen=True)
+class Observation:
+    """Functions take it as `seen`."""
+
+    namespace: str
+    name: str
+    uid: str
+    generation: int
+    spec: HotUpgradeSpec  # as the user wrote it. If that cannot be read: the last accepted one
+    status: HotUpgradeStatus
+    pods: tuple[PodObservation, ...] = ()
+    workload: Workload = field(default_factory=Workload)
+    unreadable: str = ""  # why the spec cannot be read
+    templates: Templates = field(default_factory=dict)  # of its analysis
+    stored_images: ImageView = NO_IMAGES
+    inspection_pods: tuple[InspectionPod, ...] = ()
+    check_pods: tuple[InspectionPod, ...] = ()  # their results are in `image_containers` of pods
+    shared_images: tuple[ImageConfig, ...] = ()  # results that the operator has in memory
+    budgets: tuple[Budget, ...] = ()  # only those of pods that missed their injection are read
+    admission: Admission = NOT_ASKED
+    edit: TemplateEdit = NO_EDIT
+    injection: InjectionView | None = None  # None: the image is not followed
+    can_follow: bool = True  # whether the operator may hold rollouts
+    can_change_images: bool = True  # whether it may change images of pods
+    request: str = ""  # the annotation hotupgrade.io/request
+    measurements: tuple[Measurement, ...] = ()  # since the last observation
+    prometheus_allowed: AllowedHosts = allowed_requests.ANY
+    webhook_allowed: AllowedHosts = allowed_requests.ANY
+    traffic: TrafficView = NO_TRAFFIC
+    can_hold_autoscalers: bool = True  # whether the operator may patch them
+    autoscalers: AutoscalerView = NO_AUTOSCALERS
+    trust: str = ""  # digest of the CA bundle for the agents; empty: do not send it
+    authors: managed_fields.Authors = managed_fields.UNKNOWN
+
+    @property
+    def key(self) -> ObjectKey:
+        return self.namespace, self.name
+
+    @property
+    def is_labelled(self) -> bool:
+        """Whether the workload's new pods ask for injection."""
+        return self.workload.spec.template.metadata.labels.get(LABEL_NAME) == self.name

@@ -1,0 +1,101 @@
+"""Which of the workload's images a pod was created with, and which one it certainly was not.
+
+Other webhooks may change the name in a pod: they choose a mirror, add a digest, or replace the tag
+with one. So the name alone does not always tell. But two releases may also differ only in their
+repository, so a similar name is no proof. To take an old pod for one with a failed version would
+end a halt, and stop the last healthy replica.
+
+A pod with an agent counts as upgraded only by the exact name: `runs_its_image` in standing.py.
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+from itertools import takewhile
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.release.model.image_source import TAG, tag_of
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
+from hotupgrade_operator.release.model.revisions import STABLE
+
+
+def origin(seen: Observation, pod: PodObservation, own: str) -> str:
+    """The image as the pod template named it. own: as the pod names it; that is also the result if
+    nothing else is known."""
+    hold = seen.workload.hold.record
+    got_one_hot = pod.running_image or program_of(pod.revision_label) not in ("", IMAGE_REVISION)
+    if hold is None or got_one_hot:
+        return own  # it may be from any earlier template
+    releases = list(takewhile(lambda each: each.result != STABLE, reversed(seen.status.upgrades)))
+    names = [hold.good_image, hold.image, *(each.image for each in releases if each.image)]
+    if own in names:
+        return own
+    similar = [name for name in names if _may_become(name, own)]
+    # The newest first. An image that was set after the pod's creation is the last choice.
+    earlier = [each.image for each in releases if "" < each.started_at <= pod.created]
+    # The hold gives a new pod the good image, unless a later one may have changed its data.
+    has_later = seen.status.started.includes(pod.name)
+    likely = [*earlier, hold.good_image] if has_later else [hold.good_image, *earlier]
+    choice = [name for name in likely if name in similar] or similar
+    return max(choice, key=lambda name: _likeness(name, own), default=own)
+
+
+def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -> frozenset[str]:
+    """The first images of these pods that are certainly not the one that a template with this name
+    gives. A webhook may change the name, so that a new pod would get the same image again. Without
+    a dry run, only a pod with the template's image shows that none does."""
+    digests = {pod.first_image: pod.image_digest for pod in pods if pod.first_image}
+    if digests.keys() <= {name}:
+        return frozenset()
+    if digests_are_of_one_platform(seen):
+        digests = dict.fromkeys(digests, "")
+    releases = {each.image for each in seen.status.upgrades if each.image}
+    others = frozenset(own for own in digests if _is_other(name, own, digests, releases))
+    if fresh := seen.admission.image:
+        return frozenset(own for own in others if _is_other(fresh, own, digests, releases))
+    return others if len(others) < len(digests) else frozenset()
+
+
+def _is_other(name: str, own: str, digests: Mapping[str, str], releases: Collection[str]) -> bool:
+    """Another repository alone is no proof. It needs the digests that the nodes report, or a
+    release from that repository."""
+    if is_other_release(name, own):
+        return True
+    if _path(name) == _path(own) or "" != image_digest(name) == image_digest(own):
+        return False
+    if digests.get(name) and digests[own]:
+        return digests[name] != digests[own]
+    similar = (each for each in releases if _may_become(each, own))
+    return any(_equal_parts(each, own) > _equal_parts(name, own) for each in similar)
+
+
+def is_other_release(name: str, own: str) -> bool:
+    """Whether the digests or the tags prove it. A mirror may have any repository."""
+    if image_digest(name) and image_digest(own):
+        return image_digest(name) != image_digest(own)
+    return bool(tag_of(name) and tag_of(own)) and tag_of(name) != tag_of(own)
+
+
+def _may_become(name: str, own: str) -> bool:
+    """Whether a webhook can have made `own` from it. own: empty if the pod has no record."""
+    if not own:
+        return True
+    has_tag = tag_of(own) == tag_of(name) or (not tag_of(own) and "@" in own)
+    has_digest = image_digest(name) in ("", image_digest(own))
+    return has_tag and has_digest and _path(name)[-1] == _path(own)[-1]
+
+
+def _likeness(name: str, own: str) -> tuple[bool, int]:
+    """To name the digest counts more than any part of the repository."""
+    return "" != image_digest(name) == image_digest(own), _equal_parts(name, own)
+
+
+def _equal_parts(name: str, own: str) -> int:
+    """At the end of the two repositories."""
+    pairs = zip(reversed(_path(name)), reversed(_path(own)), strict=False)
+    return len(list(takewhile(lambda pair: pair[0] == pair[1], pairs)))
+
+
+def _path(ref: str) -> list[str]:
+    return TAG.sub("", ref.partition("@")[0]).split("/")

@@ -1,0 +1,94 @@
+"""What is known about the image of a release, or what the release waits for."""
+
+from dataclasses import dataclass, field
+from itertools import combinations
+
+import msgspec
+
+from hotupgrade_api.image_copy import AppContainer
+from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.image_source import with_digest
+from hotupgrade_operator.release.model.observation import Observation
+
+
+@dataclass(frozen=True)
+class Refusal:
+    """Why the present spec cannot be carried out."""
+
+    reason: Reason
+    message: str  # what is wrong, where, and what it must be
+    temporary: bool = False  # it ends by itself
+    unwatched: bool = False  # a change of an object without a watch may end it
+    ends_hold: bool = False  # the held image is left to the workload's own rollout
+    obstacle: str = ""  # with ends_hold: why it cannot come hot, unless the template shows that
+
+
+@dataclass(frozen=True)
+class ImageCheck:
+    """The container that resolves an image's tag, and checks that the path is in the image. whole:
+    it checks that the app's container could start with the image."""
+
+    container: str
+    ref: str
+    path: str
+    whole: bool = False
+
+
+@dataclass(frozen=True)
+class Comparison:
+    """Two containers in one of the pods with a first image: `lister` writes the listing of that
+    image to the store, and `container` compares the image `ref` with it."""
+
+    container: str
+    ref: str
+    first_image: str  # PodObservation.first_image_key
+    lister: str
+    listing: str  # its name in the store
+    wanted: AppContainer  # as far as the spec tells
+
+
+@dataclass(frozen=True)
+class Resolution:
+    """Either the image, or why the spec is not in force yet."""
+
+    image: ResolvedImage = field(default_factory=ResolvedImage)
+    refusal: Refusal | None = None
+    check: ImageCheck | None = None  # without a result yet
+    comparisons: tuple[Comparison, ...] = ()  # the same
+    cannot_start: bool = False  # such an image is rejected, and never rolled out
+
+
+def pulling(seen: Observation, what: str) -> Refusal:
+    text = f"{'a pod' if seen.pods else 'the first pod'} pulls the image {what}"
+    if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
+        text += f"; the last try failed: {error}"
+    return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
+
+
+def unavailable(ref: str, why: str) -> Refusal:
+    return Refusal(Reason.IMAGE_UNAVAILABLE, f"cannot use the image {ref}: {why}")
+
+
+def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:
+    """The spec with the image's digest. Revision IDs, status.history and status.acceptedSpec are
+    made from it, so it must stay the same in every release. They store an image that only new pods
+    can get with `requires: Restart`."""
+    artifact = with_digest(spec.artifact, image)
+    if artifact is not None and image.refused:
+        artifact = msgspec.structs.replace(artifact, requires=ArtifactRequires.RESTART)
+    return spec if artifact is spec.artifact else msgspec.structs.replace(spec, artifact=artifact)
+
+
+def digests_are_of_one_platform(seen: Observation) -> bool:
+    """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
+    found = {
+        (pod.first_image, pod.agent.launcher.architecture, pod.image_digest)
+        for pod in seen.pods
+        if pod.agent and pod.agent.launcher and pod.agent.launcher.architecture
+    }
+    return any(
+        one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
+        for one, other in combinations(found, 2)
+    )

@@ -1,0 +1,136 @@
+"""Revisions: which one the spec asks for, which one is stable, and which were tried."""
+
+from dataclasses import dataclass
+from datetime import UTC, datetime
+
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.image_source import follows_workload, with_digest
+from hotupgrade_operator.release.model.observation import Observation
+
+STABLE = "Stable"  # HistoryEntry.result
+REJECTED = "Rejected"
+
+
+@dataclass(frozen=True)
+class Target:
+    """A revision to upgrade pods to. base: the image that it was made for; None: any. image: the
+    followed image that it is the program of; empty: none is followed."""
+
+    revision: str
+    version: str = ""
+    artifact: Artifact | None = None
+    base: Base | None = None
+    image: str = ""
+
+    @property
+    def base_image(self) -> str:
+        return self.base.image if self.base else ""
+
+
+IMAGE = Target(IMAGE_REVISION)
+
+
+def last_accepted(status: HotUpgradeStatus) -> Target:
+    """What the last accepted spec asks for, also where it was rejected since."""
+    if status.rejected_revision and status.rejected_generation == status.accepted_generation:
+        return from_history(status, status.rejected_revision, "")
+    if not status.update_revision:
+        return stable(status)
+    return from_history(status, status.update_revision, status.update_version)
+
+
+def wanted_artifact(artifact: Artifact | None, status: HotUpgradeStatus) -> Artifact | None:
+    """What the operator has resolved the spec's artifact to, as far as its status tells."""
+    if follows_workload(artifact):
+        return last_accepted(status).artifact
+    return with_digest(artifact, status.image)
+
+
+def wanted_revision(artifact: Artifact | None, status: HotUpgradeStatus) -> str:
+    """The artifact's revision, with the restart that it has had or is to have."""
+    program, restart = revision_of(artifact), status.restart
+    return with_restart(program, restart.number) if restart.program == program else program
+
+
+def stable(status: HotUpgradeStatus) -> Target:
+    """What a rollback goes back to."""
+    # Pods may have different images, so their own program gets no version.
+    is_own = program_of(status.stable_revision) == IMAGE_REVISION
+    return from_history(status, status.stable_revision, "" if is_own else status.stable_version)
+
+
+def previous_stable(status: HotUpgradeStatus) -> HistoryEntry:
+    """The stable revision before the present one and its restarts; the image's own where there is
+    no other."""
+    for known in reversed(status.history):
+        if known.result == STABLE and program_of(known.revision) != program_of(
+            status.stable_revision
+        ):
+            return known
+    return HistoryEntry(revision=IMAGE_REVISION)
+
+
+def entry(status: HotUpgradeStatus, revision: str) -> HistoryEntry | None:
+    return next((e for e in reversed(status.history) if e.revision == revision), None)
+
+
+def is_rejected(status: HotUpgradeStatus, revision: str, generation: int) -> bool:
+    """A rejected revision is not tried again until the spec changes or a user asks for a retry."""
+    return status.rejected_revision == revision and status.rejected_generation == generation
+
+
+def current_base(seen: Observation) -> Base | None:
+    """The image of the newest pod."""
+    known = [pod for pod in seen.pods if pod.agent and pod.agent.base.image and not pod.terminating]
+    newest = max(known, key=lambda pod: pod.created, default=None)
+    return Base(image=newest.agent.base.image) if newest and newest.agent else None
+
+
+def from_history(status: HotUpgradeStatus, revision: str, version: str) -> Target:
+    known = entry(status, revision)
+    if known is None:
+        return Target(revision, version)
+    return Target(revision, known.version, known.artifact, known.base, known.image)
+
+
+def version_name(revision: str, version: str, status: HotUpgradeStatus) -> str:
+    """The version, and the revision with it where two revisions have the same version. Without a
+    version it is the revision. A restart adds its time.
+
+    That of the image's own program is the image's tag. version: may be
+    empty if the status has it."""
+    known = [(entry.revision, entry.version) for entry in status.history]
+    known.append((status.stable_revision, status.stable_version))
+    known.append((status.update_revision, status.update_version))
+    version = version or next((name for other, name in known if other == revision), "")
+    program, restart = program_of(revision), restart_of(revision)
+    if is_own := program == IMAGE_REVISION:
+        version = status.image_version
+    # A followed image is the same version whether it came hot or with new pods.
+    followed = {entry.revision for entry in status.history if entry.image}
+    same = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
+    is_shared = any(name == version and program_of(other) not in same for other, name in known)
+    notes = [program] if version and is_shared else []
+    if restart:
+        notes.append(f"restart of {format_time(datetime.fromtimestamp(restart, UTC))}")
+    return (version or program or "unknown") + (f" ({', '.join(notes)})" if notes else "")
+
+
+def target_of(
+    seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus, followed: str = ""
+) -> Target:
+    """An upgrade keeps the image that it began with. One that begins now takes the current one."""
+    artifact = spec.artifact
+    revision, version = wanted_revision(artifact, status), artifact.version if artifact else ""
+    if followed:
+        return Target(revision, version, artifact, None, followed)
+    has_begun = revision in (status.update_revision, status.stable_revision)
+    known = entry(status, revision) if has_begun else None
+    if restart_of(revision) and program_of(status.stable_revision) == program_of(revision):
+        known = known or entry(status, status.stable_revision)  # a restart keeps its image
+    base = known.base if known and known.base else current_base(seen)
+    return Target(revision, version, artifact, base)

@@ -1,0 +1,74 @@
+"""The second process of the app in a pod: whether it runs, and whether the limits allow it."""
+
+from hotupgrade_api.agent_messages import FINAL, AgentStatus
+from hotupgrade_api.handoff import Handoff, HandoffResources
+from hotupgrade_api.launcher_messages import LauncherStatus, ProcessState
+from hotupgrade_operator.release.model.memory_headroom import live_processes
+from hotupgrade_operator.release.model.observation import PodObservation
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+# A start is cheap below either of these: its CPU time, and how long it takes the whole CPU limit.
+CHEAP_CPU_SECONDS = 2.0
+CHEAP_SECONDS_AT_LIMIT = 3.0
+
+
+def has_two_processes(pod: PodObservation) -> bool:
+    """False if the agent does not respond: it ends upgrades by itself, so nothing waits for it."""
+    return pod.agent is not None and reports_two_processes(pod.agent)
+
+
+def reports_two_processes(agent: AgentStatus) -> bool:
+    """Or will soon, because its upgrade has begun. The old process counts until it is drained."""
+    if agent.recovery or (agent.progress is not None and agent.progress.state not in FINAL):
+        return True
+    return agent.launcher is not None and len(live_processes(agent.launcher)) > 1
+
+
+def is_short(pod: AssessedPod, handoff: Handoff) -> bool:
+    """Whether a second process must not start in the pod."""
+    if pod.headroom is None or not pod.headroom.lacks:
+        return False
+    return not (handoff.resources is HandoffResources.IGNORE or can_enlarge(pod, handoff))
+
+
+def can_enlarge(pod: AssessedPod, handoff: Handoff) -> bool:
+    """Whether the operator may add memory to the container, as far as known."""
+    in_container = pod.twin is None or (pod.restarts_in_place and not pod.twin.shares_memory)
+    return handoff.resources is HandoffResources.RESIZE and in_container and not pod.not_enlarged
+
+
+def why_not_enlarged(pod: AssessedPod, handoff: Handoff) -> str:
+    """Empty if it can be, or need not."""
+    if handoff.resources is not HandoffResources.RESIZE or not pod.not_enlarged:
+        return ""
+    return f"the container cannot be enlarged: {pod.not_enlarged}"
+
+
+def shared_cpus(pod: AssessedPod, handoff: Handoff) -> float:
+    """The CPU limit of both processes together. 0: there is none, or the user accepts that."""
+    if not pod.limits.cpus or pod.stops_first or not handoff.checks_overlap:
+        return 0.0
+    if handoff.resources is HandoffResources.IGNORE:
+        return 0.0
+    return pod.limits.cpus if pod.twin is None or pod.restarts_in_place else pod.limits.cpus_of_pod
+
+
+def start_costs(launcher: LauncherStatus | None) -> list[float | None]:
+    """The CPU seconds that each serving process needed to start; None if that is unknown."""
+    processes = launcher.generations if launcher else ()
+    return [each.start_cpu_seconds for each in processes if each.state is ProcessState.SERVING]
+
+
+def why_throttled(pod: AssessedPod, handoff: Handoff) -> str:
+    """Why a start like that of the serving process would slow it down; empty if it would not.
+    The kernel stops all processes of a cgroup that has used its quota, whatever their priority."""
+    if not (cpus := shared_cpus(pod, handoff)):
+        return ""
+    cost = max(filter(None, start_costs(pod.launcher)), default=0.0)
+    if cost < max(CHEAP_CPU_SECONDS, CHEAP_SECONDS_AT_LIMIT * cpus):
+        return ""
+    return (
+        f"the app needed {cost:.1f} s of CPU time to start, so a second process would use up the "
+        f"CPU limit of {cpus:g} and slow the one that serves; remove the limit, raise it above "
+        f"{cost / CHEAP_SECONDS_AT_LIMIT:.1f}, or set spec.handoff.overlap to Allow"
+    )

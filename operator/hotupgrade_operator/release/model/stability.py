@@ -1,0 +1,63 @@
+"""When a revision becomes the stable one, with which new pods start.
+
+A large fleet always has a young pod that still runs the previous revision. If every pod had to run
+the new revision at the same moment, it would never become stable.
+"""
+
+from datetime import UTC, datetime
+
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
+
+
+def is_stable(status: HotUpgradeStatus, standings: Standings) -> bool:
+    """Whether every pod that is older than the upgrade runs the revision, and more than half of all
+    pods do: there may be few old ones. At least one must be ready."""
+    if none_is_ready(standings):
+        return False
+    counted = [(pod, standing) for pod, standing in standings if standing not in NOT_COUNTED]
+    done = sum(standing is Standing.DONE for _, standing in counted)
+    return 2 * done > len(counted) and all(
+        standing is Standing.DONE or (standing not in UNHEALTHY and is_young(status, pod))
+        for pod, standing in counted
+    )
+
+
+def is_young(status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+    """Whether the pod was created after the upgrade began. RFC 3339 texts in UTC sort by time."""
+    return "" < status.upgrade_started_at < pod.created
+
+
+def none_is_ready(standings: Standings) -> bool:
+    """Whether some pods are done, and none of them is ready."""
+    done = [pod.ready for pod, standing in standings if standing is Standing.DONE]
+    return bool(done) and not any(done)
+
+
+def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
+    """A pod that has turned unready since the revision got its users. One that was unready before
+    does not count: the revision may be the cure.
+
+    The kubelet may need longer than a short window. So a pod also counts after its window, while
+    no pod that has committed the revision is ready.
+    """
+    also_committed = none_is_ready(standings)
+    for pod, standing in standings:
+        progress = pod.agent.progress if pod.unready_since and pod.agent and pod.responds else None
+        if progress is None or progress.revision != revision or standing is Standing.ABSENT:
+            continue
+        counts = (
+            progress.state is PodState.WATCHING
+            or (progress.state is PodState.HOLDING and progress.weight > 0)
+            or (progress.state is PodState.COMMITTED and also_committed)
+        )
+        # Both times are from the node's clock. RFC 3339 texts in UTC sort by time.
+        since = progress.weighted_at or progress.flipped_at or progress.started_at
+        if counts and pod.unready_since >= format_time(datetime.fromtimestamp(since, UTC)):
+            return pod
+    return None

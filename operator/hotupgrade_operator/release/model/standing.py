@@ -1,0 +1,245 @@
+"""Where one pod is on its way to a revision."""
+
+from collections.abc import Sequence
+from enum import Enum
+from functools import cached_property
+
+import msgspec
+
+from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
+from hotupgrade_api.command_order import command_id
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.release.model.wanted import AssessedPod
+
+UNFETCHED = (PodState.IDLE, PodState.FETCHING)
+SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
+
+
+class Standing(Enum):
+    """Where a pod is on its way to a revision."""
+
+    ABSENT = "Absent"  # it starts, ends or is left out, so there is nothing to do
+    NOT_INJECTED = "NotInjected"
+    UNREACHABLE = "AgentUnreachable"
+    NOT_CAPABLE = "NotHotCapable"
+    SUPERSEDED = "Superseded"  # it has another image than the revision was made for
+    OTHER = "OtherUpgrade"  # an upgrade to another revision is under way
+    WAITING = "Waiting"  # it can start
+    RUNNING = "Running"
+    HELD = "Held"  # the new process is healthy, and serves with the weight that it was given
+    BOOTED = "Booted"  # it started with the revision and is not ready: this proves nothing
+    REPLACED = "Replaced"  # it was created with a rejected image, so it has no hot way back
+    FAILED = "Failed"
+    DONE = "Done"
+
+
+REPORTED = tuple(each for each in Standing if each is not Standing.REPLACED)  # see `reported`
+
+Standings = tuple[tuple[AssessedPod, Standing], ...]  # of every pod
+
+
+class Attempt(msgspec.Struct, frozen=True, dict=True):
+    """One attempt at one revision. A struct, because a plan makes one for each pod that starts."""
+
+    revision: str
+    owner: str  # UID of the HotUpgrade: a new one counts from 1 again
+    number: int
+    base_image: str  # that the revision was made for; empty: any
+    image: str = ""  # pods with this image have the revision's program without an artifact
+    begun: Sequence[str] = ()  # UIDs of pods whose upgrade has not ended yet
+    is_stable: bool = False  # the revision is the stable one
+    is_started: bool = False  # pods commit it before its start, so a commit proves nothing
+    has_steps_left: bool = False
+
+    @cached_property
+    def in_flight(self) -> frozenset[str]:
+        return frozenset(self.begun)
+
+    def command_id(self, tries: int = 0) -> str:
+        """A restarted operator sends the same ID, so the agent acts on it once."""
+        return command_id(self.revision, self.owner, self.number, tries)
+
+    def has_failed(self, pod: AssessedPod, progress: Progress) -> bool:
+        """Also where an earlier attempt started the upgrade, and it failed only now. An upgrade
+        that we stopped, or that lacked resources, has not failed. After a restart of its container,
+        it gets one more try: the node or a person may have caused that."""
+        if progress.state is not PodState.FAILED or lacked_resources(pod) or must_stop_first(pod):
+            return False
+        if (
+            progress.interrupted
+            and self.tries_of(pod) == 1
+            and not _keeps_failed(pod, self.revision)
+            and not killed_for_memory(pod)
+        ):
+            return False
+        requested = progress.reason is FailureReason.REQUESTED
+        failed_now = pod.uid in self.in_flight and progress.revision == self.revision
+        return (failed_now and not requested) or self.tries_of(pod) > 0
+
+    def tries_of(self, pod: AssessedPod) -> int:
+        """How many tries of this attempt have failed in the pod, from its agent's last command."""
+        progress = pod.progress
+        if progress is None or progress.state is not PodState.FAILED:
+            return 0
+        prefix, _, tries = progress.id.rpartition(".")
+        if f"{prefix}.0" != self.command_id() or not tries.isdecimal():
+            return 0
+        return int(tries) + 1
+
+
+def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
+    revision, base_image = attempt.revision, attempt.base_image
+    agent = pod.agent
+    if pod.is_ending or pod.is_left_out or not (pod.started or pod.needs_replacement):
+        return Standing.ABSENT
+    if not pod.injected:
+        return _without_launcher(pod, attempt)
+    if agent is None or agent.launcher is None:
+        return _without_answer(pod, attempt)
+    progress = agent.progress
+    if progress is not None and progress.state not in FINAL:
+        if progress.revision != revision:
+            return Standing.OTHER
+        return Standing.HELD if progress.state is PodState.HOLDING else Standing.RUNNING
+    is_kept = _keeps_failed(pod, revision)
+    if progress and is_kept and not attempt.is_stable and attempt.has_failed(pod, progress):
+        return Standing.FAILED
+    is_proven = pod.ready and pod.recovery is None
+    if attempt.image and runs_its_image(pod, attempt.image) and has_restart(pod, revision):
+        return Standing.DONE if is_proven else Standing.BOOTED
+    if base_image and agent.base.image and agent.base.image != base_image:
+        return Standing.SUPERSEDED
+    if pod.revision == revision and pod.committed_revision == revision:
+        upgraded_hot = progress is not None and progress.revision == revision and not pod.stop
+        return Standing.DONE if is_proven or upgraded_hot else Standing.BOOTED
+    if agent.superseded and pod.committed_revision == revision:
+        return Standing.SUPERSEDED  # the launcher found another base than the revision's
+    if not pod.hot_capable:
+        return Standing.NOT_CAPABLE
+    if progress is not None and attempt.has_failed(pod, progress):
+        superseded = progress.reason is FailureReason.SUPERSEDED
+        return Standing.SUPERSEDED if superseded else Standing.FAILED
+    return Standing.WAITING
+
+
+def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
+    is_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
+    is_new = is_own and pod.origin == attempt.image and not attempt.is_stable
+    if is_new and pod.stops_first and not pod.node_is_lost:
+        return Standing.BOOTED  # another new pod would do no better
+    has_it = pod.committed_revision == attempt.revision and pod.uid not in attempt.in_flight
+    is_proven = pod.ready and not attempt.is_started  # a pod is also ready while its clients wait
+    return Standing.DONE if has_it and is_proven else Standing.UNREACHABLE
+
+
+def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
+    """A followed image has arrived in a pod that was created with it. Such a pod is no canary,
+    because neither routes nor an analysis find it. Otherwise a pod may lack the launcher only if
+    the image's command was not known, if injection was suspended, or if it stays without one."""
+    has_image = bool(attempt.image) and pod.origin == attempt.image
+    is_own = has_image or program_of(attempt.revision) == IMAGE_REVISION
+    is_expected = pod.command_of_image or pod.record.suspended or pod.needs_no_launcher
+    has_arrived = (has_image and not attempt.has_steps_left) or (is_own and is_expected)
+    if has_arrived and has_restart(pod, attempt.revision):
+        return Standing.DONE if pod.ready else Standing.BOOTED
+    return Standing.NOT_INJECTED
+
+
+def runs_its_image(pod: AssessedPod, image: str) -> bool:
+    """Whether the pod has this image, and runs the program in it."""
+    agent = pod.agent
+    if agent is None or agent.base.image != image:
+        return False
+    return pod.revision == pod.committed_revision and program_of(pod.revision) == IMAGE_REVISION
+
+
+def has_restart(pod: AssessedPod, revision: str) -> bool:
+    """Whether the pod's configuration is at least that of the revision's restart."""
+    return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
+
+
+def holds(pod: AssessedPod) -> bool:
+    """Whether its new process is healthy, and waits for a weight or to be promoted."""
+    return bool(pod.progress and pod.progress.state is PodState.HOLDING)
+
+
+def reported(pod: AssessedPod, standing: Standing) -> Standing:
+    """For status and metrics: a pod that is done but does not respond is reported unreachable."""
+    if standing is Standing.REPLACED:
+        return Standing.BOOTED
+    unresponsive = not pod.responds and (standing is Standing.DONE or pod.is_left_out)
+    if unresponsive and not pod.injected:
+        return Standing.NOT_INJECTED
+    return Standing.UNREACHABLE if unresponsive else standing
+
+
+def failed_hand_over(pod: AssessedPod) -> Progress | None:
+    """The pod's last upgrade, where the old process could not hand over. That says nothing about
+    the new version."""
+    return _failed_with(pod, FailureReason.NOT_HOT_CAPABLE) or killed_for_memory(pod)
+
+
+def killed_for_memory(pod: AssessedPod) -> Progress | None:
+    """The pod's last upgrade, where the kernel ended the container with both processes."""
+    last = pod.progress if pod.was_oom_killed and pod.stop is None else None
+    if last is None or last.state is not PodState.FAILED or last.retired or not last.interrupted:
+        return None
+    why = "the kernel killed the container while two processes shared its memory limit"
+    return msgspec.structs.replace(last, message=f"{why}; raise the limit")
+
+
+def must_stop_first(pod: AssessedPod) -> bool:
+    """Whether its last upgrade only showed that no second process may run."""
+    return pod.stops_first and pod.stop is None and failed_hand_over(pod) is not None
+
+
+def _keeps_failed(pod: AssessedPod, revision: str) -> bool:
+    """Whether the revision failed after the old process had stopped, and the pod still has it."""
+    progress = pod.progress
+    has_failed = progress is not None and progress.state is PodState.FAILED
+    is_started = pod.stop is not None and pod.stop.started
+    return has_failed and is_started and pod.committed_revision == revision
+
+
+def found_other_libraries(pod: AssessedPod) -> Progress | None:
+    """The pod's last upgrade, where the program needs libraries that only its own image has."""
+    return _failed_with(pod, FailureReason.OTHER_LIBRARIES)
+
+
+def fetch_failed(pod: AssessedPod) -> Progress | None:
+    """The pod's last upgrade, where it did not get the program."""
+    return _failed_with(pod, FailureReason.FETCH_FAILED, FailureReason.STORE_FULL)
+
+
+def lacked_resources(pod: AssessedPod) -> Progress | None:
+    """The pod's last upgrade, where the launcher had no memory or kernel resources for a second
+    process. That says nothing about the new version."""
+    return None if pod.stop and pod.stop.started else _failed_with(pod, *SHORTAGES)
+
+
+def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
+    """Whether a restart of this followed image needs no copy of it in the pod."""
+    return bool(restart_of(revision) and image and pod.agent and pod.agent.base.image == image)
+
+
+def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
+    """The same, also if the pod runs a copy of it already."""
+    running = pod.committed_revision
+    is_restart = running != revision and program_of(running) == program_of(revision)
+    return is_restart or uses_own_program(pod, revision, image)
+
+
+IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
+
+SERVING = (Standing.DONE, Standing.HELD)
+NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
+
+FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)
+
+
+def _failed_with(pod: AssessedPod, *reasons: FailureReason) -> Progress | None:
+    progress = pod.progress
+    if progress is None or progress.reason not in reasons:
+        return None
+    return progress if progress.state is PodState.FAILED else None

@@ -1,0 +1,100 @@
+"""Where all pods of a HotUpgrade are on their way to a revision."""
+
+from collections.abc import Collection, Iterable
+
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import IMAGE, Target, stable
+from hotupgrade_operator.release.model.standing import Attempt, Standing, Standings, standing_of
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+
+# An upgrade to the revision needs no artifact in these pods.
+NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
+
+
+def find_standings(
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    target: Target,
+    only: Iterable[AssessedPod] | None = None,
+) -> Standings:
+    """The way forward: every pod goes to the same target."""
+    this = attempt(wanted.seen, status, target)
+    pods = wanted.pods if only is None else only
+    found = tuple((pod, _standing(pod, target, this)) for pod in pods)
+    if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
+        found = tuple((pod, Standing.RUNNING if _is_dark(pod, s) else s) for pod, s in found)
+    if target.revision != status.stable_revision:
+        return found
+    # A pod that booted the stable revision is done, ready or not.
+    return tuple((pod, Standing.DONE if s is Standing.BOOTED else s) for pod, s in found)
+
+
+def find_rollback_standings(
+    wanted: Wanted, status: HotUpgradeStatus, replaced: Collection[str] = ()
+) -> Standings:
+    """The way back: each pod goes to the stable target for its image. replaced: the names of those
+    that were created with the rejected one."""
+    attempts = {t.revision: attempt(wanted.seen, status, t) for t in (IMAGE, stable(status))}
+    targets = ((pod, stable_target(status, pod)) for pod in wanted.pods)
+    return tuple(
+        (
+            pod,
+            Standing.REPLACED if pod.name in replaced else _standing(pod, t, attempts[t.revision]),
+        )
+        for pod, t in targets
+    )
+
+
+def stable_target(status: HotUpgradeStatus, pod: AssessedPod) -> Target:
+    """The stable revision, or the image's own where the stable one was made for another image."""
+    target = stable(status)
+    image = pod.agent.base.image if pod.agent else ""
+    # With a twin, the app's container may no longer have its first image.
+    has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
+    if image and image == target.image and has_first:
+        return target if restart_of(target.revision) else IMAGE
+    if target.artifact and target.base_image and image and image != target.base_image:
+        return IMAGE
+    return target
+
+
+def attempt(seen: Observation, status: HotUpgradeStatus, target: Target) -> Attempt:
+    """The present attempt at the target."""
+    # The revision `image` fits any image.
+    image = target.base_image if target.artifact else ""
+    is_stable = target.revision == status.stable_revision
+    step = status.current_step_index if target.revision == status.update_revision else 0
+    return Attempt(
+        target.revision,
+        seen.uid,
+        status.attempt,
+        image,
+        target.image,
+        status.in_flight,
+        is_stable=is_stable,
+        is_started=target.revision == status.started.revision,
+        has_steps_left=not is_stable and step < len(seen.spec.strategy.steps),
+    )
+
+
+def _standing(pod: AssessedPod, target: Target, this: Attempt) -> Standing:
+    found = standing_of(pod, this)
+    is_own = program_of(target.revision) == IMAGE_REVISION
+    if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
+        return found
+    # Without its artifact, only pods that ran the revision before can go back to it.
+    return found if _ran_before(pod, target.revision) else Standing.ABSENT
+
+
+def _is_dark(pod: AssessedPod, standing: Standing) -> bool:
+    progress = pod.progress
+    return standing is Standing.HELD and progress is not None and not progress.weight
+
+
+def _ran_before(pod: AssessedPod, revision: str) -> bool:
+    """Whether the pod's last upgrade was one from or to the revision."""
+    progress = pod.progress
+    return progress is not None and revision in (progress.previous_revision, progress.revision)

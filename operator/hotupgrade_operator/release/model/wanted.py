@@ -1,0 +1,178 @@
+"""What follows from an observation, before any action is planned. The package `wanted` finds it."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import cached_property
+from types import MappingProxyType
+
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.model.image_process import ImageFacts
+from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
+from hotupgrade_operator.release.model.memory_headroom import Headroom, headroom_of
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.origin import other_images
+from hotupgrade_operator.release.model.resolution import Refusal, Resolution
+from hotupgrade_operator.release.model.revisions import Target, entry, is_rejected
+
+
+class AssessedPod(PodObservation, frozen=True, dict=True):
+    """A pod, with what the spec, the status and the time say about it."""
+
+    origin: str = ""  # its first image, as the pod template named it: model/origin.py
+    outdated: str = ""  # why it has no launcher, though a new pod gets one
+    outdated_settings: str = ""  # settings that only the launcher of a new pod has
+    incapable: str = ""  # why it cannot go hot, although its agent says that it can
+    booted: str = IMAGE_REVISION  # the revision that it started with; empty: unknown
+    # By program: the revision of a restart that the pod has because it was created afterwards.
+    restarted: Mapping[str, str] = MappingProxyType({})
+    restarts_in_place: bool = False  # it has a twin, and needs no other image
+    stops_first: bool = False  # Wanted.stops_first, for functions that get only the pod
+    not_enlarged: str = ""  # why the container cannot be enlarged now
+    needs_replacement: bool = False  # it has not responded for so long that only a new pod helps
+    upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
+    agent_starts: bool = False  # it is new, and its agent needs a moment longer than its app
+    is_left_out: bool = False  # its node is lost, and the upgrade goes on without it
+    lacks: str = ""  # what of the spec it was created without
+    needs_no_launcher: bool = False  # it missed the webhook, and no release waits for it
+
+    @property
+    def hot_capable(self) -> bool:
+        launcher = self.launcher if self.stops_first else None
+        needs_no_listener = launcher is not None and (launcher.no_listener or self.is_down)
+        is_able = self.agent is not None and (self.agent.hot_capable or needs_no_listener)
+        return is_able and not self.incapable
+
+    @property
+    def reason(self) -> str:
+        """Why it is not hot capable, or does not respond."""
+        return self.incapable or (self.agent.reason if self.agent else self.agent_error)
+
+    @property
+    def revision(self) -> str:
+        """What serves; empty if the agent does not respond."""
+        return self.restarted.get(self.agent.revision, self.agent.revision) if self.agent else ""
+
+    @property
+    def first_revision(self) -> str:
+        return self.restarted.get(self.booted, self.booted)
+
+    @property
+    def committed_revision(self) -> str:
+        """What its container runs after a restart: the last known one if the agent does not
+        respond."""
+        if self.agent is None:
+            return self.revision_label or self.first_revision
+        return self.restarted.get(self.agent.committed_revision, self.agent.committed_revision)
+
+    @cached_property  # a plan needs it several times
+    def headroom(self) -> Headroom | None:
+        """None: there is no limit, or no estimate, as while two processes run."""
+        if self.stops_first:
+            return None
+        if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
+            return None  # the second process has the twin's limit
+        return headroom_of(self.launcher, self.limits.memory_bytes) if self.launcher else None
+
+    @property
+    def has_thin_room(self) -> bool:
+        """Whether a somewhat larger version would reach the memory limit beside the old process.
+        False while two processes run."""
+        return self.headroom is not None and (self.headroom.tight or self.headroom.lacks)
+
+
+@dataclass(frozen=True)
+class Wanted:
+    """Functions take it as `wanted`."""
+
+    seen: Observation
+    # In force: with the metrics of its templates, and its image's digest. While the present spec is
+    # refused, this is the last accepted one.
+    spec: HotUpgradeSpec
+    status: HotUpgradeStatus  # that the plan begins with: a restart may have begun
+    target: Target  # the revision that the spec asks for
+    resolution: Resolution
+    delivery: Delivery  # of the target
+    next_delivery: Delivery  # the same, except between two followed images
+    pods: tuple[AssessedPod, ...] = ()
+    images: ImageView = NO_IMAGES
+    scope: OciScope | None = None  # None: no valid spec follows the workload's image
+    followed_image: str = ""  # of the pod template, if it comes hot or has come hot
+    rolls_out_image: bool = False  # the workload's own rollout brings another image
+    unresolved_name: str = ""  # for people: the present spec's version, if its image has no digest
+
+    @property
+    def refusal(self) -> Refusal | None:
+        return self.resolution.refusal
+
+    @property
+    def generation(self) -> int:
+        """Of the spec in force."""
+        return self.status.accepted_generation if self.refusal else self.seen.generation
+
+    @property
+    def image(self) -> ResolvedImage:
+        """Of the spec in force."""
+        return self.status.image if self.refusal else self.resolution.image
+
+    @property
+    def follows_workload(self) -> bool:
+        return self.scope is not None
+
+    @property
+    def stops_first(self) -> bool:
+        return not self.delivery.may_overlap
+
+    @property
+    def held_image(self) -> str:
+        record = self.seen.workload.hold.record
+        return record.image if record else self.followed_image
+
+    @cached_property
+    def app(self) -> Container:
+        """The app's container in the pod template."""
+        return self.seen.workload.app(self.spec.container)
+
+    @cached_property
+    def other_images(self) -> frozenset[str]:
+        """The first images of pods that were certainly not created with the template's image."""
+        return other_images(self.seen, self.pods, self.app.image)
+
+    @cached_property
+    def image_facts(self) -> ImageFacts:
+        return ImageFacts(self.images, self.spec, self.seen.workload, self.pods)
+
+    @property
+    def window_seconds(self) -> int:
+        """The rollback window."""
+        return max(self.spec.handoff.rollback_window_seconds, self.seen.workload.min_ready_seconds)
+
+    @property
+    def first_wave_seconds(self) -> int:
+        """How long the first wave of an early start serves alone."""
+        early = self.spec.strategy.early_start
+        return max(early.first_wave_seconds, self.seen.workload.min_ready_seconds) if early else 0
+
+    def image_to_publish(self, pod: PodObservation, revision: str) -> str | None:
+        """The pod's running image with this revision; empty for that of its spec. None: the
+        annotation has it already, or it is not known."""
+        if program_of(revision) == IMAGE_REVISION:
+            image = pod.first_image if pod.twin and pod.running_image else ""
+        else:
+            is_target = revision == self.target.revision
+            known = self.target if is_target else entry(self.status, revision)
+            if known is None:
+                return None
+            image = known.image
+        return None if image == pod.running_image else image
+
+    def is_rejected(self, status: HotUpgradeStatus) -> bool:
+        return is_rejected(status, self.target.revision, self.generation)
+
+    def is_under_way(self, status: HotUpgradeStatus) -> bool:
+        """Whether the target is neither rejected nor stable."""
+        return not self.is_rejected(status) and self.target.revision != status.stable_revision

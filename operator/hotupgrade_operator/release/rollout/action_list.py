@@ -1,0 +1,198 @@
+"""Phase 6 of a plan: the actions, in the order in which the operator carries them out."""
+
+from collections.abc import Mapping, Set
+from datetime import datetime
+
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.features.routes import weights
+from hotupgrade_operator.features.routes.weights import DesiredTraffic
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    Adopt,
+    MoveTraffic,
+    PlanSoFar,
+    PodAction,
+    PublishRevision,
+    PushTrust,
+    ReleaseWorkload,
+    SetPermit,
+    StartRollingUpdate,
+)
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import stable
+from hotupgrade_operator.release.model.standing import Standing, Standings
+from hotupgrade_operator.release.model.standings import find_standings
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import end_of_hold, pod_commands, resizes, surge, tracks
+from hotupgrade_operator.release.rollout.decision import (
+    AFTER_REJECTION,
+    MOVES_PODS,
+    Decision,
+    Goal,
+    UpgradeState,
+)
+from hotupgrade_operator.release.rollout.stage import current_stage, wave_size
+from hotupgrade_operator.release.rollout.start_upgrade import with_readers
+from hotupgrade_operator.release.ways import failed_start, init_runs, rolling_in_steps, stop_first
+from hotupgrade_operator.release.ways.hot import HOT_WAYS
+from hotupgrade_operator.release.ways.missed_injection import attachments
+from hotupgrade_operator.release.ways.rolling import Replacement, after_moved_tag, is_reason
+
+
+def list_actions(
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
+) -> tuple[Action, ...]:
+    goal, target = decision.goal, decision.target
+    status, fallback = state.status, state.fallback
+    traffic = tracks.desired_traffic(wanted, decision, state)
+    actions: list[Action] = []
+    # Routes come first: on an abort, requests leave the new revision before its pods do.
+    if goal is not Goal.REFUSE or target.revision == status.stable_revision:
+        actions += [MoveTraffic(patch) for patch in weights.patches(wanted.seen, traffic)]
+    actions += _connect_agents(wanted.seen, state.standings)
+    if goal is not Goal.WAIT:
+        # In a halt, a version that still starts may yet become healthy.
+        others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
+        actions += pod_commands.stop_other_upgrades(wanted, status, target, tuple(others))
+    if goal in MOVES_PODS and fallback is not None and fallback.state is Replacement.DUE:
+        actions.append(fallback.single or StartRollingUpdate(fallback.token))
+    elif goal not in AFTER_REJECTION and fallback is None:
+        actions += after_moved_tag(wanted)
+    actions += attachments(wanted, status, now)
+    if goal is Goal.UPGRADE and not state.in_steps:
+        commands = _upgrade(wanted, decision, state, now)
+        commands = with_readers(init_runs.one_pod_first(wanted, state.standings, commands))
+        for way in HOT_WAYS.values():
+            commands = way.prepare(wanted, target, commands)
+        weight = current_stage(wanted, status, target, state.standings).weight if commands else 100
+        actions += surge.limited(wanted, state.standings, commands, weight)
+    elif goal is Goal.ROLL_BACK:
+        commands = with_readers([*pod_commands.roll_back(wanted, status, state.standings, now)])
+        actions += surge.limited(wanted, state.standings, commands)
+    actions += _permits(wanted, decision, state, now)
+    waiting = tracks.too_early(wanted, traffic, actions)
+    withheld = set(map(id, waiting))
+    actions = [each for each in actions if id(each) not in withheld]
+    replaced = _replaced_pods(wanted, decision, state, traffic, now)
+    actions += end_of_hold.actions(wanted, decision, state, replaced, now)
+    is_written = replaced == wanted.seen.workload.hold.replaced
+    if state.in_steps and is_written and goal in MOVES_PODS:
+        actions += rolling_in_steps.actions(wanted, target, now)
+    for way in HOT_WAYS.values():
+        actions += way.actions(wanted, PlanSoFar(status, target, state.standings, (*actions,)), now)
+    actions += init_runs.actions(wanted, PlanSoFar(status, target, state.standings, ()))
+    actions += resizes.give_back(actions, state.standings)
+    # Labels come last: a rollback does not wait for them.
+    labels = tracks.labels(wanted, status, traffic, waiting)
+    keep = weights.pods_that_keep_their_label(wanted.seen, traffic, labels)
+    actions += _publish_revisions(wanted, state.standings, labels, keep)
+    if wanted.stops_first or wanted.seen.workload.hold.started.revision:
+        actions = _for_stop_first(
+            wanted, goal, PlanSoFar(status, target, state.standings, (*actions,))
+        )
+    return tuple(actions)
+
+
+def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
+    """For the status, and for the hold."""
+    if goal in (Goal.HALT, Goal.REFUSE):
+        return so_far.status.started
+    return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
+
+
+def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
+    """Failed pods are deleted before the hold ends, and after the version is stored."""
+    status, actions = so_far.status, [*so_far.actions]
+    rolls = any(
+        isinstance(a, StartRollingUpdate) or a == ReleaseWorkload(upgraded=False) for a in actions
+    )
+    goes_back = goal is Goal.ROLL_BACK
+    failed = failed_start.replacements(wanted, status, goes_back=goes_back, rolls=rolls)
+    # No pod stops for a hot upgrade if the workload replaces it anyway.
+    kept = (each for each in actions if not (rolls and isinstance(each, SetPermit)))
+    actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
+    if rolls:
+        return actions
+    started = started_version(
+        wanted, goal, PlanSoFar(status, so_far.target, so_far.standings, (*actions,))
+    )
+    return stop_first.stored_first(wanted, actions, started, goes_back=goes_back)
+
+
+def _upgrade(
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
+) -> list[Action]:
+    status, target, standings = state.status, decision.target, state.standings
+    if tracks.has_third_revision(wanted, status, target, standings):
+        target = stable(status)
+        standings = find_standings(wanted, status, target)
+    return [*pod_commands.upgrade(wanted, status, target, standings, now)]
+
+
+def _replaced_pods(
+    wanted: Wanted,
+    decision: Decision,
+    state: UpgradeState,
+    traffic: DesiredTraffic | None,
+    now: datetime,
+) -> int:
+    """How many pods are to be created with the held image."""
+    before, status, standings = wanted.seen.workload.hold.replaced, state.status, state.standings
+    if decision.goal in (Goal.WAIT, Goal.REFUSE):
+        return before
+    stage = current_stage(wanted, status, decision.target, standings) if state.in_steps else None
+    if stage is None or not stage.replicas or rolling_in_steps.strays(wanted, decision.target):
+        return 0
+    if traffic and traffic.weight < 100 and not weights.are_apart(wanted.seen, traffic):
+        return before
+    if wanted.seen.workload.replicas is None and before > stage.pods:
+        return before  # the pods of a DaemonSet were counted, and some are being replaced
+    found = rolling_in_steps.obstacles(wanted, standings)
+    return stage.pods if before or any(is_reason(e, status, False, now) for e in found) else 0
+
+
+def _permits(
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
+) -> list[SetPermit]:
+    goes_on = decision.goal in MOVES_PODS and not state.is_rolling_update
+    if decision.goal is Goal.UPGRADE and any(
+        pod.recovery and where is Standing.FAILED for pod, where in state.standings
+    ):
+        goes_on = False  # the version is tried again there
+    wave = wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
+    status, target, standings = state.status, decision.target, state.standings
+    if goes_on and decision.goal is Goal.UPGRADE:
+        standings = pod_commands.that_can_go_on(wanted, status, target, standings)
+    return stop_first.permits(wanted, PlanSoFar(status, target, standings, ()), wave, now)
+
+
+def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:
+    """Must come before other commands: an agent obeys only its owner."""
+    actions: list[PodAction] = []
+    for pod, standing in standings:
+        if pod.agent is None or standing is Standing.ABSENT:
+            continue
+        if pod.agent.hot_upgrade_uid != seen.uid:
+            actions.append(Adopt(pod))
+        if seen.trust and pod.agent.trust != seen.trust:
+            actions.append(PushTrust(pod))
+    return actions
+
+
+def _publish_revisions(
+    wanted: Wanted, standings: Standings, labels: Mapping[str, str], keep: Set[str]
+) -> list[PodAction]:
+    """keep: names of pods whose label must not change yet, because a route selects by it."""
+    actions: list[PodAction] = []
+    for pod, standing in standings:
+        agent = pod.agent
+        if agent is None or not pod.responds or standing is Standing.ABSENT or pod.name in keep:
+            continue
+        # With its permit to stop, a pod has got the next image.
+        last = agent.revision if agent.revision and not pod.is_down else agent.committed_revision
+        image = None if pod.is_stopping_first else wanted.image_to_publish(pod, last)
+        has = (pod.revision_label, pod.version_annotation)
+        named = stop_first.version_to_publish(wanted, pod, last)
+        if (image, named) != (None, None) or (labels[pod.name], agent.version) != has:
+            actions.append(PublishRevision(pod, labels[pod.name], agent.version, image, named))
+    return actions

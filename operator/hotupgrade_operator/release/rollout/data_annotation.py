@@ -1,0 +1,55 @@
+"""Phase 7 of a plan: keeps the annotation of objects/records/data_version.py equal to the
+status."""
+
+from msgspec.structs import replace
+
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.objects.records.data_version import DataVersion
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    PlanSoFar,
+    StartRollingUpdate,
+    StoreVersion,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.action_list import started_version
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
+from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_operator.release.ways.stop_first import data_revision, version_to_restore
+
+
+def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
+    """The plan's actions. No pod gets a permit to stop if the first one fails."""
+    workload, ref = wanted.seen.workload, wanted.seen.spec.workload_ref
+    if not (workload.found and ref.api_version == APPS and ref.kind in HOLD_FIELDS):
+        return so_far.actions
+    # A user who has removed the template's label wants plain pods.
+    has_data = wanted.delivery.keeps_data and workload.hot_upgrade == wanted.seen.name
+    version = _data_version(wanted, goal, so_far) if has_data else None
+    if version == workload.data_version:
+        return so_far.actions
+    return StoreVersion((), goes_back=False, of_hold=False, named=version), *so_far.actions
+
+
+def _data_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> DataVersion | None:
+    status, started = so_far.status, _started(wanted, goal, so_far)
+    if not data_revision(wanted, replace(status, started=started)):
+        return None
+    stable = version_to_restore(wanted, status.stable_revision)
+    found = DataVersion(wanted.seen.uid, wanted.seen.workload.uid, stable)
+    if program_of(started.revision) not in ("", program_of(status.stable_revision)):
+        later = version_to_restore(wanted, started.revision) or BootConfig()
+        found = replace(found, started=later, pods=started.pods)
+    return found if any(each and each.artifact for each in (stable, found.started)) else None
+
+
+def _started(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
+    """In a rolling update, every new pod starts the version."""
+    rolls = any(isinstance(each, StartRollingUpdate) for each in so_far.actions)
+    revision = so_far.target.revision if rolls else so_far.status.fallback_revision
+    if revision and goal not in AFTER_REJECTION:
+        return StartedVersion(revision=revision)
+    return started_version(wanted, goal, so_far)

@@ -1,0 +1,127 @@
+"""Phases 4 and 5 of a plan: the goal and its revision, and then the step towards it."""
+
+from dataclasses import dataclass
+from datetime import datetime
+from enum import Enum
+
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.features.analysis import measurements, metric_status
+from hotupgrade_operator.release.model.revisions import Target, stable
+from hotupgrade_operator.release.model.standing import Standings
+from hotupgrade_operator.release.model.standings import find_rollback_standings, find_standings
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import steps
+from hotupgrade_operator.release.rollout.rejection import Rejection, find_rejection
+from hotupgrade_operator.release.ways import rolling_in_steps
+from hotupgrade_operator.release.ways.missed_injection import find_replacement
+from hotupgrade_operator.release.ways.rolling import (
+    BY_CONTROLLER,
+    Fallback,
+    Replacement,
+    find_fallback,
+    lacks_former_image,
+)
+from hotupgrade_operator.release.ways.stop_first import created_with, keeps_failed_version
+
+
+class Goal(Enum):
+    """What a reconcile works towards."""
+
+    REFUSE = "refuse"  # the spec is refused: every pod keeps its revision
+    UPGRADE = "upgrade"  # every pod to the wanted revision
+    ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted one was rejected
+    WAIT = "wait"  # the upgrade is paused, or a rollout of another image comes first
+    HALT = "halt"  # the rejected revision may have changed data, so no pod goes back
+
+
+AFTER_REJECTION = (Goal.ROLL_BACK, Goal.HALT)
+MOVES_PODS = (Goal.UPGRADE, Goal.ROLL_BACK)
+
+
+@dataclass(frozen=True)
+class Decision:
+    goal: Goal
+    target: Target
+    rejection: Rejection | None = None  # of the wanted revision, new in this plan
+    waits_for_rollout: bool = False  # a rollout of another image comes first
+
+
+def decide(
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+) -> Decision:
+    """standings: of the pods on their way to the wanted revision."""
+    rejection = None
+    waits = _waits_for_rollout(wanted, status, wanted.target)
+    # A pod says nothing about a revision that is stable, or whose upgrade has not begun.
+    if wanted.is_under_way(status) and not waits:
+        rejection = find_rejection(wanted, status, standings, now)
+    if rejection is not None or wanted.is_rejected(status):
+        target = stable(status)
+        waits = _waits_for_rollout(wanted, status, target)
+        goal = Goal.HALT if keeps_failed_version(wanted, status) else Goal.ROLL_BACK
+        return Decision(goal, target, rejection, waits)
+    if wanted.refusal is not None:
+        return Decision(Goal.REFUSE, wanted.target, waits_for_rollout=waits)
+    analysis = measurements.result(status, wanted)
+    paused = wanted.spec.paused or status.paused or analysis.phase in metric_status.PAUSING
+    goal = Goal.WAIT if paused or waits else Goal.UPGRADE
+    return Decision(goal, wanted.target, waits_for_rollout=waits)
+
+
+@dataclass(frozen=True)
+class UpgradeState:
+    status: HotUpgradeStatus
+    standings: Standings  # of the pods on their way to the decision's target
+    fallback: Fallback | None  # the rolling update that some pods need
+
+    @property
+    def is_rolling_update(self) -> bool:
+        """Whether the workload's controller replaces the pods."""
+        return self.fallback is not None and self.fallback.state in BY_CONTROLLER
+
+    @property
+    def in_steps(self) -> bool:
+        """Whether the operator replaces them."""
+        return self.fallback is not None and self.fallback.state is Replacement.IN_STEPS
+
+
+def advance_upgrade(
+    wanted: Wanted, status: HotUpgradeStatus, decision: Decision, now: datetime
+) -> UpgradeState:
+    goal, target = decision.goal, decision.target
+    rollback = goal is Goal.ROLL_BACK
+    if goal is not Goal.REFUSE and not decision.waits_for_rollout:
+        status = steps.begin(wanted, status, target, now)
+    if goal is Goal.HALT:
+        fresh = created_with(wanted, status.started)
+        return UpgradeState(status, find_rollback_standings(wanted, status, fresh), None)
+    back = rolling_in_steps.strays(wanted, target)
+    # In a new attempt, pods that failed in the last one can start again.
+    if rollback:
+        standings = find_rollback_standings(wanted, status, back)
+    else:
+        standings = find_standings(wanted, status, target)
+    fallback = rolling_in_steps.find_fallback(wanted, status, target, standings)
+    if fallback is not None:
+        if goal is Goal.UPGRADE and not back:
+            status = steps.advance(wanted, status, target, standings, now)
+        return UpgradeState(status, standings, fallback)
+    if rollback or wanted.target.revision != status.stable_revision or _needs_all(wanted, goal):
+        fallback = find_fallback(wanted, status, target, standings, rollback, now)
+    elif goal is Goal.UPGRADE:
+        fallback = find_replacement(wanted, status, now)
+    if goal is Goal.UPGRADE:
+        status = steps.advance(wanted, status, target, standings, now)
+    return UpgradeState(status, standings, fallback)
+
+
+def _needs_all(wanted: Wanted, goal: Goal) -> bool:
+    """Whether one pod that cannot get the stable revision is a reason to replace all. A held
+    rollout would never end without it. If its first image is gone, no such pod could restart."""
+    is_held = goal is Goal.UPGRADE and wanted.seen.workload.held
+    return is_held or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
+
+
+def _waits_for_rollout(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:
+    """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
+    return wanted.rolls_out_image and status.update_revision != target.revision

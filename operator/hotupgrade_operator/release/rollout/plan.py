@@ -1,0 +1,119 @@
+"""Wanted -> Plan: what one reconcile does, and the status that it writes first.
+
+A plan depends only on what is observed and on the time. An operator that restarts in the middle of
+a plan makes the rest of it again.
+"""
+
+from dataclasses import dataclass
+from datetime import datetime
+from functools import cached_property
+
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.features.analysis import measurements
+from hotupgrade_operator.features.analysis.queries import MetricQuery
+from hotupgrade_operator.features.routes import weights
+from hotupgrade_operator.release.model.actions import Action, PlanSoFar
+from hotupgrade_operator.release.model.condition import NetworkCondition
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import Standing, Standings
+from hotupgrade_operator.release.model.standings import find_standings
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import data_annotation, requests
+from hotupgrade_operator.release.rollout.action_list import list_actions
+from hotupgrade_operator.release.rollout.decision import (
+    MOVES_PODS,
+    Decision,
+    Goal,
+    UpgradeState,
+    advance_upgrade,
+    decide,
+)
+from hotupgrade_operator.release.rollout.rejection import Rejection, is_overdue
+from hotupgrade_operator.release.rollout.status_recovery import current_status
+from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
+
+
+@dataclass(frozen=True)
+class Plan:
+    goal: Goal
+    target: Target  # the revision that the pods go to
+    status: HotUpgradeStatus  # the observed one, as the phases changed it
+    standings: Standings = ()  # of the pods on their way to the target
+    actions: tuple[Action, ...] = ()
+    rejection: Rejection | None = None  # of the wanted revision, new in this plan
+    fallback: Fallback | None = None  # the rolling update that some pods need
+    waits_for_rollout: bool = False  # a rollout of another image comes first
+    overdue: bool = False  # no progress for progressDeadlineSeconds
+    request: requests.Handled | None = None
+    queries: tuple[MetricQuery, ...] = ()  # measurements that are due
+    network: NetworkCondition | None = None  # None: not checked
+    route: int | None = None  # the new revision's share of requests; None: no route is changed
+
+    def count(self, *kinds: Standing) -> int:
+        return sum(self._standings.count(kind) for kind in kinds)
+
+    @property
+    def replacement(self) -> Replacement | None:
+        return self.fallback.state if self.fallback else None
+
+    @property
+    def present(self) -> int:
+        """How many pods neither start nor end."""
+        return len(self.standings) - self.count(Standing.ABSENT)
+
+    @cached_property  # the status counts several times
+    def _standings(self) -> list[Standing]:
+        return [standing for _, standing in self.standings]
+
+
+def make(wanted: Wanted, now: datetime) -> Plan:
+    """Runs the phases. Each gets the status from the one before."""
+    # 1. What the status has missed.
+    status = current_status(wanted, now)
+    # 2. A request: promote, pause, resume, abort, retry or undo.
+    request = requests.handle(wanted, status, now)
+    # 3. Where the pods are on their way to the target, and what the analysis measured.
+    standings = find_standings(wanted, request.status, wanted.target)
+    status = measurements.record(wanted, request.status, standings, now)
+    # 4. Upgrade, wait or roll back.
+    decision = decide(wanted, status, standings, now)
+    # 5. The current step, and whether a rolling update is needed.
+    state = advance_upgrade(wanted, status, decision, now)
+    # 6. The actions.
+    actions = list_actions(wanted, decision, state, now)
+    # 7. What a backup must say about named versions.
+    so_far = PlanSoFar(state.status, decision.target, state.standings, actions)
+    actions = data_annotation.stored_first(wanted, decision.goal, so_far)
+    return Plan(
+        goal=decision.goal,
+        target=decision.target,
+        status=state.status,
+        standings=state.standings,
+        actions=actions,
+        rejection=decision.rejection,
+        fallback=state.fallback,
+        waits_for_rollout=decision.waits_for_rollout,
+        overdue=_is_overdue(wanted, decision, state, now),
+        request=request,
+        queries=_due_queries(wanted, decision, state, now),
+        route=weights.canary_weight(wanted.seen),
+    )
+
+
+def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime) -> bool:
+    status, fallback = state.status, state.fallback
+    if decision.goal not in MOVES_PODS:
+        return False
+    # The deadline of a rolling update starts when the operator has seen it begin.
+    if state.is_rolling_update and fallback and fallback.token != status.rolled_token:
+        return False
+    rollback = decision.goal is Goal.ROLL_BACK
+    return is_overdue(wanted, status, state.standings, now, rollback)
+
+
+def _due_queries(
+    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
+) -> tuple[MetricQuery, ...]:
+    if decision.goal is Goal.REFUSE:
+        return ()
+    return measurements.due(wanted, state.status, decision.target, state.standings, now)

@@ -1,0 +1,75 @@
+"""Counts pods by their standing."""
+
+from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.release.delivery.table import pod_obstacles
+from hotupgrade_operator.release.model.standing import (
+    IN_FLIGHT,
+    NOT_COUNTED,
+    SERVING,
+    Standing,
+    Standings,
+)
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+
+AFTER_FLIP = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
+
+
+def upgradable(wanted: Wanted, standings: Standings) -> int:
+    """How many pods can be upgraded hot, or were."""
+    return counted(standings) - len(pod_obstacles(wanted, standings))
+
+
+def counted(standings: Standings) -> int:
+    """How many pods neither start, nor end, nor have another image."""
+    return sum(1 for _, standing in standings if standing not in NOT_COUNTED)
+
+
+def updated(standings: Standings) -> int:
+    """How many pods serve the revision."""
+    return sum(1 for _, standing in standings if standing in SERVING)
+
+
+def flipped(standings: Standings) -> int:
+    """The same, with the pods that are in a rollback window of their own, or commit."""
+    return sum(1 for pod, standing in standings if has_flipped(pod, standing))
+
+
+def has_flipped(pod: AssessedPod, standing: Standing) -> bool:
+    progress = pod.progress
+    if standing is not Standing.RUNNING or progress is None:
+        return standing in SERVING
+    is_promoted = progress.state is PodState.FLIPPING and progress.weight > 0
+    return is_promoted or progress.state in AFTER_FLIP
+
+
+def weight_of(pod: AssessedPod) -> int:
+    """The share of new connections that a held pod gives to the new process."""
+    return pod.agent.progress.weight if pod.agent and pod.agent.progress else 0
+
+
+def has_weight(pod: AssessedPod, weight: int) -> bool:
+    """Whether a held pod has this weight, or can no longer go back to it."""
+    progress = pod.progress
+    return weight_of(pod) == weight or (progress is not None and progress.retired)
+
+
+def pods_in_flight(status: HotUpgradeStatus, standings: Standings) -> list[str]:
+    """UIDs of the pods whose upgrade was started and has not ended yet."""
+    return sorted(
+        pod.uid
+        for pod, standing in standings
+        if standing in IN_FLIGHT or lost_in_flight(status, pod, standing)
+    )
+
+
+def lost_in_flight(status: HotUpgradeStatus, pod: AssessedPod, standing: Standing) -> bool:
+    """Whether the pod stopped responding during its upgrade: the upgrade may still go on."""
+    lost = standing is Standing.UNREACHABLE and not pod.upgrade_has_ended
+    return lost and pod.uid in status.in_flight
+
+
+def reports_failure(pod: AssessedPod, revision: str) -> bool:
+    """Whether its last upgrade was one to this revision, and has failed."""
+    last = pod.progress
+    return last is not None and last.state is PodState.FAILED and last.revision == revision

@@ -1,0 +1,130 @@
+"""Whether a revision has failed: then every pod rolls back."""
+
+from dataclasses import dataclass
+from datetime import datetime
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_operator.features.analysis import measurements
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.stability import none_is_ready, turned_unready
+from hotupgrade_operator.release.model.standing import (
+    Standing,
+    Standings,
+    failed_hand_over,
+    fetch_failed,
+    found_other_libraries,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.pod_counts import flipped
+from hotupgrade_operator.release.rollout.waves import first_wave_left
+from hotupgrade_operator.release.ways import failed_start
+from hotupgrade_operator.release.ways.hot import HOT_WAYS
+from hotupgrade_operator.release.ways.rolling import token_of
+
+
+@dataclass(frozen=True)
+class Rejection:
+    revision: str
+    pod: str  # that failed; empty: the analysis or the deadline is the reason
+    reason: str
+    message: str
+
+
+def find_rejection(
+    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+) -> Rejection | None:
+    """The first failed pod, then the analysis, then the deadline."""
+    revision = wanted.target.revision
+    hot_only = not may_roll(wanted.spec)
+    rolls_instead = bool(wanted.followed_image) and not hot_only  # a new pod needs no copy
+    for pod, standing in standings:
+        progress = pod.progress
+        if status.started.revision and (
+            why := failed_start.lasting_problem(wanted, status, pod, now)
+        ):
+            return Rejection(revision, pod.name, FailureReason.PROCESS_EXITED.value, why)
+        if standing is Standing.FAILED and failed_start.is_undecided(wanted, status, pod):
+            continue
+        # Only a workload with the program's image gives its new pods the libraries of that.
+        lasting = found_other_libraries(pod) is not None and not wanted.followed_image
+        by_pod = failed_hand_over(pod) or found_other_libraries(pod)
+        if standing is Standing.FAILED and by_pod and not (hot_only or lasting):
+            continue  # the new version may be good: a rolling update brings it to the pod
+        if standing is Standing.FAILED and rolls_instead and fetch_failed(pod):
+            continue
+        for way in HOT_WAYS.values() if standing is Standing.RUNNING else ():
+            if failed := way.failure(wanted, pod, now):
+                return Rejection(revision, pod.name, failed[0].value, failed[1])
+        if standing is Standing.FAILED and progress is not None:
+            reason = progress.reason.value if progress.reason else Reason.FAILED
+            return Rejection(revision, pod.name, reason, progress.message)
+    unready = turned_unready(standings, revision)
+    # Where no pod goes back, there is no hurry.
+    if unready and not (
+        wanted.delivery.keeps_data
+        and seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
+    ):
+        message = "the pod turned unready after the new process got its users"
+        return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
+    analysis = measurements.result(status, wanted)
+    if analysis.phase is MetricPhase.FAILED:
+        return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
+    stuck = _ends_at_deadline(wanted, status, standings)
+    if stuck and is_overdue(wanted, status, standings, now):
+        message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
+        return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
+    return None
+
+
+def is_overdue(
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    standings: Standings,
+    now: datetime,
+    rollback: bool = False,
+) -> bool:
+    """A pause, an analysis, the window and a probation take their time, but not in a rollback."""
+    # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
+    if flipped(standings) != status.updated_pods or wanted.generation != status.accepted_generation:
+        return False
+    index, steps = status.current_step_index, wanted.spec.strategy.steps
+    waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)
+    waits = waits or first_wave_left(wanted, status, now) > 0
+    waits = waits or any(pod.in_probation for pod, _ in standings)
+    is_down = wanted.stops_first and not all(pod.ready for pod in wanted.pods)
+    in_window = status.window_started_at and not (is_down or none_is_ready(standings))
+    if not status.progressed_at or (not rollback and (waits or in_window)):
+        return False
+    # An upgrade with a twin waits for two drains: of the twin's last process, and of the old one.
+    moving = (pod for pod, standing in standings if pod.twin and standing is Standing.RUNNING)
+    drains = 2 * max((p.termination.added_seconds(wanted.spec.handoff) for p in moving), default=0)
+    deadline = (
+        wanted.spec.progress_deadline_seconds + wanted.seen.workload.min_ready_seconds + drains
+    )
+    return seconds_since(status.progressed_at, now) > deadline
+
+
+def _ends_at_deadline(wanted: Wanted, status: HotUpgradeStatus, standings: Standings) -> str:
+    """What is rolled back at the deadline; empty if that is only reported. Pods that started with
+    the revision and are not ready do not serve, unlike those of a hot upgrade without progress."""
+    token = wanted.seen.workload.token
+    # The deadline of a rolling update starts when the operator has seen it begin.
+    rolled = (
+        token == token_of(wanted.seen.uid, status, wanted.target) and status.rolled_token == token
+    )
+    booted = any(
+        standing is Standing.BOOTED
+        # The launcher of a pod that crashes does not respond.
+        or (standing is Standing.UNREACHABLE and pod.committed_revision == wanted.target.revision)
+        for pod, standing in standings
+    )
+    if rolled or booted:
+        return "rolling update"
+    # Before the upgrade begins, the status has the progress of the one before.
+    runs = status.update_revision == wanted.target.revision
+    aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or status.paused)
+    is_down = any(pod.is_down for pod, _ in standings)  # no other limit ends a slow start
+    return "upgrade" if runs and (aborts or is_down) else ""

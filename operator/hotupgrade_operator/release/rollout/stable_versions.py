@@ -1,0 +1,119 @@
+"""The versions that were stable. Going back to one of them skips steps, analysis and waves."""
+
+from dataclasses import dataclass
+
+import msgspec
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus, StableImage
+from hotupgrade_api.restart import OF_TEMPLATE
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.release.model.image_source import image_source, tag_of
+from hotupgrade_operator.release.model.revisions import REJECTED, STABLE, Target, entry
+from hotupgrade_operator.release.model.standing import runs_its_image
+from hotupgrade_operator.release.model.wanted import Wanted
+
+
+@dataclass(frozen=True)
+class StableVersion:
+    """key: its revision, or the followed image. names: what a user may call it, the best first."""
+
+    key: str
+    names: tuple[str, ...]
+
+
+def was_stable(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:
+    """Whether the target was stable with the same image, and has not failed since."""
+    if target.revision == status.stable_revision:
+        return True
+    known = entry(status, target.revision)
+    if known is not None and known.result == REJECTED:
+        return False
+    if target.revision == IMAGE_REVISION:
+        return not wanted.follows_workload  # there it stands for any image that is rolled out
+    if known is not None and known.result == STABLE:
+        return (known.base.image if known.base else "") == target.base_image
+    source = image_source(target.artifact)
+    if source is None or not target.image:
+        return False
+    images = status.stable_images
+    if restart_of(target.revision):  # `helm rollback` restores image and template together
+        settings = wanted.seen.workload.settings_digest if status.restart.template else ""
+        images = [each for each in images[:-1] if settings and each.settings == settings]
+    if digest := image_digest(source.ref):
+        return any(each.digest == digest for each in images) or _is_revert(wanted, target, digest)
+    # Only a rolling update can bring this image, so its tag was not resolved.
+    return any(each.ref == target.image for each in images)
+
+
+def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
+    """To the image from before the hold. It is not recorded if one of its pods was never ready."""
+    if not wanted.seen.workload.hold.has_good_image or restart_of(target.revision):
+        return False
+    return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
+
+
+def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) -> HotUpgradeStatus:
+    """Records the followed image that every pod runs. The history is not enough: it has no entry
+    for an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
+    if upgraded and wanted.followed_image:
+        ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
+    elif wanted.follows_workload and program_of(status.stable_revision) == IMAGE_REVISION:
+        ref, digests = _own_image(wanted)
+    else:
+        return status
+    if not digests:
+        return status
+    known, workload = status.stable_images, wanted.seen.workload
+    # Nodes may report different digests of one image, so the first one stays.
+    is_last = known and known[-1].ref == ref and known[-1].digest in digests
+    last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
+    if OF_TEMPLATE & {*wanted.spec.restart_on} and not (workload.held or workload.rolling):
+        last = msgspec.structs.replace(last, settings=workload.settings_digest)
+    images = [*(each for each in known if each.ref != ref), last]
+    most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
+    return msgspec.structs.replace(status, stable_images=images[-most:])
+
+
+def stable_revisions(status: HotUpgradeStatus) -> list[StableVersion]:
+    """The newest first. The last one is the program in the container's image."""
+    newest = {program_of(e.revision): e for e in status.history if e.result == STABLE}
+    found = [e for e in status.history if newest.get(program_of(e.revision)) is e]
+    found = [e for e in found if program_of(e.revision) != IMAGE_REVISION]
+    versions = [StableVersion(e.revision, (e.version or e.revision, e.revision)) for e in found]
+    tag = status.image_version
+    is_free = tag and not any(tag in each.names for each in versions)
+    names = (tag, IMAGE_REVISION) if is_free else (IMAGE_REVISION,)
+    return [*reversed(versions), StableVersion(IMAGE_REVISION, names)]
+
+
+def stable_images(status: HotUpgradeStatus) -> list[StableVersion]:
+    """The followed images, the newest first. Earlier releases recorded them only in the history."""
+    hot = {e.image: e.revision for e in status.history if e.result == STABLE and e.image}
+    refs = dict.fromkeys(reversed([*hot, *(each.ref for each in status.stable_images)]))
+    return [StableVersion(ref, (tag_of(ref) or ref, ref, hot.get(ref, ref))) for ref in refs]
+
+
+def named(versions: list[StableVersion], name: str) -> StableVersion:
+    """Raises LookupError, whose message lists what can be named."""
+    found = [each for each in versions if name in each.names]
+    if len(found) == 1:
+        return found[0]
+    if found:
+        keys = ", ".join(each.key for each in found)
+        raise LookupError(f"several stable versions are called {name!r}: must be one of {keys}")
+    names = ", ".join(each.names[0] for each in versions)
+    choice = f"must be one of {names}" if names else "none is recorded"
+    raise LookupError(f"{name[:80]!r} is no version that was stable: {choice}")
+
+
+def _own_image(wanted: Wanted) -> tuple[str, list[str]]:
+    """The image that every pod was created with and is ready with, and its digests. Empty while
+    the workload replaces pods."""
+    pods = [pod for pod in wanted.pods if not pod.is_ending]
+    refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
+    if wanted.seen.workload.rolling or len(refs) != 1 or "" in refs:
+        return "", []
+    ref = refs.pop()
+    return (ref, [pod.image_digest for pod in pods]) if runs_its_image(pods[0], ref) else ("", [])

@@ -1,0 +1,105 @@
+"""What the steps of spec.strategy ask for, up to the current one."""
+
+import math
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+from hotupgrade_api.resource import HotUpgradeSpec, Step
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.scalars import IntOrPercent
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import Standing, Standings
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.pod_counts import upgradable
+from hotupgrade_operator.release.ways import rolling_in_steps
+
+
+@dataclass(frozen=True)
+class Stage:
+    pods: int  # how many may run the revision
+    weight: int  # the new process' share of new connections, in each of these pods
+    held: bool  # the old process stays until the whole upgrade ends
+    route: int | None = None  # the new revision's share of requests; None: no route is changed
+    replicas: int = 0  # of the workload, if the step replaces pods; 0: they are upgraded hot
+
+
+def current_stage(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> Stage:
+    """Pods that cannot be upgraded hot do not count: a rolling update follows the last step. If
+    no pod can, the steps replace them, and a weight inside the pods becomes a share of them."""
+    if not is_stepwise(wanted.spec, status, target, standings):
+        return Stage(upgradable(wanted, standings), 100, held=False)
+    if not rolling_in_steps.applies(wanted, status, target, standings):
+        return _of_steps(wanted.spec, status, upgradable(wanted, standings))
+    replicas = wanted.delivery.rules.replicas
+    stage = _of_steps(wanted.spec, status, replicas)
+    pods = share_of(f"{stage.weight}%", stage.pods)
+    most = replicas if stage.weight == 100 else max(replicas - 1, 0)
+    return replace(stage, pods=min(pods, most), weight=100, replicas=replicas)
+
+
+def _of_steps(spec: HotUpgradeSpec, status: HotUpgradeStatus, pods: int) -> Stage:
+    steps = spec.strategy.steps
+    if status.current_step_index >= len(steps):
+        routed = pods > 1 and changes_routes(spec)
+        return Stage(pods, 100, held=True, route=100 if routed else None)
+    counts, weights = _set_so_far(steps, status.current_step_index)
+    if changes_routes(spec):
+        return _routed(counts, weights[-1] if weights else 0, pods)
+    without_count = pods if weights else 0  # 0: the first step is a pause or an analysis
+    allowed = share_of(counts[-1], pods) if counts else without_count
+    return Stage(allowed, weights[-1] if weights else 100, held=True)
+
+
+def is_stepwise(
+    spec: HotUpgradeSpec, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> bool:
+    """Whether the old processes stay until the whole upgrade ends."""
+    if status.stable_revision == target.revision or status.going_back:
+        return False
+    if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
+        return True
+    # Pods may be held although the steps were removed from the spec since.
+    return Standing.HELD in (standing for _, standing in standings)
+
+
+def changes_routes(spec: HotUpgradeSpec) -> bool:
+    """Whether setWeight is the weight of a route. Each upgraded pod then serves only the new
+    revision."""
+    return spec.traffic_routing is not None and any(
+        step.set_weight is not None for step in spec.strategy.steps
+    )
+
+
+def share_of(value: IntOrPercent, pods: int) -> int:
+    """A count, or a percentage of the pods, rounded up."""
+    if isinstance(value, int):
+        return min(value, pods)
+    return math.ceil(int(value.rstrip("%")) * pods / 100)
+
+
+def wave_size(spec: HotUpgradeSpec, pods: int) -> int:
+    """pods: how many can be upgraded hot."""
+    return max(1, share_of(spec.strategy.max_concurrent, pods))
+
+
+def _routed(counts: list[IntOrPercent], weight: int, pods: int) -> Stage:
+    """Without setPods, the share of pods follows the share of requests. Below 100 % one pod stays
+    with the stable revision, so a single pod is upgraded only at 100 %."""
+    if pods <= 1:
+        return Stage(pods if weight == 100 else 0, 100, held=True)
+    asked = share_of(counts[-1] if counts else f"{weight}%", pods)
+    canary = pods if weight == 100 else min(asked, pods - 1)
+    return Stage(canary, 100, held=True, route=weight if canary else 0)
+
+
+def _set_so_far(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], list[int]]:
+    """The values of setPods and setWeight up to this step. A setWeight right after a setPods counts
+    with it: the pods start with that weight."""
+    end = index + 1
+    if steps[index].set_pods is not None and end < len(steps):
+        end += steps[end].set_weight is not None
+    counts = [step.set_pods for step in steps[:end] if step.set_pods is not None]
+    weights = [step.set_weight for step in steps[:end] if step.set_weight is not None]
+    return counts, weights

@@ -1,0 +1,169 @@
+"""The steps of an upgrade. The status holds the current step and when it started, so a restarted
+operator goes on from there.
+
+With steps, an analysis or earlyStart, upgraded pods are held: the old process stays, and the new
+one serves with the weight of the current step. After the last step and the rollback window all pods
+are promoted. The way to a revision that is or was stable skips the steps.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.resource import Step
+from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_operator.features.analysis import metric_status
+from hotupgrade_operator.features.analysis.metric_kinds import gates
+from hotupgrade_operator.features.routes import weights
+from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time, seconds_since
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.stability import is_young
+from hotupgrade_operator.release.model.standing import (
+    SERVING,
+    Standing,
+    Standings,
+    lacked_resources,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import users, waves
+from hotupgrade_operator.release.rollout.pod_counts import has_weight, upgradable
+from hotupgrade_operator.release.rollout.stable_versions import was_stable
+from hotupgrade_operator.release.rollout.stage import Stage, current_stage, is_stepwise
+
+
+def begin(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
+) -> HotUpgradeStatus:
+    """A new target is a new attempt, from the first step. Changed steps also start from the first,
+    and pods that are further stay as they are."""
+    steps, time = _digest(wanted.spec.strategy.steps), format_time(now)
+    if status.update_revision == target.revision and status.steps_digest == steps:
+        return status
+    same = status.update_revision == target.revision
+    is_first = not status.update_revision
+    back = status.going_back if same else not is_first and was_stable(wanted, status, target)
+    skips = back and target.revision != status.stable_revision
+    first = msgspec.structs.replace(
+        status,
+        steps_digest=steps,
+        current_step_index=len(wanted.spec.strategy.steps) if skips else 0,
+        step_started_at=time,
+        first_wave_at="",
+        window_started_at="",
+        going_back=back,
+    )
+    if same:
+        return first
+    was_settled = is_first or status.update_revision == status.stable_revision
+    return msgspec.structs.replace(
+        first,
+        update_revision=target.revision,
+        attempt=status.attempt + 1,
+        upgrade_started_at=time,
+        stable_since=status.upgrade_started_at if was_settled else time,
+        progressed_at=time,
+        # A rollback keeps the measurements: they may be its reason.
+        analysis=status.analysis if target.revision == status.stable_revision else [],
+    )
+
+
+def advance(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+) -> HotUpgradeStatus:
+    """Goes past every step that is done. After the last one the rollback window starts."""
+    steps = wanted.spec.strategy.steps
+    if not is_stepwise(wanted.spec, status, target, standings):
+        return status
+    status = waves.with_first_wave(wanted, status, standings, now)
+    while True:
+        stage = current_stage(wanted, status, target, standings)
+        if status.current_step_index >= len(steps):
+            return _with_window(wanted, status, stage, standings, now)
+        if not _is_done(steps[status.current_step_index], wanted, status, stage, standings, now):
+            return status
+        if users.is_trial(wanted, status) and users.is_unreached(standings):
+            return go_to_step(status, status.current_step_index, now)  # it has tested nothing
+        status = go_to_step(status, status.current_step_index + 1, now)
+
+
+def go_to_step(status: HotUpgradeStatus, index: int, now: datetime) -> HotUpgradeStatus:
+    time = format_time(now)
+    return msgspec.structs.replace(
+        status, current_step_index=index, step_started_at=time, progressed_at=time
+    )
+
+
+def window_is_over(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> bool:
+    """Whether the held pods can be promoted: time is up, and the analysis is Successful."""
+    if status.window_started_at in ("", EPOCH):
+        return status.window_started_at == EPOCH
+    window = wanted.window_seconds
+    successful = metric_status.result(status.analysis).phase is MetricPhase.SUCCESSFUL
+    return successful and seconds_since(status.window_started_at, now) >= window
+
+
+def end_window(status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """A user promoted during the rollback window."""
+    return msgspec.structs.replace(status, window_started_at=EPOCH)
+
+
+def _digest(steps: Sequence[Step]) -> str:
+    return hashlib.sha256(msgspec.json.encode(steps)).hexdigest()[:8] if steps else ""
+
+
+def _is_done(
+    step: Step,
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    stage: Stage,
+    standings: Standings,
+    now: datetime,
+) -> bool:
+    if step.pause is not None:
+        seconds = step.pause.duration_seconds
+        return seconds is not None and seconds_since(status.step_started_at, now) >= seconds
+    if step.analysis is not None:
+        names = step.analysis.metrics
+        if not (stage.pods if stage.replicas else upgradable(wanted, standings)):
+            # There is nothing to measure. A rolling update follows, if the gates allow it.
+            names = [name for name in names if name in gates(wanted.spec)]
+        return metric_status.step_succeeded(names, status)
+    is_routed = step.set_weight is None or weights.has_weight(wanted.seen, stage.route)
+    return is_routed and _is_reached(wanted, status, stage, standings)
+
+
+def _is_reached(
+    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings
+) -> bool:
+    """Whether as many pods as the stage asks for serve with its weight. Pods that were created
+    since the upgrade began may be missing, as a large fleet always has some; but more than half of
+    all pods must serve."""
+    serving, young = 0, []
+    for pod, standing in standings:
+        held = standing is Standing.HELD and has_weight(pod, stage.weight)
+        if standing is Standing.DONE or held:
+            serving += 1
+        elif is_young(status, pod):
+            young.append((pod, standing))
+    if stage.replicas:
+        return serving >= stage.pods
+    pods = upgradable(wanted, standings)
+    enough = max(pods - upgradable(wanted, tuple(young)), pods // 2 + 1)
+    return serving >= min(stage.pods, enough)
+
+
+def _with_window(
+    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings, now: datetime
+) -> HotUpgradeStatus:
+    """The window starts when every pod serves the revision, and again if no pod serves it."""
+    serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)
+    if status.window_started_at:
+        return status if serves else msgspec.structs.replace(status, window_started_at="")
+    # A pod that lacks resources may never start. The rolling update for it follows the window.
+    able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
+    reached = stage.pods and _is_reached(wanted, status, stage, able)
+    if reached and weights.has_weight(wanted.seen, stage.route):
+        return msgspec.structs.replace(status, window_started_at=format_time(now))
+    return status

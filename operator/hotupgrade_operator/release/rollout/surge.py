@@ -1,0 +1,108 @@
+"""With overlap Auto: how many pods may start a second process now.
+
+If the app keeps connections to other services, the workload's maxSurge limits that. An old process
+is then drained at its flip, unless no pod waits for its place. Like a terminating pod, one that
+drains takes no place. But only as many may drain at a time, because flips are quick.
+"""
+
+from dataclasses import replace
+
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    Enlarge,
+    Promote,
+    SetWeight,
+    StartUpgrade,
+)
+from hotupgrade_operator.release.model.identity import keeps_connections
+from hotupgrade_operator.release.model.standing import IN_FLIGHT, Standing, Standings, holds
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.pod_counts import flipped, weight_of
+
+SLOW_START_MS = 1000
+
+
+def limited(
+    wanted: Wanted, standings: Standings, commands: list[Action], weight: int = 100
+) -> list[Action]:
+    """Leaves out the starts that must wait. Their images are still pulled and copied. weight: of
+    the present step; a split one needs two processes in each of its pods."""
+    if wanted.stops_first or not wanted.spec.handoff.checks_overlap or not commands:
+        return commands
+    busy = [pod for pod, where in standings if where in IN_FLIGHT]
+    starts = [each.pod.name for each in commands if isinstance(each, StartUpgrade | Enlarge)]
+    surge = _surge(wanted) if weight == 100 else 0
+    places = _free_places(surge, busy) if surge else len(starts)
+    if len(starts) > places:
+        held = [pod for pod, where in standings if where is Standing.HELD]
+        commands = [*map(_draining, commands), *_retire_warm(held, commands)]
+    if starts and _is_untried(standings):
+        places = min(places, 0 if busy else 1)
+    waiting = {*starts[places:]}
+    kept = (
+        c for c in commands if not (isinstance(c, StartUpgrade | Enlarge) and c.pod.name in waiting)
+    )
+    return _returns(surge, busy, [*kept]) if surge else [*kept]
+
+
+def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
+    """Whether the pod commits, and is then upgraded back. Its old process has ended, so a rollback
+    would let the clients of all pods wait for a start, and open all their connections at once."""
+    progress = pod.progress
+    if not (progress and progress.retired and pod.ready and wanted.spec.handoff.checks_overlap):
+        return False
+    if pod.twin or pod.has_thin_room or wanted.delivery.obstacles:
+        return False  # that way would start this version once more, or might not be open
+    upgrade = pod.launcher.upgrade if pod.launcher else None
+    is_slow = upgrade is not None and upgrade.listen_ms > SLOW_START_MS
+    is_healthy = progress.state is not PodState.ROLLING_BACK and not pod.stop
+    return is_healthy and (is_slow or keeps_connections(pod.launcher))
+
+
+def _surge(wanted: Wanted) -> int:
+    """0: there is no limit."""
+    has_pool = any(keeps_connections(pod.launcher) for pod in wanted.pods)
+    return wanted.delivery.rules.surge if has_pool else 0
+
+
+def _free_places(surge: int, busy: list[AssessedPod]) -> int:
+    progress = [pod.progress for pod in busy if pod.progress]
+    running = sum(not each.retired or each.state is PodState.RETURNING for each in progress)
+    # Pods of earlier releases report neither connections nor the end of a drain.
+    with_pool = [pod.progress for pod in busy if pod.progress and keeps_connections(pod.launcher)]
+    draining = sum(each.retired and not each.drained for each in with_pool)
+    return max(0, surge - running - max(0, draining - surge))
+
+
+def _draining(action: Action) -> Action:
+    return replace(action, drains_at_flip=True) if isinstance(action, StartUpgrade) else action
+
+
+def _retire_warm(held: list[AssessedPod], commands: list[Action]) -> list[SetWeight]:
+    """No pod was waiting when these began, as before a later step."""
+    commanded = {each.pod.name for each in commands if isinstance(each, SetWeight | Promote)}
+    return [
+        SetWeight(pod, progress.id, progress.revision, 100, retire=True)
+        for pod in held
+        if (progress := pod.progress) and weight_of(pod) == 100
+        if not (progress.retired or pod.name in commanded)
+    ]
+
+
+def _is_untried(standings: Standings) -> bool:
+    """Whether a pod has little room, and none has shown yet that the two processes fit."""
+    if flipped(standings) or any(holds(pod) for pod, _ in standings):
+        return False
+    return any(pod.has_thin_room for pod, _ in standings)
+
+
+def _returns(surge: int, busy: list[AssessedPod], commands: list[Action]) -> list[Action]:
+    """After its promotion, an app starts once more to leave its twin. Warm pods come first."""
+    promoted = [each.pod for each in commands if isinstance(each, Promote) and each.pod.twin]
+    promoted.sort(key=lambda pod: bool(pod.progress and pod.progress.retired))
+    places = max(0, surge - sum(not (holds(pod) or pod.in_probation) for pod in busy))
+    waiting = {pod.name for pod in promoted[places:]}
+    return [
+        each for each in commands if not (isinstance(each, Promote) and each.pod.name in waiting)
+    ]

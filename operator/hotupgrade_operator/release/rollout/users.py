@@ -1,0 +1,95 @@
+"""Whether users reach the new version in the held pods. Kept connections may prevent that."""
+
+from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
+from hotupgrade_api.handoff import KeptConnections
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.features.analysis.metric_kinds import scraped
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import Standing, Standings
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.stage import Stage
+
+FOLLOW_SECONDS = 10.0  # for clients to follow a weight
+HEALTHY = (Standing.HELD, Standing.RUNNING, Standing.DONE)
+
+
+def is_unreached(standings: Standings) -> bool:
+    """Whether old processes have users, and no new one has had any."""
+    held = (pod.progress for pod, standing in standings if standing is Standing.HELD)
+    reports = {progress.reached for progress in held if progress and progress.weight}
+    return False in reports and True not in reports
+
+
+def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
+    """Where the revision has had users with kept connections, in a pod that is still healthy."""
+    ports = {
+        port
+        for pod, standing in standings
+        if (progress := pod.progress) and progress.proven_ports and pod.ready
+        if progress.revision == target.revision and standing in HEALTHY
+        for port in progress.proven_ports
+    }
+    return tuple(sorted(ports)[:MOST_PROVEN_PORTS])
+
+
+def is_trial(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+    """Whether the current step tests the new version, and ends by itself."""
+    steps, index = wanted.spec.strategy.steps, status.current_step_index
+    if index >= len(steps):
+        return False
+    pause = steps[index].pause
+    return steps[index].analysis is not None or bool(pause and pause.duration_seconds)
+
+
+def must_drain(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, stage: Stage) -> bool:
+    """Whether an old process without weight keeps users that the new one needs: Prometheus for an
+    analysis, the route's share, or anybody for a step."""
+    progress = pod.progress
+    if progress is None or status.going_back or not progress.old_in_use:
+        return False
+    if not progress.weight == stage.weight == 100:
+        return False
+    is_routed = stage.route is not None and stage.route < 100
+    if scraped(wanted.spec) or (is_routed and not _moves(wanted)):
+        return True
+    is_needed = (is_routed and progress.unproven) or (
+        progress.reached is False and is_trial(wanted, status)
+    )
+    return is_needed and _had_time(pod)
+
+
+def problem(wanted: Wanted, standings: Standings) -> str:
+    """Why the share of requests does not follow a split weight; empty if it does."""
+    split = (
+        (pod, pod.progress)
+        for pod, standing in standings
+        if standing is Standing.HELD and pod.progress and 0 < pod.progress.weight < 100
+    )
+    staying = [pod for pod, progress in split if progress.old_in_use and _had_time(pod)]
+    if not _moves(wanted):
+        why = "kept connections stay with their process: set spec.handoff.keptConnections to Move"
+    else:
+        staying = [pod for pod in staying if not _has_moved(pod)]
+        why = "kept connections could not be moved, as with TLS: use setPods, or a route"
+    notes = [f"the share of requests does not follow the weight, because {why}"] if staying else []
+    if is_unreached(standings):
+        notes.insert(
+            0, "only the old version has had users, so no pause or analysis ends by itself"
+        )
+    return "; ".join(notes)
+
+
+def _moves(wanted: Wanted) -> bool:
+    return wanted.spec.handoff.kept_connections is KeptConnections.MOVE
+
+
+def _has_moved(pod: AssessedPod) -> bool:
+    launcher = pod.launcher
+    if launcher is None or launcher.upgrade is None:
+        return False
+    return any(g.moved for g in launcher.generations if g.number == launcher.upgrade.replaces)
+
+
+def _had_time(pod: AssessedPod) -> bool:
+    agent, progress = pod.agent, pod.progress
+    return bool(agent and progress and agent.clock - progress.weighted_at >= FOLLOW_SECONDS)

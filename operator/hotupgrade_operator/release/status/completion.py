@@ -1,0 +1,150 @@
+"""When an upgrade is complete, and when it cannot complete without help."""
+
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.release.delivery.table import is_gated, may_roll, pod_obstacles
+from hotupgrade_operator.release.model.condition import (
+    ConditionContent,
+    ConditionType,
+    Reason,
+    false,
+)
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.stability import none_is_ready
+from hotupgrade_operator.release.model.standing import FINISHED, Standing
+from hotupgrade_operator.release.model.upgrade_records import open_record, running
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
+from hotupgrade_operator.release.ways.rolling import STUCK
+from hotupgrade_operator.release.ways.stop_first import misses_pods
+
+
+def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
+    """Whether every pod runs the target; without pods, whether the next pod will.
+
+    Pods that start or end do not count: a new pod boots the stable version, and is upgraded later.
+    Pods with another image do not count either, unless all have one before the target was stable.
+    """
+    if plan.goal is Goal.HALT or misses_pods(wanted, after) or _left_behind(wanted):
+        return False
+    if _awaits_replica(wanted, after):
+        return False
+    if not plan.standings:
+        boots = after.fallback_revision or after.stable_revision
+        return is_scaled_to_zero(wanted) and boots == plan.target.revision
+    if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(wanted):
+        return False
+    if plan.target.revision != plan.status.stable_revision and none_is_ready(plan.standings):
+        return False
+    return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
+
+
+def replaces_pods(wanted: Wanted) -> bool:
+    """Whether the followed image comes to new pods, in a normal rolling update."""
+    return wanted.follows_workload and wanted.seen.workload.rolling
+
+
+def awaits_controller(wanted: Wanted) -> bool:
+    """Whether the workload only seems to roll: its controller has not seen the last change, which
+    asks for no new pod. That is so after each hot release, because the webhook has kept the
+    observed generation one behind."""
+    return wanted.seen.workload.only_unobserved and _has_stable_template(wanted)
+
+
+def rolls_after_hold(wanted: Wanted) -> bool:
+    """Whether the hold of a hot release has just ended, and the controller has pods to replace."""
+    has_ended = _has_stable_template(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
+    return has_ended and replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
+
+
+def last_ready_reason(wanted: Wanted) -> str:
+    conditions = wanted.seen.status.conditions
+    return next((each.reason for each in conditions if each.type == ConditionType.READY), "")
+
+
+def _has_stable_template(wanted: Wanted) -> bool:
+    """The generation cannot tell: that of a Deployment also rises with the hold's annotations."""
+    stable = running(wanted.seen.status.upgrades)
+    return stable is not None and stable.image == wanted.app.image and not wanted.seen.edit.fields
+
+
+def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
+    """Why the upgrade cannot complete unless somebody changes the spec or the pods: no rolling
+    update replaces the pods that are left. None if it can. A lack of memory does not count, because
+    it may end at any time."""
+    if count := _left_behind(wanted):
+        why = wanted.seen.workload.unrollable
+        text = f"{count} pods have an earlier pod template, and the workload keeps them: {why}"
+        return false(Reason.PODS_NOT_REPLACED, text)
+    if _all_have_another_image(plan):
+        text = "to run the artifact with this image, change the spec (artifact.version is enough)"
+        return false(Reason.SUPERSEDED, f"{other_image(plan)}; {text}")
+    is_stuck = plan.replacement in STUCK
+    if is_stuck and plan.fallback and plan.fallback.reason == Reason.ROLLOUT_UNDONE:
+        return false(Reason.ROLLOUT_UNDONE, plan.fallback.why_stuck)
+    hot_only = not may_roll(wanted.spec)
+    stable = plan.target.revision == plan.status.stable_revision
+    if not (hot_only or stable or is_stuck):
+        return None
+    if _may_still_arrive(wanted, plan):
+        return None
+    left = tuple(each for each in plan.standings if each[1] not in FINISHED)
+    obstacles = pod_obstacles(wanted, left)
+    if not left or any(
+        pod.name not in obstacles or obstacles[pod.name].cause is Cause.MEMORY_HEADROOM
+        for pod, _ in left
+    ):
+        return None
+    pod, where = left[0]
+    if where in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE):
+        return false(where.value, f"{pod.name}: {problem_of(pod, where)}")
+    if pod.crash_looping and pod.committed_revision == plan.target.revision:
+        text = f"{pod.name} has the version, and its app crashes at each start: see `kubectl logs`"
+        return false(Cause.UNREACHABLE.value, text)
+    obstacle = obstacles[pod.name]
+    # Here a deleted pod would boot the stable version, which may be what crashes.
+    if hot_only and not stable:
+        advice = "set spec.strategy.type to HotIfPossible to allow a rolling update"
+        return false(obstacle.cause.value, f"{obstacle.message}; {advice}")
+    text = f"{pod.name} does not run the version: {obstacle.message}; delete the pod to replace it"
+    return false(obstacle.cause.value, text)
+
+
+def is_scaled_to_zero(wanted: Wanted) -> bool:
+    return wanted.seen.workload.replicas == 0 and not wanted.pods
+
+
+def boots_new_revision(wanted: Wanted) -> bool:
+    """Steps and an analysis need pods of the stable revision to compare with."""
+    return is_scaled_to_zero(wanted) and not is_gated(wanted.spec)
+
+
+def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
+    """Each pod of a StatefulSet has its own data, so the others do not show that it will start."""
+    before = wanted.seen.status
+    is_open = bool(before.started.revision or open_record(before.upgrades))
+    has_own_data = wanted.delivery.keeps_data and wanted.delivery.rules.is_ordered
+    return is_open and has_own_data and after.ready_pods < (wanted.seen.workload.replicas or 0)
+
+
+def _left_behind(wanted: Wanted) -> int:
+    workload = wanted.seen.workload
+    return workload.left_behind if wanted.follows_workload and not workload.rolling else 0
+
+
+def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
+    """Whether the held image is being resolved, pods are being replaced, or one is new and its
+    agent has not answered yet."""
+    if wanted.seen.workload.held and wanted.refusal and wanted.refusal.temporary:
+        return True
+    if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
+        return True
+    unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
+    return any(not pod.needs_replacement for pod in unreachable)
+
+
+def _all_have_another_image(plan: Plan) -> bool:
+    """Whether the image of every pod was replaced before the target was stable."""
+    replaced = 0 < plan.count(Standing.SUPERSEDED) == plan.present
+    return replaced and plan.target.revision != plan.status.stable_revision

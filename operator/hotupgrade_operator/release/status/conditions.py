@@ -1,0 +1,240 @@
+"""All conditions of a HotUpgrade, its phase and its delivery."""
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.resource_status import (
+    DeliveryStatus,
+    DeliveryWay,
+    HistoryEntry,
+    HotUpgradeStatus,
+    MetricPhase,
+    Phase,
+    PreflightLevel,
+)
+from hotupgrade_api.upgrade_record import Method
+from hotupgrade_operator.features.analysis import metric_status
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.condition import (
+    WAITED_FOR,
+    ConditionContent,
+    ConditionType,
+    Reason,
+    false,
+    true,
+    unknown,
+)
+from hotupgrade_operator.release.model.standing import (
+    UNFETCHED,
+    Standing,
+    failed_hand_over,
+    must_stop_first,
+)
+from hotupgrade_operator.release.model.upgrade_records import open_record
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.completion import (
+    awaits_controller,
+    is_scaled_to_zero,
+    replaces_pods,
+    stall,
+)
+from hotupgrade_operator.release.status.plain_messages import plain
+from hotupgrade_operator.release.status.pod_problems import (
+    first_of,
+    other_image,
+    problem_of,
+    with_standing,
+)
+from hotupgrade_operator.release.status.preflight import most_serious
+from hotupgrade_operator.release.status.ready import (
+    progress_text,
+    ready_condition,
+    rejected_entry,
+    step_waits,
+)
+from hotupgrade_operator.release.ways.rolling import STUCK
+
+UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
+
+
+def conditions(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
+) -> dict[str, ConditionContent]:
+    """By type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled.
+    During a rollback both are True, so these tools wait for its end. Then they report a failure
+    with the message of Stalled."""
+    rejected = rejected_entry(wanted, after)
+    ready = ready_condition(wanted, after, plan, complete)
+    stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
+    waits = wanted.refusal is not None and wanted.refusal.temporary
+    refused = wanted.refusal is not None and not waits
+    stalled = refused or rejected is not None or stuck
+    changes_pods = plan.goal in MOVES_PODS and not (complete or stuck)
+    moving = (waits or changes_pods) and not is_scaled_to_zero(wanted)
+    ends_rollout = complete and ready.reason in (Reason.WORKLOAD_ROLLING, Reason.UPGRADING)
+    moving = moving or ((after.inspecting or ends_rollout) and not stalled)
+    progress = progress_text(wanted, after, plan)
+    return {
+        ConditionType.READY: ready,
+        ConditionType.RECONCILING: true(ready.reason, progress)
+        if moving
+        else false(Reason.SETTLED, progress),
+        ConditionType.STALLED: true(ready.reason, ready.message)
+        if stalled
+        else false(Reason.NOT_STALLED),
+        ConditionType.HALTED: true(ready.reason, ready.message)
+        if plan.goal is Goal.HALT
+        else false(Reason.NOT_HALTED),
+        ConditionType.PROGRESSING: true(ready.reason) if moving else false(ready.reason),
+        ConditionType.PAUSED: _paused(wanted, after, complete),
+        ConditionType.AVAILABLE: true(Reason.PODS_READY)
+        if after.ready_pods
+        else false(Reason.NO_POD_READY),
+        ConditionType.VERIFIED: _verified(plan, rejected),
+        ConditionType.HOT_CAPABLE: _hot_capable(plan),
+        ConditionType.FALLBACK: _fallback(plan),
+        ConditionType.SUPERSEDED: _superseded(plan),
+        ConditionType.DEGRADED: _degraded(wanted, plan),
+        ConditionType.NETWORK_READY: _network_ready(plan),
+        ConditionType.PREFLIGHT: _preflight(plan, after),
+    }
+
+
+def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
+    is_fix = plan.goal is Goal.HALT and found[ConditionType.STALLED].status != "True"
+    if plan.goal is Goal.REFUSE or is_fix:
+        temporary = wanted.refusal is not None and wanted.refusal.temporary
+        return Phase.PENDING if temporary else Phase.INVALID
+    if plan.goal in AFTER_REJECTION:
+        return Phase.ABORTED if complete or plan.goal is Goal.HALT else Phase.ROLLING_BACK
+    if complete:
+        return Phase.STABLE
+    if found[ConditionType.PAUSED].status == "True":
+        return Phase.PAUSED
+    return Phase.UPGRADING if plan.standings else Phase.PENDING
+
+
+def delivery_status(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, found: dict[str, ConditionContent]
+) -> DeliveryStatus:
+    fallback, decided = plan.fallback, wanted.next_delivery
+    capable, checked = found[ConditionType.HOT_CAPABLE], found[ConditionType.PREFLIGHT]
+    unable = DeliveryWay.ROLLING if may_roll(wanted.spec) else DeliveryWay.BLOCKED
+    last = open_record(after.upgrades)
+    if fallback and fallback.state in STUCK:
+        way, why = DeliveryWay.BLOCKED, fallback.why_stuck
+    elif last and last.method == Method.ROLLED:
+        way, why = DeliveryWay.ROLLING, last.message
+    elif fallback or (replaces_pods(wanted) and not awaits_controller(wanted)):
+        way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message
+    elif decided.obstacles and (
+        decided.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused
+    ):
+        way, why = unable, decided.why_not_hot
+    elif checked.status == "False":
+        way, why = DeliveryWay.BLOCKED if checked.reason in WAITED_FOR else unable, checked.message
+    elif capable.status != "True":
+        way, why = unable if capable.status == "False" else DeliveryWay.UNKNOWN, capable.message
+    elif decided.reasons:
+        way, why = DeliveryWay.STOP_FIRST, decided.reasons[0].finding.fact
+    else:
+        way, why = DeliveryWay.SIDE_BY_SIDE, ""
+    return DeliveryStatus(way=way.value, message=plain(why))
+
+
+def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> ConditionContent:
+    if wanted.spec.paused:
+        return true(Reason.PAUSED_BY_SPEC, "spec.paused is true")
+    if after.paused:
+        return true(
+            Reason.PAUSED_BY_REQUEST, "somebody requested a pause; `resume` continues the upgrade"
+        )
+    analysis = metric_status.result(after.analysis)
+    if after.stable_revision != after.update_revision and analysis.phase in metric_status.PAUSING:
+        failed = analysis.phase is MetricPhase.ERROR
+        text = "`resume` measures again, `promote` continues without the metric, `abort` rolls back"
+        return true(
+            Reason.ANALYSIS_ERROR if failed else Reason.ANALYSIS_INCONCLUSIVE,
+            f"{analysis.message}; {text}",
+        )
+    if not complete and step_waits(wanted, after):
+        return true(Reason.PAUSE_STEP, "the current step waits for `promote`")
+    return false(Reason.NOT_PAUSED)
+
+
+def _verified(plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
+    """Whether an agent found that the artifact has the digest in the spec."""
+    if rejected is not None and rejected.reason in UNVERIFIED:
+        return false(rejected.reason, rejected.message)
+    if plan.target.artifact is None:
+        return unknown(Reason.NO_ARTIFACT)
+    for pod, where in plan.standings:
+        progress = pod.progress
+        if where is Standing.DONE:
+            return true(Reason.DIGEST_MATCHES)
+        started = where in (Standing.RUNNING, Standing.HELD)
+        if started and progress and not (progress.state in UNFETCHED or progress.reason):
+            return true(Reason.DIGEST_MATCHES)
+    return unknown(Reason.NOT_FETCHED)
+
+
+def _hot_capable(plan: Plan) -> ConditionContent:
+    responding = [pod for pod, _ in plan.standings if pod.agent and pod.agent.launcher]
+    incapable = [(pod, why) for pod in responding if (why := _incapable(pod)) is not None]
+    if not responding:
+        return unknown(Reason.NO_AGENT_ANSWERED)
+    if not incapable:
+        return true(Reason.HOT_CAPABLE)
+    return false(Reason.NOT_HOT_CAPABLE, first_of(len(incapable), *incapable[0]))
+
+
+def _incapable(pod: AssessedPod) -> str | None:
+    """Why the pod cannot be upgraded hot; None if it can, as far as known."""
+    if pod.agent is not None and not pod.hot_capable:
+        return pod.reason
+    failed = None if must_stop_first(pod) else failed_hand_over(pod)
+    return failed.message if failed else None
+
+
+def _fallback(plan: Plan) -> ConditionContent:
+    fallback = plan.fallback
+    if fallback is None:
+        return false(Reason.NOT_NEEDED)
+    if fallback.state in STUCK:
+        return false(Reason.IMPOSSIBLE, fallback.why_stuck)
+    return true(fallback.reason, fallback.text)
+
+
+def _superseded(plan: Plan) -> ConditionContent:
+    text = other_image(plan)
+    return true(Reason.OTHER_IMAGE, text) if text else false(Reason.BASE_MATCHES)
+
+
+def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
+    if why := wanted.status.injection.problem:
+        return true(Reason.INJECTION_SUSPENDED, f"new pods get no launcher, because {why}")
+    found = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
+    degraded = [e for e in found if not (e[1] is Standing.UNREACHABLE and e[0].agent_starts)]
+    if not degraded:
+        return false(Reason.AS_EXPECTED)
+    pod, where = degraded[0]
+    return true(where.value, first_of(len(degraded), pod, problem_of(pod, where)))
+
+
+def _network_ready(plan: Plan) -> ConditionContent:
+    network = plan.network
+    if network is None:
+        return unknown(Reason.NOT_LOOKED)
+    return ConditionContent(network.status, network.reason, network.message)
+
+
+def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
+    """Whether a hot upgrade is possible. The checks also run while no upgrade is under way."""
+    level, check, text = most_serious(after.preflight)
+    if level is PreflightLevel.BLOCK:
+        return false(check, text)
+    if plan.goal is Goal.REFUSE or not plan.present:
+        return unknown(Reason.NOT_LOOKED)
+    if level is PreflightLevel.WARN:
+        return true(Reason.WARNINGS, text)
+    return true(Reason.PASSED)

@@ -1,0 +1,49 @@
+"""The Events for a change of status."""
+
+from dataclasses import replace
+from enum import StrEnum
+
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.objects.hot_upgrade import Event
+from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.connections import cut_message
+
+REPORTED_IF_TRUE = (ConditionType.SUPERSEDED, ConditionType.DEGRADED, ConditionType.FALLBACK)
+
+
+class EventReason(StrEnum):
+    """Of the Events that are not about a condition. The others have the condition's reason."""
+
+    REQUEST_REFUSED = "RequestRefused"
+    REQUEST_CARRIED_OUT = "RequestCarriedOut"
+    STEP_DONE = "StepDone"
+    CONNECTIONS_CUT = "ConnectionsCut"
+    NOT_SENT = "NotSent"
+
+
+def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event]:
+    """One for a request, one for each step that began, one if drains cut connections, and one for
+    each changed reason of Ready and of the conditions above."""
+    before, found = seen.status, []
+    if plan.request is not None and plan.request.refused:
+        found.append(Event(EventReason.REQUEST_REFUSED, plan.request.refused, warning=True))
+    elif plan.request is not None and plan.request.done:
+        found.append(Event(EventReason.REQUEST_CARRIED_OUT, plan.request.done))
+    if after.current_step_index > before.current_step_index and not after.going_back:
+        found.append(Event(EventReason.STEP_DONE, f"step {after.current_step_index} is done"))
+    if cut := cut_message(before, after):
+        found.append(Event(EventReason.CONNECTIONS_CUT, cut, warning=True))
+    old = {c.type: (c.status, c.reason) for c in before.conditions}
+    for condition in after.conditions:
+        if old.get(condition.type) == (condition.status, condition.reason):
+            continue
+        if condition.type == ConditionType.READY:
+            stalled = any(
+                c.type == ConditionType.STALLED and c.status == "True" for c in after.conditions
+            )
+            found.append(Event(condition.reason, condition.message, warning=stalled))
+        elif condition.type in REPORTED_IF_TRUE and condition.status == "True":
+            found.append(Event(condition.reason, condition.message, warning=True))
+    return [replace(event, key=f"{seen.generation}.{after.attempt}") for event in found]

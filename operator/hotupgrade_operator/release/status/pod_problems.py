@@ -1,0 +1,71 @@
+"""Which pods have a problem, and what it is."""
+
+from hotupgrade_api.resource_status import FailedPod
+from hotupgrade_operator.release.model.standing import Standing, reported
+from hotupgrade_operator.release.model.wanted import AssessedPod
+from hotupgrade_operator.release.rollout.plan import Plan
+
+PROBLEMS = (
+    Standing.NOT_INJECTED,
+    Standing.UNREACHABLE,
+    Standing.NOT_CAPABLE,
+    Standing.SUPERSEDED,
+    Standing.FAILED,
+)
+
+
+def failed_pods(plan: Plan) -> list[FailedPod]:
+    """For status.failedPods."""
+    return [
+        FailedPod(name=pod.name, reason=_reason(pod, where), message=problem_of(pod, where))
+        for pod, where in with_standing(plan, *PROBLEMS)
+    ]
+
+
+def with_standing(plan: Plan, *standings: Standing) -> list[tuple[AssessedPod, Standing]]:
+    """The pods with one of these standings, as the status reports them."""
+    return [
+        (pod, found)
+        for pod, where in plan.standings
+        if (found := reported(pod, where)) in standings
+    ]
+
+
+def problem_of(pod: AssessedPod, where: Standing) -> str:
+    agent = pod.agent
+    if where is Standing.NOT_INJECTED:
+        return (
+            pod.outdated
+            or pod.refused
+            or "the pod has no launcher: it was created before the HotUpgrade, or while the "
+            "operator's webhook did not respond; replace the pod (kubectl rollout restart)"
+        )
+    if agent is None:
+        return pod.agent_error
+    if where is Standing.FAILED and agent.progress:
+        return agent.progress.message
+    return agent.superseded or pod.reason
+
+
+def other_image(plan: Plan) -> str:
+    """Which pod has another image than the upgrade was made for; empty if none has."""
+    for pod, where in plan.standings:
+        if pod.agent and (where is Standing.SUPERSEDED or pod.agent.superseded):
+            why = pod.agent.superseded or (
+                f"the upgrade was made for image {plan.target.base_image}, "
+                f"and the pod runs {pod.agent.base.image}"
+            )
+            return f"{pod.name}: {why}"
+    return ""
+
+
+def first_of(count: int, pod: AssessedPod, message: str) -> str:
+    """The message of the first pod, with the number of pods that have the same problem."""
+    return f"{count} pods, {pod.name}: {message}" if count > 1 else f"{pod.name}: {message}"
+
+
+def _reason(pod: AssessedPod, where: Standing) -> str:
+    progress = pod.progress
+    if where is Standing.FAILED and progress and progress.reason:
+        return progress.reason.value
+    return where.value

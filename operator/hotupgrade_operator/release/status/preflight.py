@@ -1,0 +1,179 @@
+"""The preflight checks: what could block a hot upgrade, checked before one starts.
+
+They only report. What does keep an upgrade from starting is decided in delivery and networkpolicy.
+"""
+
+from collections.abc import Iterator, Sequence
+
+from hotupgrade_api.resource import AutoscalingMode
+from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
+from hotupgrade_operator.features.autoscalers.autoscaler import name_of
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.release.model.condition import PreflightCheck, Reason
+from hotupgrade_operator.release.model.delivery import Delivery, Finding
+from hotupgrade_operator.release.model.image_process import uses_signal_of_image
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.pod_preflight import BLOCK, PASSED, WARN, pod_findings
+
+MAX_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
+MAX_FINDINGS = 20
+WITHOUT_FINDINGS = {
+    PreflightCheck.PROBES: "every probe can ask the new process",
+    PreflightCheck.PRE_STOP_HOOKS: "no preStop hook depends on a process",
+    PreflightCheck.SHARED_VOLUMES: "no volume is for one process at a time",
+    PreflightCheck.PORTS: "every port can be handed over",
+}
+
+
+def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
+    """The most serious findings first. While the spec stays, a finding of the same pods keeps its
+    message: the figures in it change all the time, and each change would be a write."""
+    if plan.goal is Goal.REFUSE:  # nothing else was observed
+        return [finding for finding in _routes(wanted) if finding.level == BLOCK]
+    # Misreadings do harm between releases, so the condition quotes them before other warnings.
+    findings = [*_misreadings(wanted), *pod_findings(wanted, plan)]
+    findings += [*_network(plan), *_routes(wanted)]
+    findings += _autoscalers(wanted)
+    findings += template_findings(
+        wanted.seen.workload.spec.app(wanted.spec.container), wanted.next_delivery
+    )
+    findings += _stop_signal(wanted)
+    findings += _unchecked_injection(wanted)
+    findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
+    same_spec = wanted.seen.status.observed_generation == wanted.seen.generation
+    old = wanted.seen.status.preflight if same_spec else []
+    before = {_key(finding): finding for finding in old if finding.pod}
+    return [before.get(_key(finding), finding) for finding in findings[:MAX_FINDINGS]]
+
+
+def most_serious(findings: Sequence[PreflightFinding]) -> tuple[PreflightLevel, str, str]:
+    """The level and the check of the first finding, and a text that counts those of its level."""
+    if not findings:
+        return PASSED, "", ""
+    first = findings[0]
+    count = sum(1 for finding in findings if finding.level == first.level)
+    prefix = f"{count} findings; " if count > 1 else ""
+    return PreflightLevel(first.level), first.check, f"{prefix}{first.text}"
+
+
+def route_finding(problem: str) -> PreflightFinding:
+    """problem: of spec.trafficRouting; empty if there is none."""
+    if problem:
+        return PreflightFinding(check=PreflightCheck.ROUTES, level=BLOCK.value, message=problem)
+    text = "every route in spec.trafficRouting exists and can be changed"
+    return PreflightFinding(check=PreflightCheck.ROUTES, level=PASSED.value, message=text)
+
+
+def template_findings(app: Container, found: Delivery) -> list[PreflightFinding]:
+    levels = ((PreflightLevel.BLOCK, found.obstacles), (PreflightLevel.WARN, found.warnings))
+    findings = [
+        _finding(each.check, level, each.finding)
+        for level, of_level in levels
+        for each in of_level
+        if each.check is not None
+    ]
+    findings += [
+        _finding(PreflightCheck.STOP_FIRST, PreflightLevel.PASSED, _stops_first(each.finding))
+        for each in found.reasons
+        if each.check is not None
+    ]
+    if not app.name:
+        return findings  # nothing of the container was checked
+    reported = {each.check for each in findings}
+    return findings + [
+        _finding(check, PreflightLevel.PASSED, Finding("", text))
+        for check, text in WITHOUT_FINDINGS.items()
+        if check not in reported
+    ]
+
+
+def _stops_first(reason: Finding) -> Finding:
+    return Finding(reason.field, f"{reason.message}, so no second process starts")
+
+
+def _key(finding: PreflightFinding) -> tuple[str, str, str, int]:
+    return finding.check, finding.level, finding.pod, finding.pods
+
+
+def _network(plan: Plan) -> Iterator[PreflightFinding]:
+    network = plan.network
+    if network is None or network.reason == Reason.IGNORED:
+        return
+    levels = {"True": PASSED, "False": BLOCK if network.blocking else WARN}
+    level = levels.get(network.status, WARN)
+    yield PreflightFinding(
+        check=PreflightCheck.NETWORK_POLICIES, level=level.value, message=network.message
+    )
+
+
+def _routes(wanted: Wanted) -> Iterator[PreflightFinding]:
+    if wanted.refusal is not None:
+        if wanted.refusal.reason == Reason.ROUTE_NOT_FOUND:
+            yield route_finding(wanted.refusal.message)
+    elif wanted.spec.traffic_routing is not None:
+        yield route_finding("")
+
+
+def _stop_signal(wanted: Wanted) -> Iterator[PreflightFinding]:
+    """A chart that follows images also lets the operator inspect them."""
+    if not (wanted.images.enabled or wanted.seen.can_follow) and uses_signal_of_image(
+        wanted.image_facts
+    ):
+        text = (
+            "the old process gets SIGTERM, whatever the image's STOPSIGNAL is: set "
+            "spec.handoff.stopSignal, or install the chart with images.enabled: true"
+        )
+        yield PreflightFinding(check=PreflightCheck.STOP_SIGNAL, level=WARN.value, message=text)
+
+
+def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
+    """A pod that runs with the injection is proof enough."""
+    view = wanted.seen.injection
+    if view is None or any(pod.injected and pod.started for pod in wanted.pods):
+        return
+    unknown = {"is admitted": view.unknown, "can start": wanted.status.injection.untried}
+    for what, why in unknown.items():
+        if why:
+            found = Finding("", f"cannot tell whether an injected pod {what}: {why}")
+            yield _finding(PreflightCheck.INJECTION, WARN, found)
+
+
+def _misreadings(wanted: Wanted) -> Iterator[PreflightFinding]:
+    for each in wanted.seen.autoscalers.misread:
+        text = f"{each.advice} {each.command}".rstrip()
+        yield PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=text)
+
+
+def _autoscalers(wanted: Wanted) -> list[PreflightFinding]:
+    """Only warns: upgrades do not wait until autoscalers are held."""
+    if wanted.spec.autoscaling.mode is not AutoscalingMode.HOLD:
+        return []
+    found = [
+        PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=problem)
+        for problem in _autoscaler_problems(wanted)
+    ]
+    if found:
+        return found
+    text = "upgrades hold every autoscaler of the workload"
+    return [PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=PASSED.value, message=text)]
+
+
+def _autoscaler_problems(wanted: Wanted) -> Iterator[str]:
+    view, ref = wanted.seen.autoscalers, wanted.spec.workload_ref
+    if view.problem:
+        yield f"{view.problem}; they are not held during upgrades"
+    elif not any(each.scales for each in view.found):
+        yield (
+            f"no HorizontalPodAutoscaler or ScaledObject scales {ref.kind} {ref.name}, so "
+            "spec.autoscaling.mode Hold has no effect"
+        )
+    for each in view.found:
+        if each.error:
+            what = "restored" if each.held else "held"
+            yield f"{name_of(each.autoscaler)} cannot be {what}: {each.error}"
+
+
+def _finding(check: PreflightCheck, level: PreflightLevel, found: Finding) -> PreflightFinding:
+    return PreflightFinding(check=check, level=level.value, field=found.field, message=found.advice)

@@ -1,0 +1,339 @@
+"""The condition Ready. Many people read only this one, so it names the most important fact."""
+
+import msgspec
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.resource import LABEL_NAME
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.features.analysis import metric_status
+from hotupgrade_operator.release.delivery.table import is_gated
+from hotupgrade_operator.release.model import second_process
+from hotupgrade_operator.release.model.condition import (
+    ConditionContent,
+    PreflightCheck,
+    Reason,
+    false,
+    true,
+)
+from hotupgrade_operator.release.model.image_process import moved_tag
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.revisions import entry, is_rejected, version_name
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import users
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.completion import (
+    awaits_controller,
+    is_scaled_to_zero,
+    last_ready_reason,
+    replaces_pods,
+    stall,
+)
+from hotupgrade_operator.release.status.pod_problems import first_of
+from hotupgrade_operator.release.status.preflight import most_serious
+from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
+from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways.missed_injection import (
+    missed,
+    why_kept,
+    why_wrong_image_stays,
+)
+from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
+
+LAST_LINE = "its last line: "
+# With these reasons, the old process may have been the cause.
+NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
+
+
+def ready_condition(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
+) -> ConditionContent:
+    progress = progress_text(wanted, after, plan)
+    if (rejected := rejected_entry(wanted, after)) is not None:
+        return false(rejected.reason, _rolled_back(wanted, rejected, after, plan, progress))
+    if wanted.refusal is not None and _waits_for_first_pod(wanted):
+        missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
+        return false(missing.reason, f"{missing.message}; {wanted.refusal.message}")
+    if wanted.refusal is not None:
+        return false(wanted.refusal.reason, wanted.refusal.message)
+    arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
+    if arrived and plan.standings and not after.ready_pods and not replaces_pods(wanted):
+        return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
+    if complete:
+        waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
+        return waits or true(
+            _complete_reason(plan),
+            progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted),
+        )
+    is_paused = plan.goal is Goal.WAIT or step_waits(wanted, after)
+    takes_steps = plan.replacement is Replacement.IN_STEPS and not (is_paused or plan.overdue)
+    if plan.fallback and (plan.replacement in BY_CONTROLLER or takes_steps):
+        text = f"{progress}; {plan.fallback.text}"
+        return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
+    if (stalled := stall(wanted, plan)) is not None:
+        return false(stalled.reason, f"{progress}; {stalled.message}{_kept(wanted)}")
+    if (failed := _creation_failed(wanted.seen, progress)) is not None:
+        return failed
+    if replaces_pods(wanted):
+        return _rolling_out(wanted, plan)
+    if plan.waits_for_rollout:
+        text = "the workload is rolling out another image; the upgrade begins after that"
+        return false(Reason.WORKLOAD_ROLLING, text)
+    if _waits_for_memory(wanted, plan):
+        findings = [
+            finding
+            for finding in after.preflight
+            if finding.check == PreflightCheck.MEMORY_HEADROOM
+        ]
+        return false(Reason.PREFLIGHT, f"{progress}; {most_serious(findings)[2]}")
+    if plan.overdue:
+        deadline = wanted.spec.progress_deadline_seconds
+        return false(Reason.PROGRESS_DEADLINE_EXCEEDED, f"no progress for {deadline} s; {progress}")
+    return _in_progress(wanted, after, plan, progress)
+
+
+def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | None:
+    """The history entry of the plan's revision, if it is rejected."""
+    if _waits_for_first_pod(wanted):
+        return None  # the spec has changed since, and no pod is left to roll back
+    if not is_rejected(after, after.rejected_revision, wanted.generation):
+        return None
+    known = entry(after, after.rejected_revision)
+    if known is None or wanted.refusal is None:
+        return known
+    # A pipeline that waits for the next image must not fail because of the one before.
+    is_named = wanted.refusal.temporary and wanted.seen.generation != wanted.generation
+    return None if is_named or wanted.followed_image not in ("", known.image) else known
+
+
+def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
+    """Whether the current step waits until somebody promotes the upgrade."""
+    steps, index = wanted.spec.strategy.steps, after.current_step_index
+    if index >= len(steps) or after.stable_revision == after.update_revision:
+        return False
+    pause = steps[index].pause
+    return pause is not None and pause.duration_seconds is None
+
+
+def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
+    target = version_name(plan.target.revision, plan.target.version, after)
+    target = f"version {target}" if target.isdecimal() else target
+    pods = f"{after.updated_pods} of {after.pods} pods run {target}"
+    if after.stable_revision == after.update_revision:
+        return pods
+    if restart_of(plan.target.revision) and after.restart.cause:
+        pods += f"; a restart for {after.restart.cause}"
+    again = (
+        f"{p.name} starts again: {p.progress.message}"
+        for p in wanted.pods
+        if p.recovery and p.progress and p.stop
+    )
+    waits = (
+        f"{p.name} waits for {p.agent.waits_for}"
+        for p in wanted.pods
+        if p.agent and p.agent.waits_for
+    )
+    problem = users.problem(wanted, plan.standings) or next(again, "") or next(waits, "")
+    return pods + _step(wanted, after) + _analysis(after) + (f"; {problem}" if problem else "")
+
+
+def _waits_for_first_pod(wanted: Wanted) -> bool:
+    """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
+    waits for the check may be the one that would create the pods."""
+    return wanted.refusal is not None and wanted.refusal.temporary and not wanted.pods
+
+
+def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
+    if wrong := wrong_image.pods(wanted):
+        why = why_wrong_image_stays(wanted)
+        kept = f"{why}, so it stays: delete it, or set its image in the template"
+        advice = kept if why else "it is to be replaced"
+        return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
+    if moved_tag(wanted.image_facts):
+        text = "pods with the ENTRYPOINT and CMD of its former image must be replaced"
+        return false(Reason.ROLLING_OUT, f"the tag of {wanted.app.image} has moved: {text}")
+    text = f"{progress}; a pod reports the command and the stop signal of the image"
+    return false(Reason.RESOLVING_IMAGE, text) if wanted.images.is_busy else None
+
+
+def _waits_for_workload(
+    wanted: Wanted, after: HotUpgradeStatus, progress: str
+) -> ConditionContent | None:
+    """As for `kubectl rollout status`, a rolling update ends when its last pod is ready."""
+    workload, before = wanted.seen.workload, wanted.seen.status
+    was = last_ready_reason(wanted)
+    is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
+    has_rolled = is_new or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
+    starts = has_rolled and after.ready_pods < (workload.replicas or 0)
+    if wanted.follows_workload and (workload.held or starts):
+        reason = Reason.WORKLOAD_ROLLING if starts else Reason.UPGRADING
+        return false(reason, f"{progress}; the workload's rollout has not ended yet")
+    return None
+
+
+def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
+    """Not Stalled if a pull fails: the node tries again, as it does without hotupgrade."""
+    image = wanted.app.image
+    failing = (p for p in wanted.pods if p.lacks_image and p.origin == image and not p.is_ending)
+    if pod := next(failing, None):
+        text = f"the node of {pod.name} cannot pull {image}: check its name, tag and pull secret"
+        return false(
+            Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
+        )
+    if awaits_controller(wanted):
+        ends_hold = last_ready_reason(wanted) == Reason.UPGRADING
+        reason = Reason.UPGRADING if ends_hold else Reason.WORKLOAD_ROLLING
+        return false(reason, "the workload's controller has not seen its last change yet")
+    text = "the workload is rolling out its image: its controller replaces the pods"
+    why = _brought(wanted, plan) if wanted.image.refused else ""
+    return false(Reason.WORKLOAD_ROLLING, with_edit(wanted, text + why) + _ungated(wanted))
+
+
+def _ungated(wanted: Wanted) -> str:
+    return "; no step or analysis stops this rolling update" if is_gated(wanted.spec) else ""
+
+
+def _creation_failed(seen: Observation, progress: str) -> ConditionContent | None:
+    why = seen.workload.creation_failure
+    text = f"{progress}; the workload cannot create pods: {why}"
+    return false(Reason.POD_CREATION_FAILED, text) if why else None
+
+
+def _rolled_back(
+    wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
+) -> str:
+    name = version_name(rejected.revision, rejected.version, after)
+    outcome = "has failed" if plan.goal is Goal.HALT else "was rolled back"
+    text = f"version {name} {outcome}: {rejected.message}"
+    if rejected.reason in NOT_STARTED and after.failure_log.lines and plan.rejection is None:
+        text += f"; {LAST_LINE}{after.failure_log.lines[-1]}"
+    text += f"; {progress}"
+    if plan.goal is Goal.HALT:
+        undo = f"kubectl hotupgrade undo {wanted.seen.name} --namespace {wanted.seen.namespace}"
+        text += (
+            "; it may have migrated the data, so the pods that started it keep it: fix the pod "
+            "template, or deploy another version; if the previous one can read that data, "
+            f"`{undo}` goes back"
+        )
+    elif restart_of(rejected.revision):
+        text += _configuration_stays(wanted, after)
+    elif wanted.seen.workload.held:
+        text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
+        text += ", which applies the template's edit" if wanted.seen.workload.hold.is_edited else ""
+    elif wanted.follows_workload and wanted.refusal is None:
+        text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
+    if rejected.reason in NOT_STARTED and not wanted.stops_first:
+        patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
+        seen = wanted.seen
+        command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
+        text += f"; if it only fails beside the old process, stop that one first: {command}"
+    if wanted.refusal is not None:
+        now = "waits" if wanted.refusal.temporary else "is refused"
+        text += f"; the current spec {now}: {wanted.refusal.message}"
+    if plan.overdue and plan.fallback is not None:
+        # A StatefulSet replaces no pod while one before it is not ready.
+        text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
+    return text
+
+
+def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    """After a restart that was rolled back."""
+    text = f"; the restart was for {after.restart.cause}" if after.restart.cause else ""
+    if wanted.seen.workload.held:
+        text += "; the workload's rollout is held, and new pods get the template from before it"
+    if wanted.seen.workload.objects.get(wanted.app.name):
+        text += (
+            "; the old processes serve on, but their mounted files are the new ones, and a new pod "
+            "or a restarted container starts with the new ConfigMaps and Secrets: mend or "
+            "revert them"
+        )
+    return text
+
+
+def _brought(wanted: Wanted, plan: Plan) -> str:
+    """How the followed image came to the pods."""
+    image = wanted.image
+    if wanted.follows_workload and image.refused:
+        return f"; {image.ref} could not come hot: {image.refused}"
+    if edit := recorded_edit(wanted):
+        return f"; {wanted.app.image} could not come hot: {edit}"
+    if not plan.target.image or plan.target.image != image.ref:
+        return ""
+    hot = any(pod.committed_revision == plan.target.revision for pod in wanted.pods)
+    return f"; a hot upgrade brought {image.path or 'the whole image'}" if hot else ""
+
+
+def _missed(wanted: Wanted) -> str:
+    if not (pods := missed(wanted)):
+        return ""
+    return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}{_kept(wanted)}"
+
+
+def _kept(wanted: Wanted) -> str:
+    return f"; it is not replaced: {why}" if (why := why_kept(wanted)) else ""
+
+
+def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    gap = after.gap
+    seconds = f"{gap.longest_milliseconds / 1000:.1f} s"
+    if gap.longest_milliseconds > (limit := wanted.spec.handoff.max_wait_seconds) * 1000:
+        return f"; {gap.pod} did not serve for {seconds}, and refused clients after {limit} s"
+    return f"; {gap.waited_clients} clients waited, for at most {seconds}" if gap.pod else ""
+
+
+def _complete_reason(plan: Plan) -> str:
+    if plan.count(Standing.DONE):
+        return Reason.UPGRADED
+    return Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
+
+
+def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:
+    """Whether every pod that is not upgraded yet lacks memory for a second process."""
+    if plan.goal is not Goal.UPGRADE or plan.count(Standing.RUNNING):
+        return False
+    waiting = [pod for pod, where in plan.standings if where is Standing.WAITING]
+    short = [second_process.is_short(pod, wanted.spec.handoff) for pod in waiting]
+    return bool(short) and all(short)
+
+
+def _in_progress(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
+) -> ConditionContent:
+    """What an upgrade without problems waits for."""
+    if plan.goal is Goal.WAIT or step_waits(wanted, after):
+        return false(Reason.PAUSED, progress)
+    if plan.network is not None and plan.network.blocking:
+        return false(plan.network.reason, f"{progress}; {plan.network.message}")
+    return false(Reason.UPGRADING, progress) if plan.standings else _no_pods(wanted)
+
+
+def _no_pods(wanted: Wanted) -> ConditionContent:
+    if is_scaled_to_zero(wanted):
+        text = "the workload has no replicas; the upgrade begins with its next pods"
+        return false(Reason.SCALED_TO_ZERO, text)
+    ref, label = wanted.spec.workload_ref, f"{LABEL_NAME}: {wanted.seen.name}"
+    text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
+    if wanted.seen.is_labelled:
+        text = f"{ref.kind} {ref.name} has not created a pod yet; if that lasts, see its Events"
+    return false(Reason.NO_PODS, text)
+
+
+def _step(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    steps, index = wanted.spec.strategy.steps, after.current_step_index
+    if after.going_back:
+        return "; it was stable before, so all pods get it at once"
+    if not steps:
+        return "; rollback window" if after.window_started_at else ""
+    if index >= len(steps):
+        return "; all steps are done" + (", rollback window" if after.window_started_at else "")
+    text = msgspec.json.encode(steps[index]).decode()
+    return f"; step {index + 1} of {len(steps)}: {text}"
+
+
+def _analysis(after: HotUpgradeStatus) -> str:
+    if not after.analysis:
+        return ""
+    result = metric_status.result(after.analysis)
+    return f"; analysis {result.phase.value}: {result.message}"

@@ -1,0 +1,275 @@
+"""Makes the whole status of a HotUpgrade from the observation and the plan."""
+
+from dataclasses import replace
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.plain_text import one_line
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import (
+    Condition,
+    FailedPod,
+    HistoryEntry,
+    HotUpgradeStatus,
+    Rollout,
+)
+from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_api.stop_first import StartedVersion
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model import history
+from hotupgrade_operator.release.model.actions import (
+    PlanSoFar,
+    ReplaceMissed,
+    StartRollingUpdate,
+    StartUpgrade,
+)
+from hotupgrade_operator.release.model.condition import ConditionContent
+from hotupgrade_operator.release.model.identity import sign_of
+from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
+from hotupgrade_operator.release.model.revisions import Target, last_accepted
+from hotupgrade_operator.release.model.stability import is_stable
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.upgrade_records import running
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.action_list import started_version
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
+from hotupgrade_operator.release.rollout.stable_versions import with_stable_image
+from hotupgrade_operator.release.status.completion import (
+    boots_new_revision,
+    is_complete,
+    is_scaled_to_zero,
+)
+from hotupgrade_operator.release.status.conditions import conditions, delivery_status, phase
+from hotupgrade_operator.release.status.connections import connections
+from hotupgrade_operator.release.status.plain_messages import with_plain_messages
+from hotupgrade_operator.release.status.pod_problems import failed_pods
+from hotupgrade_operator.release.status.preflight import preflight
+from hotupgrade_operator.release.status.shares import weights, with_wait
+from hotupgrade_operator.release.status.upgrade_facts import image_version
+from hotupgrade_operator.release.status.upgrades import with_upgrades
+from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
+from hotupgrade_operator.release.ways import missed_injection, rolling, stop_first
+from hotupgrade_operator.release.ways.keeper import has_check_pods
+from hotupgrade_operator.release.ways.rolling import Replacement
+
+MAX_FAILED_PODS = 20
+MAX_IN_FLIGHT = 500
+
+
+def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
+    before, time = wanted.seen.status, format_time(now)
+    follows = follows_workload(wanted.seen.spec.artifact)
+    workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
+    after = msgspec.structs.replace(
+        plan.status,
+        observed_generation=wanted.seen.generation,
+        workload_generation=workload.generation if follows or is_halted else 0,
+        halted_template=workload.template_digest if is_halted and not follows else "",
+        pods=sum(1 for p in wanted.pods if not p.is_ending),
+        updated_pods=flipped(plan.standings),
+        ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
+        accepted_generation=wanted.generation,
+        accepted_spec=before.accepted_spec if wanted.refusal else encode_spec(wanted.spec),
+        update_version=_update_version(before, plan),
+        image=wanted.image,
+        image_configs=list(wanted.images.configs),
+        image_command=wanted.images.image_command,
+        inspecting=wanted.images.is_busy or has_check_pods(wanted.seen, plan.actions),
+        identity_sign=sign_of(wanted.seen),
+        injection=wanted.status.injection,
+        image_version=image_version(wanted),
+        failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
+        connections=connections(wanted, plan.target.revision),
+        gap=stop_first.gap(wanted.pods),
+        started=_started(wanted, plan),
+        preflight=preflight(wanted, plan),
+        weights=weights(plan),
+        fallback_revision=_fallback_revision(wanted, plan),
+        rolled_token=plan.fallback.token
+        if plan.fallback and plan.replacement in rolling.STARTED
+        else "",
+        rollout=_rollout(wanted, plan, now),
+        fallback_pods=plan.count(Standing.DONE) if plan.fallback else 0,
+        in_flight=_in_flight(plan),
+    )
+    if plan.rejection is not None:
+        cause = plan.rejection
+        message = f"{cause.pod}: {cause.message}" if cause.pod else cause.message
+        noted = HistoryEntry(
+            revision="", reason=cause.reason, message=message, pod=cause.pod, time=time
+        )
+        after = history.rejected(after, cause.revision, wanted.generation, noted)
+    begun = plan.goal in (Goal.UPGRADE, Goal.WAIT) and not plan.waits_for_rollout
+    if begun and before.stable_revision != plan.target.revision:
+        after = history.tried(after, plan.target, time, wanted.spec.revision_history_limit)
+    if plan.goal in (Goal.UPGRADE, Goal.WAIT):
+        after = history.renamed(after, plan.target)
+    complete = is_complete(wanted, after, plan)
+    idle = complete or is_scaled_to_zero(wanted)
+    moving = plan.goal in MOVES_PODS and not idle
+    after = msgspec.structs.replace(
+        after, progressed_at=_progressed_at(before, after, time, moving)
+    )
+    replaces = plan.fallback or stop_first.misses_pods(wanted, after)
+    if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
+        target = _with_base_digest(plan)
+        after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
+        after = msgspec.structs.replace(after, fallback_revision="")  # new pods boot the stable one
+    after = with_wait(wanted, _with_stable_version(wanted, after, plan, complete), plan, now)
+    after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
+    contents = conditions(wanted, after, plan, complete)
+    after = msgspec.structs.replace(
+        after,
+        conditions=[
+            stored_condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
+        ],
+        phase=phase(wanted, plan, contents, complete).value,
+        delivery=delivery_status(wanted, after, plan, contents),
+        data_revision=stop_first.data_revision(wanted, after),
+        stable_name=_stable_name(after),
+        wanted_name=_wanted_name(wanted, after),
+    )
+    return with_plain_messages(after)
+
+
+def _with_stable_version(
+    wanted: Wanted, status: HotUpgradeStatus, plan: Plan, complete: bool
+) -> HotUpgradeStatus:
+    arrived = complete and status.stable_revision == plan.target.revision
+    status = msgspec.structs.replace(status, going_back=status.going_back and not arrived)
+    return with_stable_image(wanted, status, upgraded=arrived and plan.goal is Goal.UPGRADE)
+
+
+def _with_followed_tag(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """A pipeline may wait for stableVersion, whether the image comes hot or with new pods."""
+    if program_of(status.stable_revision) != IMAGE_REVISION:
+        return status
+    known = running(status.upgrades) if wanted.follows_workload else None
+    return msgspec.structs.replace(status, stable_version=known.version if known else "")
+
+
+def _stable_name(status: HotUpgradeStatus) -> str:
+    if (program := program_of(status.stable_revision)) != IMAGE_REVISION:
+        return status.stable_version or program
+    known = running(status.upgrades)  # while pods have two images
+    # All pods may have got a broken image at once.
+    if known and known.image and known.version and not (status.ready_pods and status.image_version):
+        return known.version
+    before = known.version if known and program_of(known.revision) == IMAGE_REVISION else ""
+    return status.image_version or before or IMAGE_REVISION
+
+
+def _wanted_name(wanted: Wanted, status: HotUpgradeStatus) -> str:
+    """While the spec is invalid, that of the last accepted one."""
+    if wanted.refusal is None:
+        artifact, own = wanted.spec.artifact, tag_of(wanted.app.image) or status.image_version
+        return (artifact.version if artifact else own) or revision_of(artifact)
+    accepted = last_accepted(status)
+    return one_line(wanted.unresolved_name) or accepted.version or accepted.revision
+
+
+def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) -> list[FailedPod]:
+    """Sets since when each pod has its problem."""
+    known = {(pod.name, pod.reason): pod.since for pod in before.failed_pods}
+    return [
+        msgspec.structs.replace(pod, since=known.get((pod.name, pod.reason)) or time)
+        for pod in failed
+    ]
+
+
+def _started(wanted: Wanted, plan: Plan) -> StartedVersion:
+    so_far = PlanSoFar(plan.status, plan.target, plan.standings, plan.actions)
+    return started_version(wanted, plan.goal, so_far)
+
+
+def _in_flight(plan: Plan) -> list[str]:
+    """Includes the upgrades that begin now, because the status is written before the agents get
+    their commands. Losing one of so many pods is harmless.
+
+    A pod that tries a revision again is added when it has begun. Until then it reports the earlier
+    failure, which would count as a new one.
+    """
+    starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
+    begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
+    return sorted(begun.union(pods_in_flight(plan.status, plan.standings)))[:MAX_IN_FLIGHT]
+
+
+def _update_version(before: HotUpgradeStatus, plan: Plan) -> str:
+    named = plan.status.update_revision == plan.target.revision
+    return plan.target.version if named else before.update_version
+
+
+def _progressed_at(
+    before: HotUpgradeStatus, after: HotUpgradeStatus, time: str, moving: bool
+) -> str:
+    """Empty while nothing has to change: progressDeadlineSeconds does not run then."""
+    if not moving:
+        return ""
+
+    def progress(status: HotUpgradeStatus) -> tuple[object, ...]:
+        upgraded = (status.updated_pods, status.weights, status.fallback_revision)
+        return (*upgraded, status.rolled_token, status.accepted_generation)
+
+    unchanged = after.progressed_at and progress(before) == progress(after)
+    return after.progressed_at if unchanged else time
+
+
+def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
+    """The revision that new pods boot during a rolling update, or while the workload has no pods.
+    Empty if they boot the stable one. It is written before the rolling update starts, so that every
+    new pod finds it."""
+    before = wanted.seen.status
+    if plan.goal is Goal.REFUSE:
+        return before.fallback_revision
+    target = plan.target.revision
+    if plan.goal is Goal.UPGRADE and boots_new_revision(wanted):
+        return "" if target == before.stable_revision else target
+    if plan.goal in AFTER_REJECTION or target == before.stable_revision:
+        return ""
+    is_next = plan.replacement in (Replacement.DUE, Replacement.NEEDS_USER)
+    rolls = plan.replacement in rolling.STARTED or (is_next and plan.goal is Goal.UPGRADE)
+    # It stays until the revision is stable, because the workload may create pods at any time.
+    return target if rolls or before.fallback_revision == target else ""
+
+
+def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
+    """Includes the rolling update that begins now, because the status is written before it."""
+    seen = wanted.seen
+    for action in plan.actions:
+        if isinstance(action, StartRollingUpdate):
+            return rolling.started(seen.workload, seen.status.rollout, action.token, now)
+        if isinstance(action, ReplaceMissed) and plan.fallback:
+            return missed_injection.started(plan.status.rollout, plan.fallback.token, now)
+    if missed_injection.has_helped(wanted):
+        return Rollout()
+    return rolling.current(seen.workload, plan.status.rollout, plan.status.rollout.token)
+
+
+def _with_base_digest(plan: Plan) -> Target:
+    """Adds the digest of the file that the artifact replaces, as the launchers report it. From then
+    on, an image with the same name but another file counts as another image. All launchers must
+    report the same digest: one pod alone must not decide what the others boot."""
+    done = [pod.agent for pod, found in plan.standings if found is Standing.DONE and pod.agent]
+    bases = {agent.base for agent in done}
+    if plan.target.artifact is None or plan.target.image or len(bases) != 1:
+        return plan.target
+    return replace(plan.target, base=bases.pop())
+
+
+def stored_condition(
+    before: HotUpgradeStatus, kind: str, content: ConditionContent, generation: int, time: str
+) -> Condition:
+    """Keeps the transition time while the status stays."""
+    old = next((c for c in before.conditions if c.type == kind), None)
+    same = old is not None and old.status == content.status
+    return Condition(
+        type=kind,
+        status=content.status,
+        reason=content.reason,
+        message=content.message,
+        observed_generation=generation,
+        last_transition_time=old.last_transition_time if old and same else time,
+    )

@@ -1,0 +1,90 @@
+"""What users get now, and how long that stays so: status.weights and the present wait."""
+
+import math
+from datetime import datetime, timedelta
+
+import msgspec
+
+from hotupgrade_api.agent_messages import PodState
+from hotupgrade_api.resource_status import HotUpgradeStatus, Weights
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.waves import first_wave_left
+
+FLIPPED = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
+ROUND_SECONDS = 10  # each other value is one more write of the status
+
+
+def weights(plan: Plan) -> Weights:
+    """The weights of the route, if the operator controls one; otherwise the average of the pods.
+    During and after a rollback, the new version is the rejected one."""
+    if plan.route is not None:
+        return Weights(stable=100 - plan.route, update=plan.route)
+    present = [(pod, found) for pod, found in plan.standings if found is not Standing.ABSENT]
+    if plan.goal in AFTER_REJECTION:
+        rejected = plan.rejection.revision if plan.rejection else plan.status.rejected_revision
+        total = sum(_share(pod, rejected) for pod, found in present if found is not Standing.DONE)
+    else:
+        revision = plan.target.revision
+        total = sum(100 if found is Standing.DONE else _share(p, revision) for p, found in present)
+    update = total // len(present) if present else 0
+    return Weights(stable=100 - update, update=update)
+
+
+def with_wait(
+    wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime
+) -> HotUpgradeStatus:
+    """Sets when the present wait ends: a timed pause, the first wave or the rollback window."""
+    end = _end_of_wait(wanted, after, plan, now)
+    left = max(0.0, -seconds_since(end, now))
+    rounded = math.ceil(left / ROUND_SECONDS) * ROUND_SECONDS
+    return msgspec.structs.replace(after, wait_ends_at=end, remaining_seconds=rounded)
+
+
+def _share(pod: AssessedPod, revision: str) -> int:
+    """The percentage of the pod's new connections that the revision gets."""
+    if pod.agent is None:
+        return 0
+    progress = pod.agent.progress
+    if progress is not None and progress.state is PodState.HOLDING:
+        if progress.revision == revision:
+            return progress.weight
+        return 100 - progress.weight if pod.revision == revision else 0
+    if progress is not None and progress.state in FLIPPED:
+        return 100 if progress.revision == revision else 0
+    return 100 if pod.ready and pod.revision == revision else 0
+
+
+def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
+    """Empty if no timer runs."""
+    spec, before = wanted.spec, wanted.seen.status
+    window = wanted.window_seconds
+    if any(found is Standing.RUNNING and _has_flipped(pod) for pod, found in plan.standings):
+        # Each agent times its own window. The last one began when the weights last changed.
+        same = before.wait_ends_at and before.weights == after.weights
+        return before.wait_ends_at if same else _later(format_time(now), window)
+    if plan.goal is not Goal.UPGRADE or after.stable_revision == plan.target.revision:
+        return ""
+    steps, index = spec.strategy.steps, after.current_step_index
+    if index < len(steps):
+        seconds = pause.duration_seconds if (pause := steps[index].pause) else None
+        return "" if seconds is None else _later(after.step_started_at, seconds)
+    if first_wave_left(wanted, after, now):
+        return _later(after.first_wave_at, wanted.first_wave_seconds)
+    end = _later(after.window_started_at, window)
+    return end if end > format_time(now) else ""
+
+
+def _has_flipped(pod: AssessedPod) -> bool:
+    return bool(pod.progress and pod.progress.state in FLIPPED)
+
+
+def _later(time: str, seconds: float) -> str:
+    """Empty if `time` is no timestamp."""
+    try:
+        return format_time(datetime.fromisoformat(time) + timedelta(seconds=seconds))
+    except ValueError:
+        return ""

@@ -1,0 +1,203 @@
+"""What one reconcile tells about an upgrade: its version, its author, and whether it is rolled."""
+
+from msgspec.structs import replace
+
+from hotupgrade_api.plain_text import one_line
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
+from hotupgrade_operator.objects.template_edit import TEMPLATE
+from hotupgrade_operator.release.model.actions import ReplacePods
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.image_source import tag_of
+from hotupgrade_operator.release.model.revisions import entry, stable
+from hotupgrade_operator.release.model.upgrade_records import running
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.ways.rolling import STARTED, Replacement
+
+MAX_NAME_CHARACTERS = 253
+NOT_HELD = (
+    "the workload's rollout was not held to its end, or a running pod could not pull the image"
+)
+NOT_KEPT = "the pods were upgraded hot, but the workload replaced them when its hold ended"
+
+
+def image_version(wanted: Wanted) -> str:
+    """The name of the revision `image`. Empty if the image has no tag, and while pods get another
+    image."""
+    template = tag_of(wanted.app.image)
+    images = {pod.first_image for pod in wanted.pods if pod.first_image and not pod.is_ending}
+    tags = set(map(tag_of, images))
+    if wanted.seen.workload.held or not wanted.app.image:
+        return tags.pop() if len(tags) == 1 else ""
+    return template if tags <= {template} else ""
+
+
+def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | None:
+    """What the pods run without an upgrade. None if that is not known yet."""
+    target, workload = stable(status), wanted.seen.workload
+    found = UpgradeRecord(
+        number=0,
+        revision=target.revision,
+        version=target.version,
+        image=target.image,
+        result=Result.STABLE.value,
+    )
+    if program_of(target.revision) != IMAGE_REVISION:
+        return found
+    if not wanted.follows_workload:
+        oldest = min(wanted.pods, key=lambda pod: pod.created, default=None)
+        version = status.image_version or tag_of(oldest.first_image if oldest else "")
+        return replace(found, version=version) if workload.found else None
+    if workload.hold.record is not None:
+        image = workload.hold.record.good_image
+    elif workload.held or workload.rolling or not wanted.pods:
+        image = status.stable_images[-1].ref if status.stable_images else ""
+    else:
+        image = wanted.app.image
+    return replace(found, version=tag_of(image), image=image) if image else None
+
+
+def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> UpgradeRecord | None:
+    """What the pods go to. None if they go nowhere."""
+    target = plan.target
+    if not wanted.follows_workload:
+        if plan.goal is Goal.REFUSE or plan.waits_for_rollout:
+            return None
+        is_own = program_of(target.revision) == IMAGE_REVISION
+        version = status.image_version if is_own else target.version
+        return UpgradeRecord(number=0, revision=target.revision, version=version)
+    image, rejected = wanted.app.image, entry(status, status.rejected_revision)
+    is_rejected = plan.goal in AFTER_REJECTION and rejected is not None and rejected.image == image
+    is_invalid = wanted.refusal is not None and wanted.refusal.reason is Reason.INVALID_SPEC
+    if not image or is_rejected or is_invalid:
+        return None
+    is_checked = plan.goal in (Goal.UPGRADE, Goal.WAIT)
+    return UpgradeRecord(
+        number=0,
+        revision=target.revision if is_checked else "",
+        version=(target.version if is_checked else "") or tag_of(image),
+        image=image,
+    )
+
+
+def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryEntry | None:
+    """The entry of the revision that was rolled back, aborted or undone just now."""
+    now, was = (entry(status, after.rejected_revision) for status in (after, before))
+    if now is None or now.result != Result.REJECTED:
+        return None
+    return None if was is not None and (was.result, was.time) == (now.result, now.time) else now
+
+
+def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: bool) -> bool:
+    """Whether every pod runs the wanted version. complete: whether they run the plan's target."""
+    if not complete or plan.goal is Goal.REFUSE or status.stable_revision != plan.target.revision:
+        return False
+    if not wanted.follows_workload:
+        return True
+    if plan.goal in AFTER_REJECTION or (status.pods and not status.ready_pods):
+        return False
+    # With OnDelete or a partition, pods keep the old image although no rollout is under way.
+    replaced = not wanted.seen.workload.unrollable or status.image_version != ""
+    return bool(wanted.followed_image) or replaced
+
+
+def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[str, str] | None:
+    """The reason and its message, if the version comes with new pods."""
+    fallback = plan.fallback
+    if fallback and (fallback.state in STARTED or status.fallback_revision == plan.target.revision):
+        return fallback.reason, fallback.message
+    restarts = wanted.seen.workload.held or (
+        restart_of(plan.target.revision) and not wanted.seen.workload.rolling
+    )
+    # Pods go back to their own program hot if the spec had an artifact before.
+    before = running(status.upgrades)
+    has_new_image = wanted.seen.workload.rolling or before is None or before.image
+    if wanted.follows_workload and not wanted.followed_image and not restarts and has_new_image:
+        if wanted.image.refused and wanted.image.ref == wanted.app.image:
+            return Cause.REQUIRES_RESTART.value, with_edit(wanted, wanted.image.refused)
+        return Reason.WORKLOAD_ROLLING.value, wanted.seen.edit.text or NOT_HELD
+    if status.fallback_revision == plan.target.revision:
+        return Reason.SCALED_TO_ZERO.value, "the workload had no pods"
+    return None
+
+
+def with_edit(wanted: Wanted, why: str) -> str:
+    """Adds the fields of the template that need new pods, unless the text names them."""
+    edit = wanted.seen.edit.text
+    return why if edit in why else "; ".join(filter(None, (why, edit)))
+
+
+def recorded_edit(wanted: Wanted) -> str:
+    """The fields that made the template's image roll. Only the history knows them afterwards."""
+    last = next(reversed(wanted.seen.status.upgrades), None)
+    if last is None or (last.image, last.reason) != (wanted.app.image, Reason.WORKLOAD_ROLLING):
+        return ""
+    return last.message if last.message.startswith(TEMPLATE) else ""
+
+
+def deleted_pod(plan: Plan) -> str:
+    """The name of one that the plan replaces; empty if there is none."""
+    deleted = (pod for each in plan.actions if isinstance(each, ReplacePods) for pod in each.pods)
+    return next((pod.name for pod in deleted), "")
+
+
+def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
+    """Which pod has not stayed during this upgrade, without a rolling update; empty if all have.
+    Somebody else may have deleted it."""
+    if plan.fallback and plan.replacement is Replacement.IN_STEPS:
+        is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
+        return plan.fallback.message if is_begun else ""
+    if name := deleted_pod(plan):
+        return f"the operator replaced the pod {name}"
+    if name := _deleted_for_undo(wanted, record):
+        return f"the pod {name} was replaced, to go back"
+    present = [pod for pod in wanted.pods if not pod.is_ending]
+    new = [pod for pod in present if record.image and pod.created > record.started_at != ""]
+    if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
+        new = [p for p in new if p.origin == record.image and not restart_of(record.revision)]
+    return f"the pod {new[0].name} was created during the upgrade" if new else ""
+
+
+def _deleted_for_undo(wanted: Wanted, record: UpgradeRecord) -> str:
+    """admission/holds/crashed_pods.py deletes pods before the undo is stored, so a successor may be
+    older than the record."""
+    started, since = wanted.seen.status.started, record.author.time or record.started_at
+    if not record.image or record.image != started.replaces or started.image == started.replaces:
+        return ""
+    stayed = {pod.name for pod in wanted.pods if not pod.terminating and pod.created < since}
+    return next((name for name in started.pods if name not in stayed), "")
+
+
+def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
+    """Of the upgrade that begins now. last: the record before it."""
+    found = _author(wanted, plan, new, last)
+    user, manager = (one_line(x)[:MAX_NAME_CHARACTERS] for x in (found.user, found.field_manager))
+    # An edit that is older than the last one did not start this upgrade. The removal of a field
+    # leaves no trace in managedFields.
+    time = found.time if found.time >= last.author.time else ""
+    return Author(user=user, field_manager=manager if time or not found.time else "", time=time)
+
+
+def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
+    if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
+        return wanted.seen.authors.request
+    if (
+        plan.status.restart.number > wanted.seen.status.restart.number
+        and not wanted.seen.workload.hold.new_settings
+    ):
+        return Author()  # the operator does not read who changed a ConfigMap or Secret
+    is_again = last.result == Result.REJECTED and (
+        new.image == last.image if new.image else new.revision == last.revision
+    )
+    if is_again and wanted.seen.generation != wanted.seen.status.accepted_generation:
+        return wanted.seen.authors.spec  # any edit tries a rejected version again
+    if not wanted.follows_workload:
+        return wanted.seen.authors.artifact
+    hold, written = wanted.seen.workload.hold.record, wanted.seen.workload.image_authors
+    of_image = written.get(wanted.app.name, Author())
+    return replace(of_image, user=hold.user if hold else "")

@@ -1,0 +1,245 @@
+"""status.upgrades: a record for each upgrade, from its start to its result."""
+
+import msgspec
+from msgspec.structs import replace
+
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
+from hotupgrade_api.revision import restart_of
+from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.upgrade_records import records_of, running
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status import upgrade_facts as facts
+from hotupgrade_operator.release.status.completion import rolls_after_hold
+from hotupgrade_operator.release.status.plain_messages import plain
+
+MAX_BYTES = 64 << 10
+MAX_MESSAGE_CHARACTERS = 1000
+NO_RECORD = UpgradeRecord(number=0)
+
+Records = list[UpgradeRecord]
+
+
+def with_upgrades(
+    wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
+) -> HotUpgradeStatus:
+    """complete: whether every pod runs the plan's target. time: RFC 3339."""
+    records = _with_image(wanted, after) or _first_records(wanted, after)
+    if not records:
+        return after
+    change = _Change(wanted, plan, after, complete, time)
+    if (rejected := facts.new_rejection(wanted.seen.status, after)) is not None:
+        records = change.reject(records, rejected)
+    if (new := facts.wanted_version(wanted, plan, after)) is not None:
+        records = change.advance(change.go_to(records, new), new)
+    records = change.note_replacement(records)
+    if len(records) > len(after.upgrades):
+        records = _shortened(records, wanted)
+    return replace(after, upgrades=records)
+
+
+class _Change:
+    """What one reconcile changes. Each method returns new records."""
+
+    def __init__(
+        self, wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
+    ) -> None:
+        self._wanted, self._plan, self._after = wanted, plan, after
+        self._complete, self._time = complete, time
+
+    def reject(self, records: Records, why: HistoryEntry) -> Records:
+        """`undo` rejects the stable version, whose record keeps its times and values."""
+        version = UpgradeRecord(
+            number=0, revision=why.revision, version=why.version, image=why.image
+        )
+        found = running(records)
+        if not records[-1].result and _is_same(records[-1], version):
+            found = records[-1]
+        elif found is None or not _is_same(found, version):
+            records = self._begin(self._supersede(records), version)
+            found = records[-1]
+        ended = found if found.result else self._end(found, self._after.analysis)
+        changed = _with_reason(
+            replace(ended, result=Result.REJECTED.value), why.reason, why.message
+        )
+        return [changed if each is found else each for each in records]
+
+    def go_to(self, records: Records, new: UpgradeRecord) -> Records:
+        """Begins an upgrade, unless the pods have the version or are on their way to it."""
+        is_open = not records[-1].result
+        if is_open and _is_same(records[-1], new):
+            return records
+        records = self._supersede(records)
+        stable = running(records)
+        if stable is None or not _is_same(stable, new):
+            return self._begin(records, new)
+        # Until the hold has ended, status.started also names a version that has become stable.
+        started = self._wanted.seen.status.started.revision
+        ends_halt = started not in ("", stable.revision) and self._plan.goal is not Goal.HALT
+        if self._is_undo or ((is_open or ends_halt) and not self._complete):
+            return self._begin(records, new)
+        # The workload may get another image while the HotUpgrade has no artifact.
+        other_image = new.revision == IMAGE_REVISION and not new.image
+        if other_image and new.version not in ("", stable.version):
+            fact = replace(new, ended_at=self._time, result=Result.STABLE.value)
+            return _numbered([*records, fact])
+        return records
+
+    def advance(self, records: Records, new: UpgradeRecord) -> Records:
+        """Brings the record that is under way up to date."""
+        wanted, plan, after, last = self._wanted, self._plan, self._after, records[-1]
+        if last.result:
+            return records
+        revision, version = new.revision or last.revision, new.version or last.version
+        last = replace(last, revision=revision, version=version)
+        if wanted.seen.workload.held and not last.method:
+            obstacle = wanted.refusal.obstacle if wanted.refusal else ""
+            last = _with_obstacle(last, obstacle or wanted.seen.edit.used_label)
+        if (
+            restart_of(revision) == after.restart.number
+            and after.restart.cause
+            and not last.message
+        ):
+            last = _with_reason(last, "", f"a restart for {after.restart.cause}")
+        if new.revision and (why := facts.why_rolled(wanted, plan, after)) and not last.method:
+            last = _with_reason(replace(last, method=Method.ROLLED.value), *why)
+        if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
+            done, known = after.current_step_index, last.steps_ended_at
+            last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
+        if facts.has_arrived(wanted, plan, after, self._complete):
+            measured = [] if after.going_back else after.analysis
+            last = replace(self._end(last, measured), result=Result.STABLE.value)
+        return [*records[:-1], last]
+
+    def note_replacement(self, records: Records) -> Records:
+        """The operator may also replace a pod after the rejection, to go back. And the controller
+        replaces upgraded pods if a policy has refused their labels or their ReplicaSet. An open
+        record gets its method at the end, because its other pods still get the version hot."""
+        last = records[-1]
+        if last.result == Result.REJECTED and last.method == Method.HOT:
+            is_replaced = facts.deleted_pod(self._plan)
+            last = replace(last, method=Method.ROLLED.value) if is_replaced else last
+        elif (last.result, last.method) == (Result.STABLE, Method.HOT):
+            if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
+                last = replace(last, method=Method.ROLLED.value)
+                last = _with_reason(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
+        elif not last.result:
+            last = self._with_replacement(last, is_over=False)
+        return [*records[:-1], last]
+
+    def _with_replacement(self, record: UpgradeRecord, *, is_over: bool) -> UpgradeRecord:
+        """Until the end, an obstacle that is recorded comes first: the rolling update follows."""
+        if record.method or record.reason == Reason.POD_REPLACED or (record.reason and not is_over):
+            return record
+        why = facts.replaced_pod(self._wanted, self._plan, record)
+        return _with_reason(record, Reason.POD_REPLACED, why) if why else record
+
+    def _end(self, record: UpgradeRecord, analysis: list[MetricStatus]) -> UpgradeRecord:
+        values = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
+        record = self._with_replacement(record, is_over=True)
+        method = Method.ROLLED if record.reason == Reason.POD_REPLACED else Method.HOT
+        return replace(
+            record, ended_at=self._time, method=record.method or method.value, metrics=values
+        )
+
+    @property
+    def _is_undo(self) -> bool:
+        request, before = self._plan.request, self._wanted.seen.status
+        is_asked = request is not None and request.done in ("undo", "undo-to")
+        return is_asked and self._after.stable_revision != before.stable_revision
+
+    def _begin(self, records: Records, new: UpgradeRecord) -> Records:
+        stable = running(records) or NO_RECORD
+        begun = replace(
+            new,
+            previous=self._wanted.seen.status.stable_name if self._is_undo else stable.name,
+            author=facts.author(self._wanted, self._plan, new, records[-1]),
+            started_at=self._time,
+        )
+        return _numbered([*records, begun])
+
+    def _supersede(self, records: Records) -> Records:
+        """Ends the record that is under way. Its version may have become stable just before."""
+        last, before = records[-1], self._wanted.seen.status
+        if last.result:
+            return records
+        ended = self._end(last, before.analysis)
+        is_new = last.revision != (running(records) or NO_RECORD).revision
+        is_stable = last.revision == self._after.stable_revision != IMAGE_REVISION
+        if is_stable and is_new and before.phase != Phase.ROLLING_BACK:
+            return [*records[:-1], replace(ended, result=Result.STABLE.value)]
+        return [*records[:-1], replace(ended, result=Result.SUPERSEDED.value, method=last.method)]
+
+
+def _first_records(wanted: Wanted, after: HotUpgradeStatus) -> Records:
+    """What an earlier release recorded, and the stable version. Empty until that is known."""
+    stable = facts.stable_version(wanted, after)
+    if stable is None:
+        return []
+    earlier = [
+        _with_reason(replace(each, number=0), each.reason, each.message)
+        for each in records_of(wanted.seen.status)
+        if each.result
+    ]
+    known = running(earlier)
+    if known is None:
+        return _numbered([stable, *earlier])
+    return _numbered(earlier if _is_same(known, stable) else [*earlier, stable])
+
+
+def _with_image(wanted: Wanted, after: HotUpgradeStatus) -> Records:
+    """It is no upgrade if the HotUpgrade begins to follow the image that the pods have."""
+    known = running(after.upgrades)
+    if not wanted.follows_workload or known is None or known.image:
+        return after.upgrades
+    stable = facts.stable_version(wanted, wanted.seen.status)
+    if stable is None or (stable.revision, stable.version) != (known.revision, known.version):
+        return after.upgrades
+    return [replace(each, image=stable.image) if each is known else each for each in after.upgrades]
+
+
+def _is_same(record: UpgradeRecord, version: UpgradeRecord) -> bool:
+    """A followed image is the same version whether it comes hot or with new pods. Each
+    restart is an upgrade of its own."""
+    if not version.image:
+        return record.revision == version.revision
+    is_restart = restart_of(record.revision) != restart_of(version.revision)
+    if not (record.revision and version.revision):  # the image is not checked yet
+        is_restart = False
+    elif record.result or record.method:  # a later rolling update has no restart
+        is_restart = restart_of(record.revision) < restart_of(version.revision)
+    return record.image == version.image and not is_restart
+
+
+def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRecord:
+    return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
+
+
+def _with_obstacle(record: UpgradeRecord, why: str) -> UpgradeRecord:
+    """It is recorded before the hold ends. The method follows when the rollout has begun."""
+    if why:
+        return _with_reason(record, Cause.REQUIRES_RESTART.value, why)
+    return _with_reason(record, "", "") if record.reason == Cause.REQUIRES_RESTART.value else record
+
+
+def _numbered(records: Records) -> Records:
+    done: Records = []
+    for each in records:
+        done.append(each if each.number else replace(each, number=(done or [each])[-1].number + 1))
+    return done
+
+
+def _shortened(records: Records, wanted: Wanted) -> Records:
+    """Keeps the stable version, the last two records, and those whose messages are not sent."""
+    keep = {each.number for each in (running(records) or NO_RECORD, *records[-2:])}
+    keep |= {message.upgrade for message in wanted.seen.status.unsent}
+    left, limit = list(records), wanted.spec.revision_history_limit
+    for oldest in (each for each in records if each.number not in keep):
+        if len(left) <= limit and len(msgspec.json.encode(left)) <= MAX_BYTES:
+            break
+        left.remove(oldest)
+    return left

@@ -1,0 +1,106 @@
+"""Validates a spec against the workload that it names."""
+
+from collections.abc import Sequence
+
+from hotupgrade_api.resource import Artifact, HotUpgradeSpec, WorkloadRef
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.records.image_container import runner_in_image
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.validation.artifact import may_be_folder
+from hotupgrade_operator.release.validation.handoff import restart_epoch
+
+# The launcher cannot replace a word within a shell script; the script can use this variable.
+ARTIFACT_VARIABLE = "HOTUPGRADE_ARTIFACT"
+KINDS = ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet")  # of apps/v1
+WORKLOADS = f"{', '.join(KINDS[:-1])} or {KINDS[-1]} of apps/v1"
+APPS, BATCH = "apps/v1", "batch/v1"  # batch: Job and CronJob
+
+
+def kind_problem(ref: WorkloadRef) -> str:
+    """Why this kind of workload cannot be upgraded; empty if it can. Custom kinds are allowed."""
+    if ref.api_version == BATCH:
+        return f"a {ref.kind} runs to completion, and is not upgraded"
+    is_custom = "." in ref.api_version.partition("/")[0]
+    if is_custom or (ref.api_version == APPS and ref.kind in KINDS):
+        return ""
+    return f"a {ref.kind} of {ref.api_version} is not upgraded"
+
+
+def missing_workload(spec: HotUpgradeSpec, namespace: str) -> str:
+    ref = spec.workload_ref
+    return (
+        f"spec.workloadRef: cannot find {ref.kind} {ref.name} of {ref.api_version} in {namespace}: "
+        f"must be an existing {WORKLOADS}"
+    )
+
+
+def workload_problem(spec: HotUpgradeSpec, workload: Workload) -> str:
+    if not workload.containers:
+        return ""
+    names = [each.name for each in workload.containers]
+    ref = spec.workload_ref
+    if spec.container and spec.container not in names:
+        return (
+            f"spec.container is {spec.container!r}: must be one of {names}, the containers of "
+            f"{ref.kind} {ref.name}"
+        )
+    if len(names) > 1 and not spec.container:
+        return ""  # the launcher checks the command when an upgrade starts
+    app = workload.app(spec.container)
+    if not app.name:
+        return ""
+    words = _command(spec, app)
+    return _replaces_problem(spec, app, words) or _restart_epoch_problem(spec, app, words)
+
+
+def replaced_path(spec: HotUpgradeSpec, workload: Workload) -> str:
+    """The word of the command that the artifact replaces; empty if the template does not tell."""
+    if spec.artifact is not None and spec.artifact.replaces:
+        return spec.artifact.replaces
+    app = workload.app(spec.container)
+    words = _command(spec, app) if app.name else None
+    return words[0] if words else ""
+
+
+def runner(spec: HotUpgradeSpec, workload: Workload) -> str:
+    """The program that runs the container's folder, as `runner_in_image` says."""
+    app = workload.app(spec.container)
+    words = _command(spec, app) if app.name else None
+    return runner_in_image(words[0], app.environment.values) if words else ""
+
+
+def _command(spec: HotUpgradeSpec, app: Container) -> list[str] | None:
+    """None if the template does not tell."""
+    command = app.command or tuple(spec.command)
+    return app.environment.words([*command, *app.args]) if command else None
+
+
+def can_replace(artifact: Artifact, words: Sequence[str] | None) -> bool:
+    """Whether the launcher can replace what the artifact stands for. words: of the container's
+    command, or None if the template does not tell; then the launcher checks it when an upgrade
+    starts. It also checks a folder: perhaps only the image names that, as its working directory."""
+    if not artifact.replaces or words is None or may_be_folder(artifact):
+        return True
+    variables = (f"${ARTIFACT_VARIABLE}", f"${{{ARTIFACT_VARIABLE}")
+    return artifact.replaces in words or any(name in word for name in variables for word in words)
+
+
+def _restart_epoch_problem(
+    spec: HotUpgradeSpec, app: Container, words: Sequence[str] | None
+) -> str:
+    word = restart_epoch(spec, words or ())
+    if not word:
+        return ""
+    return (
+        f"spec.handoff.signal.profile is Envoy, and the command of container {app.name} "
+        f"has {word}: must not have it, because the launcher adds it"
+    )
+
+
+def _replaces_problem(spec: HotUpgradeSpec, app: Container, words: Sequence[str] | None) -> str:
+    if spec.artifact is None or can_replace(spec.artifact, words):
+        return ""
+    return (
+        f"spec.artifact.replaces is {spec.artifact.replaces!r}: must be one of {words}, the "
+        f"command of container {app.name}; a shell script must use ${ARTIFACT_VARIABLE}"
+    )

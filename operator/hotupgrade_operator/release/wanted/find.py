@@ -1,0 +1,155 @@
+"""Observation -> Wanted. Each step returns a value, and none changes the observation."""
+
+from dataclasses import replace
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.image_process import ImageFacts
+from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import Refusal, Resolution, pinned_spec
+from hotupgrade_operator.release.model.revisions import (
+    current_base,
+    entry,
+    is_rejected,
+    last_accepted,
+    target_of,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted import image, lost_status, pods, restart
+from hotupgrade_operator.release.wanted.injection import next_injection
+from hotupgrade_operator.release.wanted.inspections import inspected
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec, checked_spec
+from hotupgrade_operator.release.ways import missed_injection
+
+SAME_APPLY_SECONDS = 30.0  # one `kubectl apply` writes HotUpgrade and workload within this time
+MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
+
+
+def find_wanted(seen: Observation, now: datetime) -> Wanted:
+    wanted = _find(replace(seen, status=lost_status.with_started(seen)), now)
+    if recovered := lost_status.with_stable_revision(wanted, now):
+        return _find(replace(seen, status=recovered), now)
+    return wanted
+
+
+def _find(seen: Observation, now: datetime) -> Wanted:
+    # 1. The spec, and the image that it names or follows.
+    checked, refusal = checked_spec(seen)
+    scope = None if refusal else followed_scope(checked.artifact)
+    if scope and (why := image.why_not_followed(seen, scope)):
+        refusal = Refusal(Reason.INVALID_SPEC, why)
+    followed = image.followed_image(seen) if scope and not refusal else ""
+    named = image.spec_with_ref(checked, followed) if scope and not refusal else checked
+    # 2. The image's digest, command and stop signal. The spec is not in force without them.
+    expected = delivery(Facts.of_reconcile(seen, named, scope, "", "")) if scope else None
+    found = Resolution(refusal=refusal) if refusal else image.resolve(seen, named, expected)
+    spec, resolved = _in_force(seen, named, found)
+    facts = ImageFacts(seen.stored_images, spec, seen.workload, seen.pods)
+    images = inspected(seen, facts, resolved, now)
+    if followed:
+        found = image.after_inspection(seen, replace(facts, images=images), found)
+        spec, resolved = _in_force(seen, named, found)
+    # 3. Whether a restart begins, and the revision.
+    rolls = _rolls_out_image(seen, is_left=scope is not None and not followed)
+    status = seen.status
+    if not found.refusal:
+        status = _for_new_image(seen, restart.next_status(seen, spec, now), rolls, now)
+    status = msgspec.structs.replace(status, injection=next_injection(seen, now))
+    target = last_accepted(status) if found.refusal else target_of(seen, spec, status, followed)
+    # 4. The delivery, now with what the nodes have found in the image.
+    of_image = (resolved.refused, images.unknown_stop_signal)
+    known = Facts.of_reconcile(seen, spec, scope if followed else None, *of_image)
+    decided = of_next = delivery(known)
+    if scope and not followed:
+        of_next = delivery(replace(known, scope=scope, changes_image=True))
+    # 5. The pods.
+    all_roll = bool(scope and of_next.way) and any(each.check for each in of_next.obstacles)
+    has_rolled = status.fallback_revision or missed_injection.may_stay(seen, status.rollout)
+    stay = all_roll or bool(scope and has_rolled)
+    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, missed_stay=stay)
+    if status.restart.number:
+        goal = status.update_revision if found.refusal else target.revision
+        goal = status.stable_revision if is_rejected(status, goal, seen.generation) else goal
+        assessed = pods.for_restart(
+            assessed, known, decided.why_not_hot, goal, status.stable_revision
+        )
+    name = _name(named) if found.refusal and not refusal else ""
+    return Wanted(
+        seen,
+        spec,
+        status,
+        target,
+        found,
+        decided,
+        of_next,
+        assessed,
+        images,
+        scope,
+        followed,
+        rolls,
+        name,
+    )
+
+
+def _in_force(
+    seen: Observation, spec: HotUpgradeSpec, found: Resolution
+) -> tuple[HotUpgradeSpec, ResolvedImage]:
+    if found.refusal:
+        return accepted_spec(seen.status) or spec, seen.status.image
+    return pinned_spec(spec, found.image), found.image
+
+
+def _name(spec: HotUpgradeSpec) -> str:
+    source = image_source(spec.artifact)
+    return (version_of(spec.artifact) or source.ref)[:MOST_NAME_CHARACTERS] if source else ""
+
+
+def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
+    """Without a command that only repeats an image's: a pod with another one is not outdated."""
+    is_chosen = images.own_command(spec) == spec.command
+    return spec if is_chosen else msgspec.structs.replace(spec, command=[])
+
+
+def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
+    """Whether some pods do not have the template's image yet. is_left: a followed image is left to
+    the workload."""
+    images = {container.image for container in seen.workload.containers}
+    agents = (pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image)
+    old = [agent for agent in agents if agent.base.image not in images]
+    # With a partition or OnDelete, a user replaces the pods. Until then they keep what came hot:
+    # the program of their own image is an older version.
+    stays_hot = is_left and any(program_of(agent.revision) != IMAGE_REVISION for agent in old)
+    return bool(images and old) and (seen.workload.rolling or stays_hot)
+
+
+def _for_new_image(
+    seen: Observation, status: HotUpgradeStatus, rolls: bool, now: datetime
+) -> HotUpgradeStatus:
+    """A revision is made for one image. So its upgrade begins again if one `kubectl apply` changed
+    the revision and the image, or if the spec was edited after the image changed."""
+    if status.update_revision in ("", status.stable_revision):
+        return status
+    just_begun = seconds_since(status.upgrade_started_at, now) <= SAME_APPLY_SECONDS
+    # With a fallback revision, the rollout is the one that the operator started.
+    same_apply = just_begun and not status.fallback_revision and rolls
+    edited = seen.generation != status.accepted_generation
+    if same_apply or (edited and _has_other_image(seen, status)):
+        return msgspec.structs.replace(status, update_revision="")
+    return status
+
+
+def _has_other_image(seen: Observation, status: HotUpgradeStatus) -> bool:
+    """Whether new pods have another image than the upgrade's revision was made for."""
+    known, base = entry(status, status.update_revision), current_base(seen)
+    made_for = known.base.image if known and known.artifact and known.base else ""
+    return base is not None and made_for not in ("", base.image)

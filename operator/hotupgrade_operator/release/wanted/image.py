@@ -1,0 +1,230 @@
+"""Which image the spec asks for, and its digest.
+
+An artifact without a ref follows the image of the workload. While the webhook holds a rollout, the
+template's image is the artifact, and its way of delivery resolves it. Afterwards new pods have that
+image themselves.
+
+An image that the spec names is pulled by one pod, which checks that the path is in it. The digest
+is written to the status, so that every pod gets the same one.
+"""
+
+import hashlib
+from dataclasses import replace
+
+import msgspec
+
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.resource import HotUpgradeSpec, OciSource
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
+from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
+from hotupgrade_operator.release.delivery.table import new_image_obstacle
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Cause, Delivery, Way
+from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
+from hotupgrade_operator.release.model.image_source import (
+    image_source,
+    is_resolved,
+    name_with_digest,
+)
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import (
+    ImageCheck,
+    Refusal,
+    Resolution,
+    pinned_spec,
+    pulling,
+    unavailable,
+)
+from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.upgrade_records import open_record
+from hotupgrade_operator.release.validation.workload import replaced_path
+from hotupgrade_operator.release.wanted.lost_status import pods_with_good_image
+from hotupgrade_operator.release.ways import rolling
+from hotupgrade_operator.release.ways.hot import HOT_WAYS
+
+NO_REF = "spec.artifact.source.oci.ref is not set"
+
+
+def why_not_followed(seen: Observation, scope: OciScope) -> str:
+    ref = seen.spec.workload_ref
+    if ref.api_version != "apps/v1" or ref.kind not in HOLD_FIELDS:
+        kinds = ", ".join(HOLD_FIELDS)
+        return f"{NO_REF}: must be set for a {ref.kind}; followed are {kinds} of apps/v1"
+    if not seen.can_follow:
+        return f"{NO_REF}: must be set, or the chart installed with images.follow: true"
+    if scope is OciScope.IMAGE and not seen.can_change_images:
+        what = "spec.artifact.source.oci.scope is Image"
+        return f"{what}: must be Path, or the chart installed with images.whole: true"
+    if not seen.workload.app(seen.spec.container).image:
+        return "spec.container is not set: must name one of the containers, whose image is followed"
+    return ""
+
+
+def followed_image(seen: Observation) -> str:
+    """The template's image, if it is held or has come hot. Else pods run their own image."""
+    image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
+    only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
+    # Pods that a partition or OnDelete leaves behind must not follow the others.
+    is_free = not (seen.workload.held or seen.workload.left_behind)
+    got_hot = pods_with_good_image(seen, image) if is_free else []
+    in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
+    came_hot = stable(seen.status).image == image or in_pods
+    return image if came_hot or (seen.workload.held and not only_restarts) else ""
+
+
+def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
+    """A spec that names the followed image. Without one, it has no artifact."""
+    artifact, changed = spec.artifact, msgspec.structs.replace
+    if not (image and artifact and artifact.source and artifact.source.oci):
+        return changed(spec, artifact=None)
+    source = changed(artifact.source, oci=changed(artifact.source.oci, ref=image))
+    return changed(spec, artifact=changed(artifact, source=source))
+
+
+def resolve(seen: Observation, spec: HotUpgradeSpec, expected: Delivery | None) -> Resolution:
+    """spec: names the image, also a followed one. expected: the delivery of a followed image,
+    unless a node finds an obstacle in it."""
+    source = image_source(spec.artifact)
+    if source is None:
+        return Resolution(_rolled_out(seen, spec, expected)) if expected else Resolution()
+    if expected:
+        return _of_followed(seen, spec, source, expected)
+    if is_resolved(source, seen.status.image):
+        return Resolution(seen.status.image)
+    return _bounded(seen, spec, _of_named(seen, spec, source))
+
+
+def after_inspection(seen: Observation, facts: ImageFacts, found: Resolution) -> Resolution:
+    """A held image waits until its command is known, also for a rolling update. Its stop signal is
+    needed only before the hold ends."""
+    if found.refusal or not seen.workload.held or _is_rejected(seen, facts.spec):
+        return found
+    ref = found.image.ref
+    if seen.status.image.ref != ref and any(each.of_command for each in facts.images.open):
+        return replace(found, refusal=pulling(seen, f"{ref} and reports its command"))
+    if found.image.refused or found.cannot_start:
+        return found
+    why = process_change(facts, ref, found.image)
+    return replace(found, image=msgspec.structs.replace(found.image, refused=why))
+
+
+def _rolled_out(seen: Observation, spec: HotUpgradeSpec, expected: Delivery) -> ResolvedImage:
+    """The status says why the template's image did not come hot, also if the webhook did not hold
+    it. Any other image is forgotten, so that its tag is resolved again later."""
+    known, stable_images, workload = seen.status.image, seen.status.stable_images, seen.workload
+    if known.refused and any(each.image == known.ref for each in workload.containers):
+        return known
+    image = workload.app(spec.container).image
+    is_new = bool(stable_images) and stable_images[-1].ref != image and not workload.held
+    why = (expected.why_not_hot if is_new else "") or _recorded_obstacle(seen, image)
+    return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
+
+
+def _recorded_obstacle(seen: Observation, image: str) -> str:
+    """From the end of the hold. The old pods that showed it may be gone by now."""
+    last = open_record(seen.status.upgrades)
+    if last is None or last.method or last.image != image:
+        return ""
+    return last.message if last.reason == Cause.REQUIRES_RESTART.value else ""
+
+
+def _of_followed(
+    seen: Observation, spec: HotUpgradeSpec, source: OciSource, expected: Delivery
+) -> Resolution:
+    if source.path and not source.path.startswith("/"):
+        return Resolution(refusal=_without_path(seen, source))
+    if seen.workload.hold.rolls and not (expected.may_overlap or expected.can_roll_in_steps):
+        return _left_to_workload(seen, source)
+    if is_resolved(source, known := seen.status.image):
+        if _is_rejected(seen, pinned_spec(spec, known)):
+            return Resolution(known)  # no obstacle may lead to a rolling update with this image
+    elif seen.workload.held and expected.way is Way.ROLLING:
+        if expected.may_overlap or spec.strategy.steps or expected.can_roll_in_steps:
+            return rolling.resolve(seen, spec, source, expected.why_not_hot)
+        return _left_to_workload(seen, source, expected.why_not_hot)
+    found = HOT_WAYS[expected.scope].resolve(seen, spec, source)
+    is_new = seen.workload.held and not is_resolved(source, known)
+    return _bounded(seen, spec, found) if is_new else found
+
+
+def _bounded(seen: Observation, spec: HotUpgradeSpec, found: Resolution) -> Resolution:
+    """found: of an image that no pod has begun."""
+    if found.refusal or found.image.refused or found.cannot_start:
+        return found
+    why = new_image_obstacle(seen, spec, image_digest(found.image.image))
+    return replace(found, image=msgspec.structs.replace(found.image, refused=why))
+
+
+def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Resolution:
+    """The image gets no revision, so nothing rolls it back: it may change the data."""
+    waits = pulling(seen, f"{source.ref} and reports its command")
+    return Resolution(refusal=replace(waits, ends_hold=True, obstacle=obstacle))
+
+
+def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:
+    return is_rejected(seen.status, wanted_revision(spec.artifact, seen.status), seen.generation)
+
+
+def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+    ref, path = source.ref, source.path or replaced_path(spec, seen.workload)
+    if not path.startswith("/"):
+        return Resolution(refusal=_without_path(seen, source))
+    # An edited spec gets a new container: the tag may have moved, or the image was repaired.
+    digest = hashlib.sha256(f"{seen.uid} {seen.generation} {ref} {path}".encode()).hexdigest()
+    check = ImageCheck(f"{PREFIX}check-{digest[:16]}", ref, path)
+    pods = (pod for pod in seen.pods if not pod.terminating)
+    found = [each for pod in pods if (each := pod.image_container(check.container))]
+    if why := forbidden_container(seen.pods):
+        if NO_PERMISSION in why:
+            why += "; install the chart with images.enabled: true"
+        elif image_digest(ref):  # which the init container of a new pod needs
+            return rolling.resolve(seen, spec, source, f"{MAY_NOT_ADD}: {why}")
+        else:
+            why += "; name the image by its digest, so that a rolling update can bring it"
+    elif done := next((each for each in found if each.passed), None):
+        if name := name_with_digest(ref, done.image):
+            return Resolution(ResolvedImage(ref=ref, image=name, path=path))
+        return Resolution(refusal=unavailable(ref, "its node reports no digest: name one in ref"))
+    elif why := next((each.problem for each in found if each.outdated), ""):
+        if image_digest(ref):
+            return rolling.resolve(seen, spec, source, why)
+        why += ": replace the pods, for example with `kubectl rollout restart`"
+    else:
+        errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]
+        why = next(filter(None, errors), "")
+    refusal = unavailable(ref, why) if why else _not_checked_yet(seen, check)
+    return Resolution(refusal=refusal, check=check)
+
+
+def _not_checked_yet(seen: Observation, check: ImageCheck) -> Refusal:
+    """The launcher's file checks the image. The status names the pods without one, or some of them
+    in a large workload."""
+    reason = Standing.NOT_INJECTED.value
+    without = {pod.name for pod in seen.status.failed_pods if pod.reason == reason}
+    started = {pod.name for pod in seen.pods if pod.started and not pod.is_ending}
+    if started and started <= without:
+        advice = "replace the pods (kubectl rollout restart)"
+        return unavailable(check.ref, f"no pod has a launcher that could check it: {advice}")
+    pod = "a pod" if seen.pods else "the first pod"
+    text = f"{pod} pulls the image {check.ref} and checks {check.path}"
+    return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
+
+
+def _without_path(seen: Observation, source: OciSource) -> Refusal:
+    field = "spec.artifact.source.oci.path"
+    if source.path:
+        why = f"{field} is {source.path!r}: must be an absolute path in the image"
+        return Refusal(Reason.INVALID_SPEC, why)
+    problem = (
+        f"{field} is not set, and the container's command does not name the program by an "
+        "absolute path"
+    )
+    if seen.pods or (seen.spec.artifact and seen.spec.artifact.replaces):
+        return Refusal(Reason.INVALID_SPEC, f"{problem}: must be the program's path in the image")
+    # The change of the template that brings the pods may also bring the command.
+    why = f"{problem}: one of them must name it when the first pod starts"
+    return Refusal(Reason.RESOLVING_IMAGE, why, temporary=True)

@@ -1,0 +1,158 @@
+"""Whether new pods get the launcher and the agent. Only this module decides status.injection.
+
+Injection is suspended while one of two problems lasts:
+
+    refused      a dry run shows that a policy or a quota refuses the injected pod. It ends when a
+                 later dry run passes.
+    cannotStart  a pod, or a trial, cannot pull or run the agent's image. It ends when a later trial
+                 passes on the same node.
+
+A trial is a short-lived pod with the agent's image. It also runs before existing pods are replaced.
+"""
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from msgspec.structs import replace
+
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.injection_status import TRIAL_SECONDS, InjectionCheck, InjectionStatus
+from hotupgrade_api.plain_text import plain
+from hotupgrade_operator.objects.boot_problem import NO_EXEC, NOT_PULLED, launcher_problem
+from hotupgrade_operator.objects.kube.dry_run import DryRun
+from hotupgrade_operator.objects.kube.quota import Quota, shortage
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.records.inspection import COPY, InspectionPod, outcome
+from hotupgrade_operator.release.model.injection_view import InjectionView
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+
+PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail
+MAX_CHARACTERS = 600
+PULL_REMEDY = (
+    "check the chart's image.agent, and create the Secrets of its agent.imagePullSecrets in this "
+    "namespace"
+)
+
+
+def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
+    view, last, time = seen.injection, seen.status.injection, format_time(now)
+    if view is None:
+        return InjectionStatus()
+    status = replace(last, refused=view.refused if view.is_confirmed else "", checking="")
+    if stuck := stuck_pods(seen.pods, seen.injection):
+        if last.cannot_start and not last.checking:
+            return status
+        failed = _failed(status, stuck[0].injection_problem, view.failed_node)
+        return replace(failed, tried_for=view.occasion, tried_at=time)
+    if view.refused:
+        return replace(status, checking="" if view.is_confirmed else InjectionCheck.DRY_RUN.value)
+    if last.tried_for != view.occasion and not last.cannot_start:
+        status = InjectionStatus()
+    if last.checking == InjectionCheck.TRIAL and last.tried_for == view.occasion:
+        ended = _after_trial(status, view, now)
+        return replace(ended, tried_at=time) if ended else last
+    if not _is_trial_due(seen, status, view, now):
+        return status
+    trial = InjectionCheck.TRIAL.value
+    return replace(status, checking=trial, tried_for=view.occasion, tried_at=time)
+
+
+def stuck_pods(pods: Sequence[PodObservation], view: InjectionView | None) -> list[PodObservation]:
+    """Those that cannot start because of the injection. A StatefulSet would never replace them."""
+    failing = (pod for pod in pods if pod.injection_problem and pod.is_at_hand)
+    return [pod for pod in failing if view and pod.uid in view.stuck]
+
+
+def lacks_pods(seen: Observation) -> bool:
+    """Whether the workload's controller may be failing to create one."""
+    workload = seen.workload
+    is_short = len(seen.pods) < (workload.replicas or 0) or workload.rolling
+    return seen.is_labelled and (is_short or bool(workload.creation_failure))
+
+
+def refusal(
+    seen: Observation,
+    injected: DryRun,
+    without: DryRun,
+    quotas: Sequence[Quota],
+    replaced: Sequence[Object],
+) -> str:
+    """Why the workload would lack pods with the injection; empty if it would not. Once it is
+    enabled, only that counts which would be better without. replaced: see `shortage`."""
+    if injected.refusal:
+        if without.passes_policies:
+            remedy = "add an exception to that policy (docs/policies.md)"
+            return f"the API server refuses the injected pod: {injected.refusal}; {remedy}"
+        return "" if seen.is_labelled else f"the API server refuses any new pod: {injected.refusal}"
+    count = _needed_pods(seen)
+    short, anyway = (shortage(quotas, each, count, replaced) for each in (injected, without))
+    if short is None or (seen.is_labelled and anyway and anyway.pods <= short.pods):
+        return ""
+    return f"the injected pods do not fit: {short.message}"
+
+
+def _needed_pods(seen: Observation) -> int:
+    """A rolling update needs one more if none may be unavailable. A hot upgrade does not."""
+    workload = seen.workload
+    replicas = len(seen.pods) if workload.replicas is None else workload.replicas
+    rules = RolloutRules.of(seen.spec.workload_ref.kind, workload.spec, replicas)
+    rolls = workload.rolling or not seen.is_labelled or not all(pod.injected for pod in seen.pods)
+    return replicas + (rolls and not rules.unavailable)
+
+
+def _is_trial_due(
+    seen: Observation, status: InjectionStatus, view: InjectionView, now: datetime
+) -> bool:
+    is_new = status.tried_for != view.occasion
+    if status.cannot_start:
+        pause = PAUSES_SECONDS[min(status.failures, len(PAUSES_SECONDS)) - 1]
+        return is_new or seconds_since(status.tried_at, now) >= pause
+    # Otherwise the workload's own pods show it.
+    has_missed = bool(seen.pods) and not any(pod.injected for pod in seen.pods)
+    return is_new and (has_missed or not seen.is_labelled)
+
+
+def _after_trial(
+    status: InjectionStatus, view: InjectionView, now: datetime
+) -> InjectionStatus | None:
+    """None while it runs."""
+    found = outcome(view.trial, now) if view.trial else None
+    why = view.no_trial
+    if view.trial and isinstance(found, ImageConfig):
+        if not found.problem:
+            return InjectionStatus(kernel=view.kernel, tried_for=status.tried_for)
+        if problem := _problem_of_image(view.trial, found.problem):
+            return _failed(status, problem, view.trial.spec.node_name)
+        why = found.problem
+    elif seconds_since(status.tried_at, now) >= TRIAL_SECONDS:
+        why = f"no node has run it within {TRIAL_SECONDS:g} s"
+    if not why:
+        return None
+    # The node may be gone. If no trial has a result for long, the next real pod is the trial.
+    failures = status.failures + 1
+    if status.cannot_start and (status.node or failures <= len(PAUSES_SECONDS)):
+        return replace(status, untried=why, node="", failures=failures)
+    return InjectionStatus(untried=why, tried_for=status.tried_for)
+
+
+def _problem_of_image(trial: InspectionPod, problem: str) -> str:
+    """Empty if the trial has failed for another reason, such as a full node."""
+    copier = (each for each in trial.status.init_container_statuses if each.name == COPY)
+    for each in (*copier, *trial.statuses):
+        state = each.state.terminated or each.state.waiting
+        if why := launcher_problem(state.message if state else ""):
+            return why
+        is_missing = each.state.waiting is not None and each.state.waiting.reason in NOT_PULLED
+        if is_missing or "exec format error" in problem:
+            return problem
+    return ""
+
+
+def _failed(status: InjectionStatus, problem: str, node: str) -> InjectionStatus:
+    remedy = "" if problem == NO_EXEC else f"; {PULL_REMEDY}"
+    why = f"the agent's image does not start on node {node}: {plain(problem)[:MAX_CHARACTERS]}"
+    return replace(
+        status, cannot_start=why + remedy, node=node, failures=status.failures + 1, untried=""
+    )

@@ -1,0 +1,109 @@
+"""Decides which pods inspect images, and which of their results the status keeps."""
+
+import hashlib
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.inspection import InspectionPod, Program, Question, outcome
+from hotupgrade_operator.release.model.image_process import (
+    ImageFacts,
+    image_command,
+    questions,
+    unknown_stop_signal,
+)
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.observation import Observation
+
+MOST_UNUSED = 5  # results for images that no pod has; `undo` may need them
+MOST_AT_ONCE = 3  # images
+USUAL_SECONDS = 5.0  # for a pod whose image needs no long pull
+
+
+def inspected(
+    seen: Observation, facts: ImageFacts, image: ResolvedImage, now: datetime
+) -> ImageView:
+    """The stored results with the new ones, the open questions, and the pods that they need."""
+    if not facts.images.enabled:
+        return facts.images
+    text = f"{seen.generation} {facts.app.image} {seen.request} {seen.status.restart.number}"
+    occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
+    results = [*seen.shared_images, *results_of(seen.inspection_pods, now)]
+    view = _with_results(facts.images, questions(facts, image), results, occasion)
+    known = replace(facts, images=view)
+    command, unknown = image_command(known), unknown_stop_signal(known)
+    view = replace(view, image_command=command, unknown_stop_signal=unknown)
+    return with_next_pods(view, seen.inspection_pods, now)
+
+
+def _with_results(
+    view: ImageView, asked: Sequence[Question], results: Iterable[ImageConfig], occasion: str
+) -> ImageView:
+    """occasion: a failed inspection is tried again at another one."""
+    known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", occasion)}
+    for each in results:
+        tried_for = occasion if each.problem else ""
+        known.pop((each.ref, each.digest), None)
+        known[each.ref, each.digest] = msgspec.structs.replace(each, tried_for=tried_for)
+    for key in ((each.ref, each.digest) for each in asked if each.digest):
+        if key in known:
+            known[key] = known.pop(key)
+    view = replace(view, configs=tuple(known.values()))
+    used = [view.find(each.ref, each.digest) for each in asked]
+    oldest = [each for each in view.configs if each not in used][:-MOST_UNUSED]
+    return replace(
+        view,
+        configs=tuple(each for each in view.configs if each not in oldest),
+        open=tuple(q for q, config in zip(asked, used, strict=True) if not answers(config, q)),
+    )
+
+
+def answers(config: ImageConfig | None, asked: Question) -> bool:
+    if config is None:
+        return False
+    return bool(config.problem) or config.entrypoint is not None or not asked.of_command
+
+
+def results_of(pods: Sequence[InspectionPod], now: datetime) -> list[ImageConfig]:
+    results = []
+    for ref, group in _by_image(pods).items():
+        found, first = outcome(group[-1], now), group[0].question
+        if isinstance(found, ImageConfig):
+            alias = "" if first.digest or first.pull == ref else first.pull
+            results.append(msgspec.structs.replace(found, alias=alias))
+    return results
+
+
+def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime) -> ImageView:
+    """view: with the results of the pods. One inspection runs for each name at a time."""
+    waiting = {each.ref: each for each in reversed(view.open)}
+    create, delete = list[tuple[Question, Program | None]](), list[str]()
+    groups = _by_image(pods)
+    for ref, group in groups.items():
+        found, is_needed = outcome(group[-1], now), waiting.pop(ref, None) is not None
+        if isinstance(found, ImageConfig) or not is_needed:
+            delete += [pod.metadata.name for pod in group]
+        elif found is not None:
+            create.append((group[0].question, found))
+    create += [(each, None) for each in waiting.values()][: max(MOST_AT_ONCE - len(groups), 0)]
+    return replace(view, to_create=tuple(create), to_delete=tuple(delete))
+
+
+def command_is_due(pods: Sequence[InspectionPod], now: datetime) -> bool:
+    """Whether a pod may report a part of an image's command at any moment."""
+    last = (group[-1] for group in _by_image(pods).values() if group[-1].question.of_command)
+    return any(seconds_since(pod.metadata.creation_timestamp, now) < USUAL_SECONDS for pod in last)
+
+
+def _by_image(pods: Sequence[InspectionPod]) -> dict[str, list[InspectionPod]]:
+    """Each in the order of the steps."""
+    groups: dict[str, list[InspectionPod]] = {}
+    for pod in sorted(pods, key=lambda pod: not pod.finds_program):
+        if not (pod.metadata.deletion_timestamp or pod.checks_for):
+            groups.setdefault(pod.question.ref, []).append(pod)
+    return groups

@@ -1,0 +1,166 @@
+"""What the spec, the status and the time say about each pod."""
+
+from datetime import datetime
+from itertools import groupby
+from typing import Any
+
+from msgspec.structs import astuple, replace
+
+from hotupgrade_api.resource import HotUpgradeSpec, OnFetchFailure
+from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.objects.kube.object_references import watched_kinds
+from hotupgrade_operator.objects.kube.pod_template import Container
+from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.pod_checks import no_init_run, no_restart
+from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
+from hotupgrade_operator.release.model.origin import origin
+from hotupgrade_operator.release.model.standing import Standing, has_restart
+from hotupgrade_operator.release.model.wanted import AssessedPod
+from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode
+
+AGENT_START_SECONDS = 15.0
+TIMEOUT_SECONDS = 60.0  # without an answer; an update of the launcher or a busy node takes less
+KUBELET_SECONDS = 60  # it resizes a container within a few seconds, or says why not
+
+
+def assess(
+    seen: Observation, spec: HotUpgradeSpec, delivery: Delivery, now: datetime, *, missed_stay: bool
+) -> tuple[AssessedPod, ...]:
+    """missed_stay: the workload's image is followed, and no release waits for pods that missed the
+    webhook."""
+    waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
+    stops_first, reruns = not delivery.may_overlap, delivery.reruns.names
+    app = seen.workload.app(spec.container)
+    pods: list[AssessedPod] = []
+    for record, group in groupby(seen.pods, key=lambda pod: pod.record):
+        drift = find_drift(record, spec)
+        is_elsewhere = drift.missing and spec.container not in ("", record.container)
+        for pod in map(_without_launcher, group) if is_elsewhere else group:
+            fields: tuple[Any, ...] = astuple(pod)
+            first_image = pod.first_image if pod.injected else _first_image(pod, app)
+            assessed = replace(
+                AssessedPod(*fields),
+                ready=pod.ready and not (stops_first and pod.is_down),
+                first_image=first_image,
+                origin=origin(seen, pod, first_image),
+                stops_first=stops_first,
+                outdated=drift.missing,
+                outdated_settings=drift.settings,
+                lacks=drift.missing or drift.for_handover or drift.settings,
+                incapable=_incapable(pod, spec, drift) or no_init_run(pod, reruns),
+                needs_no_launcher=missed_stay and not (pod.injected or pod.refused),
+                booted=pod.boot_revision if waits else "",
+                not_enlarged=pod.resize_refused or _late_resize(pod, now),
+            )
+            pods.append(assessed)
+    return _with_timeouts(seen, spec, delivery.rules, pods, now)
+
+
+def for_restart(
+    pods: tuple[AssessedPod, ...], facts: Facts, obstacle: str, revision: str, stable_revision: str
+) -> tuple[AssessedPod, ...]:
+    """A pod that was created after a restart runs its revision. A rolling update replaces one that
+    cannot get the restart hot. revision: that the pods go to."""
+    restarts = [each for each in (stable_revision, revision) if restart_of(each)]
+    if not (restarts and pods):
+        return pods
+    used = {name.partition(" ")[0] for name in facts.workload.objects_of_app(facts.spec.container)}
+    kinds = used.intersection(watched_kinds(facts.spec.restart_on))
+    others = facts.workload.objects_of_others(facts.spec.container)
+
+    def assessed(pod: AssessedPod) -> AssessedPod:
+        had = {program_of(each): each for each in restarts if restart_of(each) <= pod.restart}
+        if has_restart(pod, revision):
+            return replace(pod, restarted=had)
+        is_able = pod.hot_capable and pod.responds
+        why = is_able and (obstacle or no_restart(pod, revision, kinds, others))
+        incapable = f"it cannot restart hot: {why}" if why else pod.incapable
+        in_place = pod.twin is not None and pod.twin.app.version.revision == program_of(revision)
+        return replace(pod, restarted=had, incapable=incapable, restarts_in_place=in_place)
+
+    return tuple(map(assessed, pods))
+
+
+def _first_image(pod: PodObservation, app: Container) -> str:
+    """A pod that missed the webhook has no record. Another webhook may have added a digest."""
+    own = pod.first_image or dict(pod.images).get(app.name, "")
+    return app.image if own.partition("@")[0] == app.image else own
+
+
+def _without_launcher(pod: PodObservation) -> PodObservation:
+    """A launcher in another container says nothing about the app."""
+    return replace(pod, injected=False, agent=None, agent_error="", command_of_image=False)
+
+
+def _incapable(pod: PodObservation, spec: HotUpgradeSpec, drift: Drift) -> str:
+    agent = pod.agent
+    if spec is UNREAD or not (agent and agent.hot_capable and agent.launcher):
+        return ""
+    return other_mode(agent, spec.handoff) or drift.for_handover
+
+
+def _late_resize(pod: PodObservation, now: datetime) -> str:
+    if pod.enlargement is None or pod.is_enlarged:
+        return ""
+    if pod.resize_problem or seconds_since(pod.enlargement.since, now) < KUBELET_SECONDS:
+        return pod.resize_problem
+    return f"the kubelet has not done it within {KUBELET_SECONDS} s"
+
+
+def _with_timeouts(
+    seen: Observation,
+    spec: HotUpgradeSpec,
+    rules: RolloutRules,
+    pods: list[AssessedPod],
+    now: datetime,
+) -> tuple[AssessedPod, ...]:
+    """A launcher does not respond while its app crashes again and again, or when it is broken
+    itself. An agent may only be cut off: while any pod serves, no pod is replaced for that.
+
+    A pod that cannot fetch what it starts with never starts, also if another version is wanted
+    meanwhile. While other pods serve, it waits, unless a rollout waits for it.
+    """
+    failed = seen.status.failed_pods
+    since = {pod.name: pod.since for pod in failed if pod.reason == Standing.UNREACHABLE.value}
+    serves = any(pod.ready and not pod.is_ending for pod in pods)
+    waits_for_nodes = rules.is_ordered or rules.recreates  # as the workload's own rollout does
+    # A held rollout can replace the pods without their agents.
+    rollout_waits = seen.workload.held and not any(pod.responds for pod in pods)
+
+    def assessed(pod: AssessedPod) -> AssessedPod:
+        if pod.node_is_lost and not (pod.terminating or waits_for_nodes):
+            rolls = not serves or _must_lose_pod(seen, spec, pod)
+            return replace(
+                pod, needs_replacement=rolls, is_left_out=not rolls, upgrade_has_ended=True
+            )
+        began = since.get(pod.name, "")
+        # A StatefulSet gives a new pod the name of the old one.
+        silent = seconds_since(began, now) if began >= pod.created else 0.0
+        if pod.started:
+            may_be_cut_off = pod.agent is None and serves and not rollout_waits
+            replaced = not may_be_cut_off and (pod.crash_looping or silent >= TIMEOUT_SECONDS)
+        else:
+            timed_out = seconds_since(pod.created, now) >= TIMEOUT_SECONDS
+            replaced = bool(pod.agent_error) and timed_out and (seen.workload.rolling or not serves)
+        # An agent that is cut off goes on with its upgrade, but not forever.
+        ended = replaced or silent >= max(spec.progress_deadline_seconds, TIMEOUT_SECONDS)
+        is_new = pod.agent is None and not (pod.revision_label or pod.crash_looping)
+        starts = is_new and pod.started and silent < AGENT_START_SECONDS
+        return replace(
+            pod, needs_replacement=replaced, upgrade_has_ended=ended, agent_starts=starts
+        )
+
+    return tuple(pod if pod.responds else assessed(pod) for pod in pods)
+
+
+def _must_lose_pod(seen: Observation, spec: HotUpgradeSpec, pod: AssessedPod) -> bool:
+    """A Deployment counts the pod of a lost node as unavailable. That keeps a held rollout from
+    ending, and other pods from stopping. Only a rolling update removes it before its eviction."""
+    hold = seen.workload.hold
+    goes_forward = hold.state.is_held and not (hold.has_good_image and not hold.new_settings)
+    is_under_way = seen.status.update_revision not in ("", seen.status.stable_revision)
+    is_blocked = is_under_way and (pod.stops_first or goes_forward)
+    return spec.workload_ref.kind == "Deployment" and is_blocked

@@ -1,0 +1,44 @@
+"""What the plan asks of each scope: how the new version gets into a running pod.
+
+A `Delivery` answers three questions, and each has its own modules:
+
+    scope         how the files arrive: the modules in HOT_WAYS
+    may_overlap   if not, stop_first.py orders the stops, in either scope
+    obstacles     if there are any, rolling.py or rolling_in_steps.py replaces the pods
+"""
+
+from collections.abc import Mapping
+from datetime import datetime
+from typing import Protocol
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.resource import HotUpgradeSpec, OciSource
+from hotupgrade_operator.release.model.actions import Action, PlanSoFar
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import Resolution
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.ways import side_by_side, twin
+
+
+class HotWay(Protocol):
+    """A module. A pod keeps the way that it began, so the plan calls the last three functions of
+    every way, and each acts only on its own pods."""
+
+    def resolve(self, seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+        """Finds the digest of the followed image, or why running pods cannot get it."""
+
+    def prepare(self, wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
+        """The commands of an upgrade, with what each needs first. Leaves out those that wait."""
+
+    def actions(self, wanted: Wanted, so_far: PlanSoFar, now: datetime) -> list[Action]:
+        """Changes pods, so that `resolve` and the agents get what they wait for."""
+
+    def failure(
+        self, wanted: Wanted, pod: AssessedPod, now: datetime
+    ) -> tuple[FailureReason, str] | None:
+        """Why the pod's upgrade has failed, where its agent cannot see that."""
+
+
+HOT_WAYS: Mapping[OciScope, HotWay] = {OciScope.PATH: side_by_side, OciScope.IMAGE: twin}

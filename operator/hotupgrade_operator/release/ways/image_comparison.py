@@ -1,0 +1,198 @@
+"""Compares a followed image with the images that the pods were created with.
+
+A hot upgrade replaces one file or folder. All other files stay those of the pod's first image. So
+one pod of each first image compares the two, and reports the path that contains the differences.
+If there is none, a rolling update brings the image.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from hotupgrade_api.image_copy import AppContainer, Brought, image_digest
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, OciSource
+from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_api.revision import program_of, revision_of
+from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.release.delivery.pod_checks import abandoned_container
+from hotupgrade_operator.release.model.image_source import (
+    is_resolved,
+    is_uncompared,
+    name_to_pull,
+    name_with_digest,
+    scope_image_command,
+    with_digest,
+)
+from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import (
+    Comparison,
+    Resolution,
+    pulling,
+    unavailable,
+)
+
+
+@dataclass(frozen=True)
+class _Result:
+    """At most one of brought, obstacle and unavailable is set. image: as the node reports it."""
+
+    comparison: Comparison
+    image: str = ""
+    brought: Brought | None = None
+    obstacle: str = ""
+    unavailable: str = ""
+
+
+def compare(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+    """source: names the followed image."""
+    known, asked = seen.status.image, _asked(spec, source)
+    if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
+        first = _compare_all(seen, source.ref, asked)
+        if first.refusal:
+            return first
+        known = first.image
+    return _compare_others(seen, spec, known, asked)
+
+
+def _asked(spec: HotUpgradeSpec, source: OciSource) -> AppContainer:
+    replaces = spec.artifact.replaces if spec.artifact else ""
+    path = source.path or (replaces if replaces.startswith("/") else "")
+    return AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
+
+
+def _compare_all(seen: Observation, ref: str, asked: AppContainer) -> Resolution:
+    """All first images are compared at once, and the widest path is brought. Pods that are not
+    ready are not waited for: their node may be gone."""
+    able = _able(seen.pods)
+    pods = [pod for pod in able if not _runs(pod, ref)] or able
+    # A tag may have moved since an earlier upgrade to it.
+    results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.status.attempt}")
+    refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
+    if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
+        return Resolution(msgspec.structs.replace(refused, refused=obstacle))
+    needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
+    waiting = [each for each in results if each.brought is None]
+    found = [(each.brought, each) for each in results if each.brought is not None]
+    if not found or any(each.comparison.first_image in needed for each in waiting):
+        why = next((each.unavailable for each in waiting if each.unavailable), "")
+        what = f"{ref} and compares it with its own"
+        refusal = unavailable(ref, why) if why else pulling(seen, what)
+        return Resolution(refusal=refusal, comparisons=tuple(each.comparison for each in waiting))
+    brought, widest = min(found, key=lambda each: len(each[0].path))
+    if not (name := name_with_digest(ref, widest.image)):
+        why = f"the node reports no digest of {ref}"
+        return Resolution(msgspec.structs.replace(refused, refused=why))
+    same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
+    image = ResolvedImage(
+        ref=ref,
+        image=name,
+        path=brought.path,
+        replaces=brought.replaces,
+        differences=brought.differences,
+        compared=sorted(each.comparison.first_image for each in same),
+    )
+    return Resolution(image)
+
+
+def _compare_others(
+    seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
+) -> Resolution:
+    """The path is chosen. These pods came later, or found another one. They wait for the result."""
+    if known.refused or is_uncompared(known):
+        return Resolution(known)
+    revision = revision_of(with_digest(spec.artifact, known))
+    pods = [
+        pod
+        for pod in _able(seen.pods)
+        if not (pod.first_image_key in known.compared or program_of(pod.revision_label) == revision)
+        and not _runs(pod, known.ref)
+    ]
+    replaces = asked.replaces or known.replaces
+    fixed = msgspec.structs.replace(asked, path=known.path, replaces=replaces)
+    results = _results(seen, pods, name_to_pull(known.image, known.ref), fixed, known.image)
+    image = msgspec.structs.replace(
+        known,
+        compared=[*known.compared, *(r.comparison.first_image for r in results if r.brought)],
+        refused=next((why for r in results if (why := r.obstacle or r.unavailable)), ""),
+    )
+    waiting = tuple(each.comparison for each in results if each.brought is None)
+    return Resolution(image, comparisons=() if image.refused else waiting)
+
+
+def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
+    """Those that can run a container, or still have the result of one."""
+    present = (pod for pod in pods if pod.injected and not (pod.terminating or pod.node_is_lost))
+    return [pod for pod in present if pod.started or pod.image_containers]
+
+
+def _runs(pod: PodObservation, ref: str) -> bool:
+    """Whether the pod was created with the image, and has got no other since."""
+    return pod.first_image == ref and program_of(pod.revision_label) in ("", IMAGE_REVISION)
+
+
+def _results(
+    seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, occasion: str
+) -> list[_Result]:
+    """One for each first image. occasion: another one gets new containers."""
+    results, able = [], _able(seen.pods) if pods else []
+    for first_image in sorted({pod.first_image_key for pod in pods}):
+        listing = _digest(first_image)
+        name = f"{PREFIX}compare-{_digest(seen.uid, occasion, ref, asked, first_image)}"
+        comparison = Comparison(name, ref, first_image, f"{PREFIX}list-{listing}", listing, asked)
+        # The container may be in a pod that does not need the result itself.
+        chosen = next((pod for pod in able if pod.image_container(name)), None)
+        results.append(_result(seen, comparison, chosen) if chosen else _Result(comparison))
+    return results
+
+
+def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _Result:
+    listed = pod.image_container(comparison.lister) or ImageContainer("")
+    compared = pod.image_container(comparison.container) or ImageContainer("")
+    result = _Result(comparison, compared.image)
+    # An image that cannot be pulled would stop a rolling update, too.
+    if compared.problem and not compared.finished_at:
+        return replace(result, unavailable=compared.problem)
+    if listed.abandoned or compared.abandoned:
+        return replace(result, obstacle=abandoned_container(seen.spec, pod))
+    first = f"{pod.first_image}, the image that {pod.name} was created with"
+    if listed.problem:
+        return replace(result, obstacle=f"cannot list {first}: {listed.problem}")
+    if listed.finished_at and pod.image_digest not in ("", image_digest(listed.image)):
+        return replace(result, obstacle=f"cannot list {first}: the tag names another image now")
+    if compared.problem:
+        why = f"{compared.problem} (compared with {pod.first_image})"
+        has_no_twin = comparison.wanted.only_file  # mode Signal
+        return replace(
+            result, obstacle=why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
+        )
+    if not (listed.finished_at and compared.finished_at):
+        return result
+    try:
+        brought = decode(compared.message, Brought)
+    except msgspec.DecodeError:
+        # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
+        return replace(result, obstacle=f"{pod.name} has too many containers to report a result")
+    if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
+        why = f"a script starts {brought.path}, and a pod stops first or has an earlier launcher"
+        return replace(result, obstacle=f"{why}; {_about_scope_image(seen)}")
+    return replace(result, brought=brought)
+
+
+def _about_scope_image(seen: Observation) -> str:
+    command = scope_image_command(seen.spec.workload_ref)
+    return f"scope Image brings such a release hot: {command} -n {seen.namespace}"
+
+
+def _can_start_by_name(pod: PodObservation) -> bool:
+    """Only the running process shows whether the script has found the new file. After a stop,
+    that would be too late."""
+    launcher = pod.launcher
+    is_able = launcher is None or (launcher.searches_path and not launcher.no_listener)
+    return is_able and not pod.record.stop_first
+
+
+def _digest(*parts: object) -> str:
+    return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()[:16]

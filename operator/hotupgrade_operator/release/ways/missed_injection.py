@@ -1,0 +1,276 @@
+"""Pods that missed their injection, or a part of it: spec.missedInjection.
+
+They were created before their HotUpgrade, while no operator answered, or while injection was
+suspended. They are replaced between two releases, and no other pod is: ways/next_replacement.py
+says which come next. Their successors may fare no better. Then nothing more is replaced until every
+pod is injected and ready; status.rollout remembers the attempt until then.
+
+The pods of ways/wrong_image.py are replaced in the same way, whatever spec.missedInjection says.
+"""
+
+import hashlib
+from collections.abc import Sequence
+from datetime import datetime, timedelta
+
+from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
+from hotupgrade_api.spec import MissedInjection
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.records.single_pod import (
+    is_attached_again,
+    is_detached,
+    is_outdated,
+)
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.delivery.pod_checks import missing_twin
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.actions import AttachPods, ReplaceMissed
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways.next_replacement import can_roll_all, next_pods, rules_of
+from hotupgrade_operator.release.ways.rolling import (
+    MOST_TRIES,
+    RETRY_SECONDS,
+    Fallback,
+    Replacement,
+    had_no_effect,
+    pauses,
+)
+
+TOKEN = "injection."  # noqa: S105  (no secret)
+# The token of single pods is in no template. It goes on with the creation time of the newest pod
+# before the first replacement, and with the UID of the last pod that was to be replaced.
+SINGLE_PODS = "pods/"
+INSTALL_SECONDS = 600.0  # older pods may serve users who expect no replacement
+WEBHOOK_SECONDS = 20.0  # an operator reconciles before the API server reaches its webhook
+SETTLE_SECONDS = 20.0  # until a budget and a workload show that a pod has become ready
+REPLACES = "pods that missed their injection are replaced"
+REPLACES_IMAGE = "pods with another image are replaced"
+
+
+def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
+    """The pods that lack something that a new pod gets, each with what that is."""
+    stops_first = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
+    found = (
+        (pod, wrong_image.problem(wanted, pod) or _lack(wanted, pod, stops_first))
+        for pod in wanted.pods
+    )
+    return [(pod, why) for pod, why in found if why and pod.is_at_hand]
+
+
+def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
+    """Those of `missed` that the spec and the workload's strategy let the operator replace."""
+    if wrong := wrong_image.pods(wanted):
+        return wrong if wrong_image.may_replace(wanted, now) else []
+    if not _may_replace_any(wanted):
+        return []
+    return [(pod, why) for pod, why in missed(wanted) if _may_replace(wanted, pod, now)]
+
+
+def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> Fallback | None:
+    """While no upgrade is under way. None: the pods stay."""
+    last = status.rollout
+    if _is_under_way(wanted, last):
+        text = "a successor is not ready yet"
+        running = Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, text, last.token)
+        return running.told_as(REPLACES)
+    allowed = replaceable(wanted, now)
+    if not allowed or _why_given_up(wanted, last, now):
+        return None
+    pods, (pod, why) = [pod for pod, _ in allowed], allowed[0]
+    what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
+
+    def found(state: Replacement, token: str = "", step: ReplaceMissed | None = None) -> Fallback:
+        return Fallback(state, Cause.NOT_INJECTED.value, f"{pod.name}: {why}", token, single=step)
+
+    if _waits(wanted, status, pod, now):
+        return found(Replacement.BACKING_OFF).told_as(what)
+    if can_roll_all(wanted, pods):
+        token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
+        return found(Replacement.DUE, last.token if last.token.startswith(TOKEN) else token)
+    step = next_pods(wanted, pods, _available(wanted, now), is_first=not _has_begun(last))
+    if isinstance(step, str):
+        may_pass = _is_changing(wanted, last, now)
+        return found(Replacement.BACKING_OFF).told_as(what) if may_pass else None
+    newest = _newest_before(last) if _has_begun(last) else max(p.created for p in wanted.pods)
+    token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
+    return found(Replacement.DUE, token, step).told_as(what)
+
+
+def why_kept(wanted: Wanted) -> str:
+    """Why pods of `missed` stay although the spec asks for new ones; empty if it does not."""
+    last, pods = wanted.status.rollout, [pod for pod, _ in missed(wanted)]
+    is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _has_begun(last)
+    if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
+        return ""
+    return _why_given_up(wanted, last, None) or _why_none_is_next(wanted, pods)
+
+
+def why_wrong_image_stays(wanted: Wanted) -> str:
+    """Why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
+    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.status.rollout, None):
+        return why
+    pods = [pod for pod, _ in wrong_image.pods(wanted)]
+    return "" if can_roll_all(wanted, pods) else _why_none_is_next(wanted, pods)
+
+
+def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
+    ready = {pod.uid for pod in wanted.pods if pod.ready and pod.is_at_hand}
+    step = next_pods(wanted, pods, ready, is_first=True)
+    return step if isinstance(step, str) else ""
+
+
+def attachments(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> list[AttachPods]:
+    """Detached pods return to their ReplicaSet when their successors are available. It deletes them
+    then. After the deadline, or for a release, it deletes a successor that is not ready instead."""
+    pods = tuple(pod for pod in wanted.pods if is_detached(pod.labels) and not pod.terminating)
+    if not pods:
+        return []
+    last, workload, available = status.rollout, wanted.seen.workload, _available(wanted, now)
+    others = [pod.uid for pod in wanted.pods if not (is_detached(pod.labels) or pod.terminating)]
+    is_done = len(others) >= (workload.replicas or 0) and available.issuperset(others)
+    is_late = seconds_since(last.time, now) >= wanted.spec.progress_deadline_seconds
+    if is_late and _has_begun(last):  # the ReplicaSet would delete an unready peer
+        peers = (pod for pod in wanted.pods if pod.uid in others and not pod.ready)
+        is_late = all(pod.created > _newest_before(last) for pod in peers)
+    is_released = workload.held or wanted.is_under_way(status)
+    return [AttachPods(pods)] if is_done or is_late or is_released or not _has_begun(last) else []
+
+
+def started(last: Rollout, token: str, now: datetime) -> Rollout:
+    """For status.rollout, before single pods are replaced."""
+    count = last.count if last.token == token else 0
+    return Rollout(token=token, count=count + 1, time=format_time(now))
+
+
+def may_stay(seen: Observation, last: Rollout) -> bool:
+    """Whether the operator does what it can for pods without a launcher, so that nobody has to wait
+    for them. They may miss the webhook again, and a budget may keep them for good."""
+    return _has_rolled(seen.workload, last) or _has_begun(last) or bool(seen.budgets)
+
+
+def has_helped(wanted: Wanted) -> bool:
+    """Whether status.rollout has such a replacement, and can forget it."""
+    is_ours = wanted.status.rollout.token.startswith((TOKEN, SINGLE_PODS))
+    if not is_ours or wanted.seen.workload.rolling:
+        return False
+    pods = [pod for pod in wanted.pods if pod.is_at_hand]
+    has_all = len(pods) >= (wanted.seen.workload.replicas or 1)
+    return has_all and all(pod.injected and pod.ready for pod in pods) and not missed(wanted)
+
+
+def _has_rolled(workload: Workload, last: Rollout) -> bool:
+    return last.token.startswith(TOKEN) and not had_no_effect(workload, last)
+
+
+def _has_begun(last: Rollout) -> bool:
+    return last.token.startswith(SINGLE_PODS)
+
+
+def _newest_before(last: Rollout) -> str:
+    """By the API server's clock, so that the operator's cannot make a successor look older."""
+    return last.token.split("/")[1]
+
+
+def _is_under_way(wanted: Wanted, last: Rollout) -> bool:
+    workload = wanted.seen.workload
+    if _has_rolled(workload, last):
+        return workload.token == last.token and workload.rolling and not last.ended
+    pods = [pod.labels for pod in wanted.pods if not pod.terminating]
+    has_surplus = len(pods) > (workload.replicas or 0) and any(map(is_attached_again, pods))
+    is_awaited = any(map(is_outdated, pods)) and not workload.unrollable
+    return _has_begun(last) and (has_surplus or is_awaited or any(map(is_detached, pods)))
+
+
+def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
+    """now: None if the last try has had its time."""
+    pods = [pod for pod, _ in missed(wanted)]
+    if all(is_attached_again(pod.labels) for pod in pods):
+        return "it was detached once, and had to return before a successor was available"
+    is_new = _has_begun(last) and any(pod.created > _newest_before(last) for pod in pods)
+    if is_new or _has_rolled(wanted.seen.workload, last):
+        return "pods were replaced once, and that did not help"
+    is_left = _has_begun(last) and any(last.token.endswith(f"/{pod.uid}") for pod in pods)
+    is_over = now is None or seconds_since(last.time, now) >= RETRY_SECONDS
+    if is_left and is_over and last.count >= MOST_TRIES:
+        return "the API server did not accept the replacement: see the operator's log"
+    return ""
+
+
+def _waits(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime) -> bool:
+    """Whether it is too early: a successor might lack something, too."""
+    workload, last = wanted.seen.workload, status.rollout
+    return (
+        workload.rolling
+        or (last.token.startswith(TOKEN) and pauses(workload, last, now))
+        or (_has_begun(last) and seconds_since(last.time, now) < RETRY_SECONDS)
+        or bool(wanted.status.injection.checking)
+        or any(each.is_being_restored for each in wanted.pods)
+        or any(each.of_command for each in wanted.images.open)
+        or not (pod.injected or pod.refused or _webhook_had_time(status, now))
+    )
+
+
+def _available(wanted: Wanted, now: datetime) -> set[str]:
+    """The UIDs of those pods."""
+    rules, ready = rules_of(wanted), (pod for pod in wanted.pods if pod.ready and pod.is_at_hand)
+    return {pod.uid for pod in ready if rules.is_available(pod.ready_since, now)}
+
+
+def _is_changing(wanted: Wanted, last: Rollout, now: datetime) -> bool:
+    """Whether pods start or end, so that what keeps the others may pass. Otherwise nobody should
+    wait for them."""
+    deadline, pods = wanted.spec.progress_deadline_seconds, wanted.pods
+
+    def is_recent(times: Sequence[str], seconds: float) -> bool:
+        return any(time and seconds_since(time, now) < seconds for time in times)
+
+    down = [max(pod.created, pod.unready_since) for pod in pods if not pod.ready]
+    if _has_begun(last) and sum(pod.is_at_hand for pod in pods) < rules_of(wanted).replicas:
+        down.append(last.time)
+    settled = SETTLE_SECONDS + wanted.seen.workload.min_ready_seconds
+    return is_recent(down, deadline) or is_recent([pod.ready_since for pod in pods], settled)
+
+
+def _lack(wanted: Wanted, pod: AssessedPod, stops_first: bool) -> str:
+    if not pod.injected:
+        if not pod.refused:
+            return pod.lacks or "it was created while the operator's webhook did not respond"
+        config = wanted.images.find(pod.first_image)
+        stays_unknown = pod.command_of_image and config and config.problem
+        return "" if stays_unknown and not wanted.spec.command else pod.lacks
+    if wanted.scope is OciScope.IMAGE and pod.twin is None and not pod.no_twin:
+        return missing_twin(pod)
+    needs_gate = pod.twin is not None or not pod.probes_are_gated
+    if stops_first and needs_gate and not pod.record.stop_first:
+        return "it was not created to stop first"
+    return pod.lacks
+
+
+def _may_replace_any(wanted: Wanted) -> bool:
+    workload = wanted.seen.workload
+    is_in_vain = wanted.next_delivery.obstacles or wanted.status.injection.problem
+    is_kept = wanted.spec.missed_injection is MissedInjection.KEEP or not may_roll(wanted.spec)
+    return not (workload.held or workload.unrollable or is_kept or is_in_vain)
+
+
+def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:
+    if wanted.spec.missed_injection is MissedInjection.REPLACE:
+        return True
+    is_first = pod.record.without_spec and wanted.seen.generation == 1
+    last = wanted.status.rollout
+    if _has_begun(last):  # one pod after the other may take longer than the limit
+        now -= timedelta(seconds=seconds_since(_newest_before(last), now))
+    return is_first and seconds_since(pod.created, now) < INSTALL_SECONDS
+
+
+def _webhook_had_time(status: HotUpgradeStatus, now: datetime) -> bool:
+    return any(
+        pod.reason == Standing.NOT_INJECTED.value
+        and seconds_since(pod.since, now) >= WEBHOOK_SECONDS
+        for pod in status.failed_pods
+    )

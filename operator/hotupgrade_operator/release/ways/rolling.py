@@ -1,0 +1,303 @@
+"""Rolling: the workload replaces its pods, because some pods cannot be upgraded hot.
+
+The rolling update comes last: after the steps, when no pod can be upgraded hot any longer. The
+operator starts it with an annotation on the pod template. What the new pods run is decided by
+status.fallbackRevision. The annotation's value, the token, names the attempt: each attempt starts
+one rolling update, and a restarted operator sees that it was started.
+
+Another controller may write the pod template, too, and remove the annotation. That undoes the
+rolling update. status.rollout counts the starts, so that this does not repeat forever.
+"""
+
+from dataclasses import dataclass, replace
+from datetime import datetime
+from enum import Enum, auto
+from typing import Self
+
+import msgspec
+
+from hotupgrade_api.resource import ANNOTATION_ROLLED, HotUpgradeSpec, OciSource
+from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage, Rollout
+from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.delivery.table import may_roll, pod_obstacles
+from hotupgrade_operator.release.model.actions import ReplaceMissed, StartRollingUpdate
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Cause, Finding, Obstacle
+from hotupgrade_operator.release.model.image_process import moved_tag
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import Resolution
+from hotupgrade_operator.release.model.revisions import Target
+from hotupgrade_operator.release.model.standing import (
+    FINISHED,
+    IN_FLIGHT,
+    Standing,
+    Standings,
+    lacked_resources,
+)
+from hotupgrade_operator.release.model.standings import attempt, stable_target
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.validation.workload import replaced_path
+
+# A pod may have memory or kernel resources again a moment later.
+MEMORY_TIMEOUT_SECONDS = 60.0
+MOST_TRIES = 3
+# After the first one that was undone, and after the second. The third is the last.
+PAUSES_SECONDS = (60.0, 600.0)
+RETRY_SECONDS = 10.0  # after the API server refused the annotation
+
+
+class Replacement(Enum):
+    """The state of a rolling update that some pods need."""
+
+    DUE = auto()
+    BACKING_OFF = auto()  # it starts after a pause, as when it was undone
+    RUNNING = auto()
+    IN_STEPS = auto()  # the rollout stays held: rolling_in_steps.py
+    NEEDS_USER = auto()  # the workload replaces no pod by itself
+    IMPOSSIBLE = auto()
+    FAILED = auto()  # it has run, and did not help
+
+
+BY_CONTROLLER = (Replacement.DUE, Replacement.BACKING_OFF, Replacement.RUNNING)
+STARTED = (Replacement.RUNNING, Replacement.FAILED)
+STUCK = (Replacement.NEEDS_USER, Replacement.IMPOSSIBLE, Replacement.FAILED)
+
+
+@dataclass(frozen=True)
+class Fallback:
+    state: Replacement
+    reason: str  # of the condition Fallback: a Cause, ROLLOUT_UNDER_WAY or ROLLOUT_UNDONE
+    message: str
+    token: str = ""  # the value of the annotation
+    why_stuck: str = ""
+    single: ReplaceMissed | None = None  # what is due in the place of a rolling update
+    what: str = "a rolling update replaces the pods"
+
+    def told_as(self, what: str) -> Self:
+        return replace(self, what=what)
+
+    @property
+    def text(self) -> str:
+        return f"{self.what}: {self.message}"
+
+
+def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str) -> Resolution:
+    """For an image that only new pods can get. Their nodes resolve its tag."""
+    path = source.path or replaced_path(spec, seen.workload)
+    return Resolution(ResolvedImage(ref=source.ref, image=source.ref, path=path, refused=why))
+
+
+def find_fallback(
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    target: Target,
+    standings: Standings,
+    rollback: bool,
+    now: datetime,
+) -> Fallback | None:
+    """None: hot upgrades go on, or every pod is finished."""
+    left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
+    if not left or not may_roll(wanted.spec):
+        return None
+    if rollback and wanted.seen.workload.held:
+        return None  # a rolling update would bring the rejected image
+    token = token_of(wanted.seen.uid, status, target)
+    rollout = current(wanted.seen.workload, status.rollout, token)
+    rolled = wanted.seen.workload.token == token or rollout.ended
+    only_booted = all(standing is Standing.BOOTED for _, standing in left)
+    if rolled and (wanted.seen.workload.rolling or only_booted):
+        pod = min(left, key=lambda each: each[0].ready)[0]
+        message = f"{len(left)} pods are not replaced or not ready yet; one is {pod.name}"
+        return Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, message, token)
+    obstacle = _remaining_obstacle(wanted, status, target, left, rollback, now)
+    if obstacle is None:
+        return None
+    return _for_obstacle(obstacle, wanted, rollout, rolled, left[0][0].name, now)
+
+
+def token_of(uid: str, status: HotUpgradeStatus, target: Target) -> str:
+    """One for each attempt. A HotUpgrade that is created again counts its attempts from 1, so the
+    token has a part of the UID."""
+    return f"{target.revision}.{uid.partition('-')[0]}.{status.attempt}"
+
+
+def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
+    """Replaces pods that got the command of the tag's former image. The webhook could not know."""
+    workload, spec = wanted.seen.workload, wanted.spec
+    stays = spec.paused or not may_roll(spec)
+    if stays or workload.held or workload.unrollable or wanted.images.open:
+        return []
+    token = moved_tag(wanted.image_facts)
+    return [] if token in ("", workload.token) else [StartRollingUpdate(token)]
+
+
+def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
+    """Whether its container cannot restart, and a new pod would have another image."""
+    if not pod.lacks_image or not wanted.followed_image or wanted.seen.workload.held:
+        return False
+    return pod.origin != wanted.followed_image
+
+
+def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:
+    """The rolling update with this token, as far as it got."""
+    if recorded.token != token:
+        return Rollout(token=token)
+    ended = recorded.ended or (workload.token == token and not workload.rolling)
+    return msgspec.structs.replace(recorded, ended=ended)
+
+
+def started(workload: Workload, recorded: Rollout, token: str, now: datetime) -> Rollout:
+    """The rolling update with this token, started now."""
+    before = current(workload, recorded, token)
+    return Rollout(
+        token=token,
+        count=before.count + (not had_no_effect(workload, before)),
+        time=format_time(now),
+        workload_generation=workload.generation,
+    )
+
+
+def _remaining_obstacle(
+    wanted: Wanted,
+    status: HotUpgradeStatus,
+    target: Target,
+    left: Standings,
+    rollback: bool,
+    now: datetime,
+) -> Obstacle | None:
+    """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
+    if not rollback and status.current_step_index < len(wanted.spec.strategy.steps):
+        return None
+    if wanted.delivery.obstacles:
+        left = tuple((p, Standing.WAITING if _waits_in_vain(p, at) else at) for p, at in left)
+    if _hot_upgrades_continue(wanted, left):
+        return None
+    targets = {pod.name: stable_target(status, pod) if rollback else target for pod, _ in left}
+    lacking = tuple(
+        (pod, standing)
+        for pod, standing in left
+        if lacks_former_image(wanted, pod)
+        or not _has_revision(pod, standing, targets[pod.name].revision)
+    )
+    short = {
+        pod.name: Obstacle(Cause.RESOURCE_SHORTAGE, Finding("", f"{pod.name}: {message}"))
+        for pod, standing in lacking
+        if standing is Standing.WAITING
+        and (message := _lasting_shortage(wanted.seen, status, pod, targets[pod.name]))
+    }
+    obstacles = {**short, **pod_obstacles(wanted, lacking)}
+    if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in obstacles):
+        return None
+    reasons = [each for each in obstacles.values() if is_reason(each, status, rollback, now)]
+    return min(reasons, key=lambda obstacle: obstacle.lasting, default=None)
+
+
+def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
+    """The usual case, found without the obstacles of thousands of pods: an upgrade is under way, or
+    no pod has failed and the first one can start."""
+    if wanted.stops_first:  # a pod that only waits for its permit can be replaced
+        return any(where in IN_FLIGHT and not _awaits_permit(pod) for pod, where in left)
+    standings = [standing for _, standing in left]
+    if any(kind in standings for kind in IN_FLIGHT):
+        return True
+    if standings[:1] != [Standing.WAITING] or Standing.FAILED in standings:
+        return False
+    return not (lacked_resources(left[0][0]) or pod_obstacles(wanted, left[:1]))
+
+
+def _waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
+    """Whether its agent waits for a change of the pod that the API server refuses."""
+    is_refused, progress = pod.image_change_refused or pod.image_container_forbidden, pod.progress
+    if not is_refused or standing not in IN_FLIGHT or progress is None:
+        return False
+    may_stop = pod.stop is not None and pod.stop.permit.includes(Permit.STOP)
+    awaits_container = progress.awaits is not None or bool(progress.awaits_init)
+    return awaits_container or (pod.is_stopping_first and not may_stop)
+
+
+def _awaits_permit(pod: AssessedPod) -> bool:
+    return pod.is_stopping_first and pod.stop is not None and pod.stop.permit is Permit.STAGE
+
+
+def _for_obstacle(
+    obstacle: Obstacle, wanted: Wanted, rollout: Rollout, rolled: bool, pod: str, now: datetime
+) -> Fallback:
+    reason, message = obstacle.cause.value, obstacle.message
+    workload, ref, why = wanted.seen.workload, wanted.spec.workload_ref, ""
+    state = Replacement.BACKING_OFF if pauses(workload, rollout, now) else Replacement.DUE
+    if obstacle.lasting:
+        state = Replacement.FAILED if rolled else Replacement.IMPOSSIBLE
+        why = f"a new pod would have the same problem: {message}"
+    elif rolled:
+        state, why = Replacement.FAILED, f"the rolling update did not help {pod}: {message}"
+    elif workload.unrollable:
+        state = Replacement.NEEDS_USER
+        why = f"cannot start a rolling update of {ref.kind} {ref.name}: {workload.unrollable}"
+    elif _is_undone(workload, rollout):
+        reason, message = Reason.ROLLOUT_UNDONE, _undone_message(wanted, rollout)
+        if _is_last(rollout):
+            state, why = Replacement.IMPOSSIBLE, f"{message}; edit the spec to try again"
+    return Fallback(state, reason, message, rollout.token, why)
+
+
+def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:
+    """Whether a new pod would only have the revision that this unreachable one has already."""
+    is_silent = standing is Standing.UNREACHABLE and not pod.node_is_lost
+    return is_silent and pod.committed_revision == revision
+
+
+def _lasting_shortage(
+    seen: Observation, status: HotUpgradeStatus, pod: AssessedPod, target: Target
+) -> str:
+    """What the launcher lacks for a second process, after the last try; empty: nothing."""
+    failed = lacked_resources(pod)
+    if failed and attempt(seen, status, target).tries_of(pod) >= MOST_TRIES:
+        return failed.message
+    return ""
+
+
+def is_reason(obstacle: Obstacle, status: HotUpgradeStatus, rollback: bool, now: datetime) -> bool:
+    """Whether the obstacle is a reason for a rolling update now."""
+    if rollback and obstacle.cause is Cause.NOT_INJECTED:
+        return False  # the pod never had the rejected revision
+    if obstacle.may_pass:
+        since = status.progressed_at
+        return bool(since) and seconds_since(since, now) >= MEMORY_TIMEOUT_SECONDS
+    return True
+
+
+def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
+    """Whether it is too early for the next start."""
+    if not rollout.count:
+        return False
+    pause = RETRY_SECONDS
+    if not had_no_effect(workload, rollout):
+        pause = PAUSES_SECONDS[min(rollout.count, len(PAUSES_SECONDS)) - 1]
+    return seconds_since(rollout.time, now) < pause
+
+
+def _is_undone(workload: Workload, rollout: Rollout) -> bool:
+    """Whether the annotation was removed before every pod was replaced."""
+    under_way = workload.token == rollout.token
+    return bool(rollout.count) and not (
+        under_way or rollout.ended or had_no_effect(workload, rollout)
+    )
+
+
+def _is_last(rollout: Rollout) -> bool:
+    return rollout.count > len(PAUSES_SECONDS)
+
+
+def _undone_message(wanted: Wanted, rollout: Rollout) -> str:
+    ref, writers = wanted.spec.workload_ref, wanted.seen.workload.template_writers
+    text = f"{ANNOTATION_ROLLED} was removed from the pod template of {ref.kind} {ref.name}"
+    times = f", {rollout.count} times" if rollout.count > 1 else ""
+    who = f" (written by {', '.join(writers)})" if writers else ""
+    return f"{text}{who}{times}: this undid the rolling update; the annotation must stay"
+
+
+def had_no_effect(workload: Workload, rollout: Rollout) -> bool:
+    """The API server refused the annotation, or the operator ended before it wrote it."""
+    return bool(rollout.count) and rollout.workload_generation == workload.generation

@@ -1,0 +1,132 @@
+"""Rolling in steps: a followed image that cannot go hot keeps its steps and its analysis.
+
+The rollout stays held, and the hold says how many pods get the image. The workload's controller
+cannot stop half-way or go back, so the operator takes its part, by the workload's own limits: it
+scales the ReplicaSets of a Deployment, and deletes pods of other workloads, whose successors get
+their image from the webhook. The hold ends after the rollback window.
+"""
+
+from collections.abc import Sequence
+from datetime import datetime
+
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.release.delivery.table import pod_obstacles
+from hotupgrade_operator.release.model.actions import ReplacePods
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.delivery import Obstacle
+from hotupgrade_operator.release.model.revisions import STABLE, Target
+from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standings
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
+
+
+def applies(wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings) -> bool:
+    """Whether no pod can get the held image hot. Once pods are replaced, that stays so."""
+    hold = wanted.seen.workload.hold
+    if hold.record is None or hold.has_good_image or target.image != hold.record.image:
+        return False
+    if status.going_back or target.revision == status.stable_revision:
+        return False
+    if not wanted.delivery.can_roll_in_steps:
+        return False
+    return hold.replaced > 0 or bool(obstacles(wanted, standings))
+
+
+def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
+    """Of each old pod. Empty if one has none, or if a new pod would have it too."""
+    new = {pod.name for pod in _with_image(wanted, wanted.held_image)}
+    old = tuple(e for e in standings if e[1] not in NOT_COUNTED and e[0].name not in new)
+    found = [each for each in pod_obstacles(wanted, old).values() if not each.lasting]
+    return found if len(found) == len(old) else []
+
+
+def unproven(wanted: Wanted) -> dict[str, str]:
+    """The pods that a step or a missed webhook has brought, by name, each with the revision of its
+    image. Such a pod has a launcher if only the call for its controller was missed. With data, the
+    operator itself gives new pods the version that has started."""
+    record = wanted.seen.workload.hold.record
+    if record is None or not wanted.delivery.can_replace_pods:
+        return {}
+    tried = {e.image: e.revision for e in wanted.status.history if e.image and e.result != STABLE}
+    tried.pop(record.good_image, None)
+    return {
+        pod.name: tried[image]
+        for image in tried
+        for pod in _with_image(wanted, image)
+        if wanted.delivery.can_roll_in_steps or not (pod.injected and wanted.delivery.keeps_data)
+    }
+
+
+def strays(wanted: Wanted, target: Target) -> set[str]:
+    """The names of the pods that go back to the good image, because their image is outdated."""
+    found = {name for name, revision in unproven(wanted).items() if revision != target.revision}
+    found -= {pod.name for pod in _with_image(wanted, target.image)}
+    return set() if found and wanted.delivery.keeps_data else found
+
+
+def find_fallback(
+    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+) -> Fallback | None:
+    """None: no pod is replaced while the rollout is held."""
+    reason, message = str(Reason.ROLLOUT_UNDER_WAY), "step by step"
+    if back := strays(wanted, target):
+        message = f"{len(back)} go back to the last good image"
+    elif not applies(wanted, status, target, standings):
+        return None
+    elif found := obstacles(wanted, standings):
+        reason, message = found[0].cause.value, found[0].message
+    return Fallback(Replacement.IN_STEPS, reason, message)
+
+
+def actions(wanted: Wanted, target: Target, now: datetime) -> list[ReplacePods]:
+    """By the number that the hold has already: the webhook must know it before a pod is created."""
+    hold, back = wanted.seen.workload.hold, strays(wanted, target)
+    new = _with_image(wanted, target.image) if target.image == wanted.held_image else []
+    if wanted.spec.workload_ref.kind == "Deployment":
+        present = sum(not pod.is_ending for pod in wanted.pods)
+        is_done = not back and (len(new), present) == (
+            hold.replaced,
+            wanted.delivery.rules.replicas,
+        )
+        return [] if is_done else [ReplacePods()]
+    pods = _next_pods(wanted, {pod.name for pod in new}, back)
+    chosen = _within_limit(wanted, pods, now)
+    return [ReplacePods(tuple(chosen))] if chosen else []
+
+
+def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
+    """The pods that were created with it, and run its own program."""
+    return [
+        pod
+        for pod in wanted.pods
+        if pod.origin == image and not pod.is_ending
+        if program_of(pod.committed_revision) == IMAGE_REVISION
+    ]
+
+
+def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
+    """Of a StatefulSet, which begins with its highest ordinal, or of a DaemonSet."""
+    count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
+    pods = [pod for pod in wanted.pods if not pod.is_ending]
+    pods.sort(key=lambda pod: rules.turn(pod.name, pod.ready))
+    missing = max(0, rules.replicas - len(pods))
+    if back:
+        return sorted((pod for pod in pods if pod.name in back), key=lambda pod: pod.ready)
+    if rules.is_ordered:
+        return [] if missing else [pod for pod in pods[:count] if pod.name not in new]
+    old = [pod for pod in pods if pod.name not in new]
+    return old[: max(0, count - len(new) - missing)]
+
+
+def _within_limit(wanted: Wanted, pods: Sequence[AssessedPod], now: datetime) -> list[AssessedPod]:
+    """maxUnavailable. The first pods always go if they serve nobody."""
+    rules, chosen = wanted.delivery.rules, []
+    ready = (pod for pod in wanted.pods if pod.ready and not pod.is_ending)
+    room = rules.spare(sum(rules.is_available(pod.ready_since, now) for pod in ready))
+    for pod in pods[: rules.unavailable]:
+        if pod.ready and (room := room - 1) < 0:
+            break
+        chosen.append(pod)
+    return chosen

@@ -1,0 +1,188 @@
+"""Side by side: the new process starts in the app's container, beside the old one.
+
+The agent fetches its files. Those of a container image are copied by an ephemeral container with
+that image, and the agent waits for the copy.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import UTC, datetime
+from functools import cached_property
+
+from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
+from hotupgrade_api.image_copy import copy_name
+from hotupgrade_api.resource import HotUpgradeSpec, OciSource
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
+from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
+from hotupgrade_operator.release.delivery.table import image_obstacle, may_roll
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    AddImageContainer,
+    PlanSoFar,
+    StartUpgrade,
+)
+from hotupgrade_operator.release.model.image_source import (
+    copied_source,
+    is_uncompared,
+    name_to_pull,
+)
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import (
+    Resolution,
+    digests_are_of_one_platform,
+    pinned_spec,
+)
+from hotupgrade_operator.release.model.revisions import Target, entry
+from hotupgrade_operator.release.model.standing import Standing, needs_no_copy
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.validation.workload import runner
+from hotupgrade_operator.release.ways import rolling
+from hotupgrade_operator.release.ways.image_comparison import compare
+
+PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
+
+
+def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+    found = compare(seen, spec, source)
+    if found.comparisons and (why := forbidden_container(seen.pods)):
+        return rolling.resolve(seen, spec, source, f"{MAY_NOT_ADD}: {why}")
+    if found.refusal or found.image.refused or not (seen.workload.held and may_roll(spec)):
+        return found
+    why = image_obstacle(pinned_spec(spec, found.image), seen.pods)
+    return rolling.resolve(seen, spec, source, why) if why else found
+
+
+def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
+    """Adds the container that copies a followed image at once, because it takes a second to start.
+    Leaves out the upgrade of a pod whose first image is not compared yet."""
+    source = copied_source(target.artifact)
+    if source is None or not target.image or source.ref != wanted.image.image:
+        return commands
+    copiers, actions = _Copiers(wanted), list[Action]()
+    for action in commands:
+        if (
+            isinstance(action, StartUpgrade)
+            and action.target == target
+            and not needs_no_copy(action.pod, target.revision, target.image)
+        ):
+            if not (
+                action.pod.first_image_key in wanted.image.compared or is_uncompared(wanted.image)
+            ):
+                continue
+            if not (action.pod.copiers(source) or action.pod.image_container_error):
+                actions.append(copiers.copier(action.pod, source, target.image))
+        actions.append(action)
+    return actions
+
+
+def actions(wanted: Wanted, so_far: PlanSoFar, now: datetime) -> list[Action]:
+    return [*_check_image(wanted), *_compare_images(wanted), *_copy_images(wanted, so_far)]
+
+
+def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureReason, str] | None:
+    rolls_instead = wanted.followed_image and may_roll(wanted.spec)  # a new pod needs no copy
+    why = "" if rolls_instead else _copy_problem(pod, now)
+    return (FailureReason.FETCH_FAILED, why) if why else None
+
+
+def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
+    """Whether a pod that reports only a stop signal starts after the copies. It would delay them on
+    its node, and its result is needed later."""
+    if not wanted.images.open or any(each.of_command for each in wanted.images.open):
+        return False
+    starts = any(isinstance(each, StartUpgrade) for each in planned)
+    return starts or any(_fetching(pod) and pod.responds for pod in wanted.pods)
+
+
+def _check_image(wanted: Wanted) -> list[AddImageContainer]:
+    """In the first pod that can run it, unless one has it already. That needs the launcher's file,
+    not one that responds: the image may be the fix for an app that crashes."""
+    check = wanted.resolution.check
+    if check is None or check.whole:
+        return []
+    pods = [pod for pod in wanted.pods if pod.injected and pod.started and pod.is_at_hand]
+    if any(each.name == check.container for pod in pods for each in pod.image_containers):
+        return []
+    able = [pod for pod in pods if not pod.image_container_error]
+    able.sort(key=lambda pod: not pod.responds)
+    return [AddImageContainer(pod, check.container, check.ref, check.path) for pod in able[:1]]
+
+
+def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
+    """For each first image in one pod, unless one has the container already. The best pod has the
+    listing from an earlier upgrade."""
+    actions = []
+    for each in wanted.resolution.comparisons:
+        pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_at_hand]
+        if any(pod.image_container(each.container) for pod in pods):
+            continue
+        able = [pod for pod in pods if pod.injected and pod.started]
+        able = [pod for pod in able if not pod.image_container_error]
+        able.sort(key=lambda pod: (not pod.responds, not pod.image_container(each.lister)))
+        actions += [
+            AddImageContainer(pod, each.container, each.ref, "", comparison=each)
+            for pod in able[:1]
+        ]
+    return actions
+
+
+def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
+    """In each pod whose agent waits for a copy that no container makes yet."""
+    copiers, actions, status, target = _Copiers(wanted), [], so_far.status, so_far.target
+    for pod, standing in so_far.standings:
+        progress = _fetching(pod)
+        if progress is None or standing is Standing.ABSENT or pod.image_container_error:
+            continue
+        known = target if progress.revision == target.revision else entry(status, progress.revision)
+        source = copied_source(known.artifact) if known else None
+        if known and needs_no_copy(pod, known.revision, known.image):
+            continue
+        if known and source and all(_is_older(each, progress) for each in pod.copiers(source)):
+            actions.append(copiers.copier(pod, source, known.image))
+    return actions
+
+
+@dataclass(frozen=True)
+class _Copiers:
+    wanted: Wanted
+
+    def copier(self, pod: AssessedPod, source: OciSource, followed: str) -> AddImageContainer:
+        """followed: the image as the workload names it; empty if the spec names it."""
+        wanted, name = self.wanted, copy_name(source)
+        tag = followed or (wanted.image.ref if wanted.image.image == source.ref else source.ref)
+        ref = tag if self._digests_are_of_one_platform else name_to_pull(source.ref, tag)
+        # The comparison of a followed image includes the program that runs a folder.
+        is_earlier = source.ref == wanted.image.image and is_uncompared(wanted.image)
+        compared = bool(followed) and not is_earlier
+        program = "" if compared else runner(wanted.spec, wanted.seen.workload)
+        container = f"{PREFIX}{name}-{len(pod.copiers(source)) + 1}"
+        return AddImageContainer(pod, container, ref, source.path, name, program, compared)
+
+    @cached_property
+    def _digests_are_of_one_platform(self) -> bool:
+        return digests_are_of_one_platform(self.wanted.seen)
+
+
+def _copy_problem(pod: AssessedPod, now: datetime) -> str:
+    """Why the pod does not get the copy that its agent waits for; empty if it still may. An agent
+    does not wait any longer if the container could tell it the reason."""
+    progress = _fetching(pod)
+    if progress is None or now.timestamp() - progress.started_at < PULL_SECONDS:
+        return ""
+    problems = (c.problem for c in pod.image_containers if c.problem and not _is_older(c, progress))
+    return next(problems, "") or pod.image_container_error
+
+
+def _fetching(pod: AssessedPod) -> Progress | None:
+    progress = pod.progress
+    return progress if progress and progress.state is PodState.FETCHING else None
+
+
+def _is_older(container: ImageContainer, progress: Progress) -> bool:
+    """Whether it ended before this upgrade began. Its copy may have been removed since. The kubelet
+    reports whole seconds."""
+    if not container.finished_at:
+        return False
+    began = datetime.fromtimestamp(progress.started_at, tz=UTC)
+    return seconds_since(container.finished_at, began) > 1

@@ -1,0 +1,384 @@
+"""Stop first: the old process ends before the new one starts. hotupgrade_api/stop_first.py has the
+states in a pod.
+
+The files come as for side by side, or with the twin. This module adds what the workload's
+controller would do: it chooses the pods that may stop, and keeps a version that may have changed
+data from being replaced by an older one.
+"""
+
+import dataclasses
+from collections.abc import Collection, Iterable
+from datetime import UTC, datetime
+
+from msgspec.structs import replace
+
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.revision import program_of
+from hotupgrade_api.stop_first import GapStatus, Permit, StartedVersion, StopFirst
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.records import running_version
+from hotupgrade_operator.release.delivery.table import pod_obstacles
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    PlanSoFar,
+    ReplacePods,
+    ReportHold,
+    SetPermit,
+    StoreVersion,
+)
+from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.origin import is_other_release
+from hotupgrade_operator.release.model.revisions import Target, from_history
+from hotupgrade_operator.release.model.standing import Standing, Standings, runs_its_image
+from hotupgrade_operator.release.model.standings import find_rollback_standings, stable_target
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.ways import keeper
+
+START_SECONDS = 120.0  # a pod that takes longer may never find a node
+NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
+BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)
+
+
+def options(
+    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target
+) -> StopFirst | None:
+    """For the command of an upgrade. With Recreate, all pods must go back together."""
+    if not pod.stops_first:
+        return None
+    is_back = status.going_back or target.revision == stable_target(status, pod).revision
+    alone = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
+    hook = pod.termination.command(wanted.spec.handoff)
+    return StopFirst(go_back=alone, pre_stop=hook, stays_ready=not pod.has_readiness_gate)
+
+
+def stop_together(wanted: Wanted) -> bool:
+    return wanted.stops_first and wanted.delivery.rules.recreates and len(wanted.pods) > 1
+
+
+def in_order(wanted: Wanted, standings: Standings) -> Standings:
+    """A StatefulSet begins with its highest ordinal, other workloads with their unready pods."""
+    if not wanted.stops_first:
+        return standings
+    turn = wanted.delivery.rules.turn
+    return tuple(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
+
+
+def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list[SetPermit]:
+    """wave: how many pods may stop at a time; 0 if only those go on that have begun."""
+    if not wanted.stops_first:
+        return []
+    choose = _together if stop_together(wanted) else _one_by_one
+    chosen = choose(wanted, so_far, wave, now)
+    return [
+        SetPermit(pod, pod.progress.id, pod.progress.revision, chosen[pod.name])
+        for pod in wanted.pods
+        if pod.progress and pod.stop and chosen.get(pod.name, pod.stop.permit) != pod.stop.permit
+    ]
+
+
+def stored_first(
+    wanted: Wanted, actions: list[Action], after: StartedVersion, *, goes_back: bool
+) -> list[Action]:
+    """Before a version can touch the data, Kubernetes must create no pod with the one before.
+    after: status.started, as this plan writes it."""
+    hold = wanted.seen.workload.hold
+    is_changed = after != hold.started
+    if not (hold.record and (wanted.delivery.keeps_data or is_changed)):
+        return actions
+    names = _leaving(actions)
+    before, is_news = wanted.seen.status, any(isinstance(each, ReportHold) for each in actions)
+    # Operators up to 0.2.0 stored nothing, and wrote no delivery.
+    is_late = before.started.revision and (is_news or not before.delivery.way)
+    names |= {*before.started.pods} if is_late else set()
+    if not (names or is_late or is_changed or (goes_back and is_news)):
+        return actions
+    return [StoreVersion(tuple(sorted(names)), goes_back, after), *actions]
+
+
+def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
+    """Whether the target is the pod's first image, which is older than its data. That is so if a
+    rolling update takes over from a hot upgrade."""
+    is_left = wanted.follows_workload and not (wanted.followed_image or wanted.seen.workload.held)
+    is_other = program_of(pod.committed_revision) != program_of(target.revision)
+    return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
+
+
+def misses_pods(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+    """Whether a pod that may have started the version is still being replaced."""
+    present = sum(pod.started and not pod.is_ending for pod in wanted.pods)
+    return status.started.revision not in ("", status.stable_revision) and present < (
+        wanted.seen.workload.replicas or 0
+    )
+
+
+def keeps_failed_version(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+    """Whether a rejected version stays in the pods that have it."""
+    if not status.started.revision or wanted.delivery.goes_back:
+        return False
+    if not {pod.name for pod in wanted.pods}.issuperset(status.started.pods):
+        return True  # its claim outlasts a scale-down
+    untouched = sum(
+        standing is Standing.DONE for _, standing in find_rollback_standings(wanted, status)
+    )
+    return untouched < (wanted.seen.workload.replicas or 1) or bool(
+        created_with(wanted, status.started)
+    )
+
+
+def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
+    """The names of the pods whose first image is that version."""
+    is_new = version.image not in ("", version.replaces)
+    return {pod.name for pod in wanted.pods if is_new and pod.origin == version.image}
+
+
+def allow_going_back(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """A user has asked for it. A pod with the image itself goes back only with its workload."""
+    is_stuck = created_with(wanted, status.started)
+    return status if is_stuck else replace(status, started=StartedVersion())
+
+
+def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
+    """Includes the pods that stop now, because the status is written before they get that
+    permit. From then on, a new sandbox may start the version."""
+    status, target, before = so_far.status, so_far.target, so_far.status.started
+    hold = wanted.seen.workload.hold
+    is_stable = target.revision == status.stable_revision
+    is_undone = hold.has_good_image and before.image != before.replaces
+    if before.revision != target.revision and (is_stable or status.going_back or is_undone):
+        before = StartedVersion()
+    if is_stable:
+        return before if hold.state.is_held else StartedVersion()
+    names = _leaving(
+        a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
+    )
+    return _with_pods(wanted, before, target, names | _having(wanted, status, target))
+
+
+def with_unnoted_start(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+    """A pod may get the wanted version without a permit: by a restore, a rolling update or a missed
+    webhook. That must count before a failure is judged, or the old version would follow."""
+    target = wanted.target
+    if status.started.revision or program_of(target.revision) == program_of(status.stable_revision):
+        return status
+    if not target.image and wanted.is_rejected(status):
+        return status  # a user may have allowed these pods to go back
+    found = _with_pods(wanted, status.started, target, _having(wanted, status, target))
+    return replace(status, started=found) if found.revision else status
+
+
+def _having(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> set[str]:
+    """The names of the pods that start this version by themselves."""
+    hold, pods = wanted.seen.workload.hold, wanted.pods
+    if not wanted.delivery.keeps_data:
+        return set()
+    if hold.record and target.image == hold.record.image and not hold.has_good_image:
+        without_agent = {p.name for p in pods if not p.injected and p.origin == target.image}
+        return without_agent | {pod.name for pod in pods if runs_its_image(pod, target.image)}
+    is_restart = program_of(target.revision) == program_of(status.stable_revision)
+    if target.image or target.artifact is None or is_restart:
+        return set()
+    # A restored pod keeps its former label until its agent answers.
+    silent = {p.name for p in pods if p.agent is None and p.first_revision == target.revision}
+    return silent | {pod.name for pod in pods if pod.committed_revision == target.revision}
+
+
+def _with_pods(
+    wanted: Wanted, before: StartedVersion, target: Target, names: set[str]
+) -> StartedVersion:
+    hold = wanted.seen.workload.hold
+    if not names or not wanted.delivery.keeps_data:
+        return before
+    return StartedVersion(
+        revision=target.revision,
+        pods=sorted(names.union(before.pods)) if wanted.delivery.rules.is_ordered else [],
+        image=target.image,
+        replaces=hold.record.good_image if hold.record else "",
+    )
+
+
+def data_revision(wanted: Wanted, status: HotUpgradeStatus) -> str:
+    """The named version that a new pod must get, because the program of its image may be older than
+    the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
+    if follows_workload(wanted.seen.spec.artifact) or not wanted.delivery.keeps_data:
+        return ""
+    newest_first = status.fallback_revision, status.started.revision, status.stable_revision
+    named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
+    known = (from_history(status, each, "") for each in named)
+    return next((e.revision for e in known if not (e.image or _is_superseded(wanted, e))), "")
+
+
+def _is_superseded(wanted: Wanted, version: Target) -> bool:
+    """Whether new pods have another image than it was made for, so that none would get it. The
+    template alone cannot tell: a webhook may rename its image, and a rollout may be unfinished."""
+    base, image = version.base_image, wanted.app.image
+    if not base or image in ("", base) or any(p.first_image in ("", base) for p in wanted.pods):
+        return False
+    if wanted.pods and not wanted.seen.workload.rolling:
+        return True
+    return not wanted.seen.status.data_revision and is_other_release(image, base)
+
+
+def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
+    """What a pod from a backup must start with, once this revision may have changed its data. None:
+    the pod's image decides. It waits for its artifact, whatever spec.newPods says."""
+    return _boot_config(_known(wanted, revision)) if wanted.delivery.keeps_data else None
+
+
+def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str | None:
+    """Corrects the annotation of objects/records/running_version.py after a rollback or an upgrade
+    side by side, which have no permit to stop. Adds it to a pod with data that has got its version
+    at its creation, or from an earlier release. Empty: it is removed. None: it stays, also if the
+    status does not know the pod's revision."""
+    noted = running_version.read(pod.named_version) if pod.named_version else None
+    may_have_data = program_of(revision), program_of(wanted.status.started.revision)
+    if pod.is_stopping_first or (noted and noted.revision in may_have_data):
+        return None
+    if noted is None:
+        return running_version.encode(version_to_restore(wanted, revision)) or None
+    known = _known(wanted, revision)
+    if program_of(revision) == IMAGE_REVISION or known.image:
+        return ""
+    return running_version.encode(_boot_config(known)) or None
+
+
+def _known(wanted: Wanted, revision: str) -> Target:
+    is_target = revision == wanted.target.revision
+    return wanted.target if is_target else from_history(wanted.status, revision, "")
+
+
+def _boot_config(known: Target) -> BootConfig | None:
+    if known.artifact is None or known.image:
+        return None
+    return BootConfig(
+        revision=program_of(known.revision),
+        version=known.version,
+        artifact=known.artifact,
+        base=known.base or Base(),
+    )
+
+
+def gap(pods: Iterable[AssessedPod]) -> GapStatus:
+    found = [(pod.stop, pod.name) for pod in pods if pod.stop and pod.stop.gap_ms]
+    if not found:
+        return GapStatus()
+    longest, name = max((round(stop.gap_ms), name) for stop, name in found)
+    waited = sum(stop.waited for stop, _ in found)
+    return GapStatus(longest_milliseconds=longest, pod=name, waited_clients=waited)
+
+
+def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
+    rules, status = wanted.delivery.rules, so_far.status
+    available = {pod.name for pod in wanted.pods if _is_available(wanted, status, pod, now)}
+    stopping = {pod.name for pod in wanted.pods if pod.is_stopping_first and _has(pod, Permit.STOP)}
+    obstacles = pod_obstacles(wanted, so_far.standings)
+    chosen, is_next = dict[str, Permit](), True
+    for pod, standing in in_order(wanted, so_far.standings):
+        if not _is_staged(so_far, pod):
+            is_late = standing in NOT_BEGUN or (pod.is_stopping_first and pod.name not in stopping)
+            is_next &= not (is_late and rules.is_ordered) or pod.name in obstacles
+            continue
+        if _has(pod, Permit.STOP) or (wave and pod.is_down):
+            chosen[pod.name] = Permit.START
+            continue
+        others = available - {pod.name}
+        is_lost = not pod.ready and _has_nothing_to_lose(wanted, status, pod)
+        fits = is_next and len(stopping) < wave and rules.spare(len(others)) >= 0
+        if not (fits or (wave and is_lost)):
+            chosen[pod.name], is_next = Permit.STAGE, is_next and not rules.is_ordered
+            continue
+        available = others
+        stopping.add(pod.name)
+        chosen[pod.name] = Permit.WITHDRAW if _must_withdraw(pod, others) else Permit.START
+        is_next &= chosen[pod.name] is Permit.START or not rules.is_ordered
+    return chosen
+
+
+def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
+    """Recreate: no process of the version starts while one of another version runs."""
+    staged = [pod for pod, _ in so_far.standings if _is_staged(so_far, pod)]
+    has_begun = any(_has(pod, Permit.STOP) for pod in staged)
+    late = [
+        pod
+        for pod, standing in so_far.standings
+        if not _is_staged(so_far, pod) and _may_run_another_version(pod, standing, now)
+    ]
+    if not has_begun and (late or not wave):
+        return {}
+    have_stopped = all(pod.progress and pod.progress.state is PodState.STOPPED for pod in staged)
+    is_blocked = any(pod.started for pod in late)  # one that only starts cannot end the gap
+    permit = Permit.START if have_stopped and not is_blocked else Permit.STOP
+    return {pod.name: permit for pod in staged if not _has(pod, permit)}
+
+
+def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime) -> bool:
+    if standing is Standing.ABSENT:
+        return pod.started or seconds_since(pod.created, now) < START_SECONDS
+    if standing is Standing.RUNNING:
+        return pod.stop is None or not pod.stop.started
+    return standing in NOT_BEGUN or standing in (Standing.NOT_INJECTED, Standing.NOT_CAPABLE)
+
+
+def _is_staged(so_far: PlanSoFar, pod: AssessedPod) -> bool:
+    """Whether its agent may wait for a permit, in an upgrade that the plan does not end."""
+    progress = pod.progress
+    if progress is None or pod.stop is None or pod.is_ending or progress.state not in BEFORE_START:
+        return False
+    if not (_has(pod, Permit.STOP) or keeper.is_checked(pod, so_far)):
+        return False
+    return progress.revision in (so_far.target.revision, stable_target(so_far.status, pod).revision)
+
+
+def _has(pod: AssessedPod, permit: Permit) -> bool:
+    return pod.stop is not None and pod.stop.permit.includes(permit)
+
+
+def _is_available(
+    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime
+) -> bool:
+    """As for the workload: ready for minReadySeconds. A new process begins that time again."""
+    may_be_down = pod.uid in status.in_flight or status.started.includes(pod.name)
+    is_lost = may_be_down and pod.injected and not pod.responds
+    if not pod.ready or pod.is_ending or is_lost:
+        return False
+    if pod.is_stopping_first and _has(pod, Permit.WITHDRAW):
+        return False
+    since, rules = pod.ready_since, wanted.delivery.rules
+    if (progress := pod.progress) and pod.stop and pod.stop.started:
+        released = progress.weighted_at or progress.flipped_at or progress.finished_at
+        since = max(since, format_time(datetime.fromtimestamp(released, UTC)))
+        seconds = max(rules.min_ready_seconds, wanted.first_wave_seconds)
+        rules = dataclasses.replace(rules, min_ready_seconds=seconds)
+    return rules.is_available(since, now)
+
+
+def _has_nothing_to_lose(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+    """Of an unready pod. That of a StatefulSet may be needed for a quorum, unless it was unready
+    before this attempt, with a version that never became stable."""
+    is_unproven = pod.committed_revision != stable_target(status, pod).revision
+    was_unready = "" < pod.unready_since < status.upgrade_started_at
+    return not wanted.delivery.rules.is_ordered or (is_unproven and was_unready)
+
+
+def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
+    """Clients go to other pods in place of waiting. A pod that is not ready must stay so."""
+    if not pod.has_readiness_gate:
+        return False
+    if not pod.ready:
+        return not _has(pod, Permit.WITHDRAW)
+    listens = pod.launcher is not None and any(each.sockets for each in pod.launcher.generations)
+    return bool(available) and listens
+
+
+def _leaving(actions: Iterable[Action]) -> set[str]:
+    """The names of the pods whose process these actions end."""
+    names = set[str]()
+    for each in actions:
+        if isinstance(each, ReplacePods):
+            names |= {pod.name for pod in each.pods}
+        elif isinstance(each, SetPermit) and each.permit.includes(Permit.STOP):
+            names.add(each.pod.name)
+    return names

@@ -1,0 +1,57 @@
+"""Pods with another image than the template, which the workload's controller takes for current.
+
+It compares only a label. A pod that is restored in the middle of a release has the label of one
+template and the image of another, and the hold may end before the pod runs. missed_injection.py
+replaces these pods.
+"""
+
+from datetime import datetime
+
+from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.revision import program_of
+from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+
+WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the other
+
+
+def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
+    """Each with its problem."""
+    return [(pod, why) for pod in wanted.pods if (why := problem(wanted, pod))]
+
+
+def problem(wanted: Wanted, pod: AssessedPod) -> str:
+    """Empty also if a hot upgrade or the workload brings the image, or a user keeps the pod."""
+    workload = wanted.seen.workload
+    if not wanted.follows_workload or wanted.followed_image or not pod.is_at_hand:
+        return ""
+    if workload.held or workload.rolling or workload.unrollable or not _runs_first_image(pod):
+        return ""
+    if pod.record.container not in ("", wanted.app.name):
+        return ""  # spec.container has changed, and the first image is that of the former one
+    if pod.first_image not in wanted.other_images:
+        return ""
+    return f"it was created with {pod.first_image}, but the pod template has {wanted.app.image}"
+
+
+def why_kept(wanted: Wanted) -> str:
+    """Why only a person may replace such a pod; empty if the operator may."""
+    if wanted.delivery.keeps_data:
+        return "the template's image may be older than its data"
+    return "" if may_roll(wanted.spec) else "spec.strategy.type is HotOnly"
+
+
+def may_replace(wanted: Wanted, now: datetime) -> bool:
+    changes = (max(pod.created, pod.ready_since) for pod in wanted.pods)
+    is_recent = any(time and seconds_since(time, now) < WATCH_SECONDS for time in changes)
+    return not (is_recent or why_kept(wanted))
+
+
+def _runs_first_image(pod: AssessedPod) -> bool:
+    if not pod.injected:
+        return True
+    if pod.twin is not None and pod.twin.app.version.revision != IMAGE_REVISION:
+        return False
+    is_own = program_of(pod.committed_revision) == IMAGE_REVISION
+    return is_own and pod.running_image in ("", pod.first_image)

@@ -1,0 +1,120 @@
+"""The parts that only the holder of the Lease runs, in kopf's event loop."""
+
+import asyncio
+from contextlib import suppress
+
+from kubernetes.aio import client
+
+from hotupgrade_operator.clients.agents.client import Agents
+from hotupgrade_operator.clients.agents.token_review import TokenReviews
+from hotupgrade_operator.clients.certs.certificates import Identity, client_context
+from hotupgrade_operator.clients.certs.rotation import CertificateRotation
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
+from hotupgrade_operator.clients.outbound.sender import Sender
+from hotupgrade_operator.controller.act.executor import Executor
+from hotupgrade_operator.controller.image_inspector import ImageInspector
+from hotupgrade_operator.controller.injection_checker import InjectionChecker
+from hotupgrade_operator.controller.observe.observer import Observer
+from hotupgrade_operator.controller.observe.selection_reader import SelectionReader
+from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
+from hotupgrade_operator.controller.queue import ReconcileQueue
+from hotupgrade_operator.controller.reconciler import Reconciler
+from hotupgrade_operator.features.analysis.measurer import Measurer
+from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
+from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
+from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
+from hotupgrade_operator.features.reporting.log_reader import LogReader
+from hotupgrade_operator.features.reporting.notifier import Notifier
+from hotupgrade_operator.features.reporting.reporter import Reporter
+from hotupgrade_operator.features.reporting.tracer import Tracer
+from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.objects.kube.resource import Watching
+from hotupgrade_operator.runtime.settings import Settings
+from hotupgrade_operator.runtime.tasks import run_until_one_ends
+
+
+class Leader:
+    """certificates: of another thread. watching: which kinds kopf reports changes of."""
+
+    def __init__(
+        self,
+        api: client.ApiClient,
+        certificates: CertificateRotation,
+        settings: Settings,
+        watching: Watching,
+    ) -> None:
+        self.cluster = cluster = Cluster(
+            api,
+            watching,
+            follows_images=settings.follow_images,
+            holds_autoscalers=settings.autoscaling,
+            changes_images=settings.whole_images,
+            resizes_pods=settings.resize_pods,
+        )
+        self._certificates = certificates
+        self._secrets = SecretReader(api, own=(settings.namespace, settings.secret_name))
+        self._pods = pods = PodCache(api, settings.served_namespaces)
+        self._agents = agents = Agents(TokenReviews(api), pods.count, settings.memory_limit_bytes)
+        measurer = Measurer(
+            self._secrets, settings.prometheus_allowed, settings.analysis_webhooks_allowed
+        )
+        self._queries = queries = QueryRunner(measurer)
+        self.routes = RouteController(api, settings)
+        self.network = NetworkPolicyController(api, agents, pods, settings, watching)
+        self._observer = observer = Observer(
+            cluster, agents, pods, certificates, queries, self.routes
+        )
+        self._autoscalers = autoscalers = ResourceAutoscalers(api, settings.served_namespaces)
+        observer.readings = ReadingObserver(cluster, pods, autoscalers)
+        if settings.follow_images:
+            labels = settings.version_labels
+            observer.edits = TemplateObserver(cluster, pods, SelectionReader(api), labels)
+        if settings.inspect_images:
+            observer.inspector = ImageInspector(cluster, pods, settings)
+            observer.injection = InjectionChecker(cluster, pods, settings)
+        self._executor = Executor(cluster, agents, pods, certificates, self.routes)
+        self._reporter = reporter = Reporter(
+            EventRecorder(api),
+            Notifier(self._secrets, Sender(settings.notifications_allowed)),
+            LogReader(api),
+            Tracer(settings.tracing_endpoint, settings.tracing_headers)
+            if settings.tracing_endpoint
+            else None,
+        )
+        reconciler = Reconciler(cluster, reporter, observer, self.network, self._executor, queries)
+        self.queue = queue = ReconcileQueue(reconciler, pods)
+        pods.subscribe(queue.add_soon)
+        autoscalers.subscribe(queue.add_namespace)
+        observer.agents.watcher.subscribe(queue.add_soon, failed=queue.add_urgent)
+        observer.agents.subscribe(queue.add)
+        queries.subscribe(queue.add)
+        reporter.subscribe(queue.add)
+
+    async def run(self) -> None:
+        """Reconciles every HotUpgrade until cancelled."""
+        loop = asyncio.get_running_loop()
+
+        def use(identity: Identity) -> None:
+            self._agents.set_tls_context(client_context(identity))
+            self.queue.add_all()  # the agents get the new CA
+
+        def tell(identity: Identity) -> None:
+            with suppress(RuntimeError):  # the loop is closed
+                loop.call_soon_threadsafe(use, identity)
+
+        self._certificates.subscribe(tell)
+        try:
+            await run_until_one_ends(
+                self._pods.run(), self._autoscalers.run(), self._observer.agents.run()
+            )
+        finally:
+            await self.queue.stop()
+            await self._executor.close()
+            await self._observer.agents.watcher.close()
+            await self._queries.close()
+            await self._reporter.close()
+            self._agents.close()

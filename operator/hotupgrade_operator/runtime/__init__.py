@@ -1,0 +1,1 @@
+"""What the process needs for itself: its settings, its limits, tasks and metrics."""

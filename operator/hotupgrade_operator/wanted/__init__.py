@@ -1,9 +1,0 @@
-"""Observation -> Wanted: the spec in force, the revision that it asks for, and the pods' state.
-
-find.py         `find_wanted`. Start here
-spec.py         accepts or refuses the spec
-image.py        follows the workload's image, and resolves its tag
-inspections.py  learns the commands and stop signals of images
-restart.py      begins and ends restarts for new configuration
-pods.py         assesses each pod, with drift.py
-"""

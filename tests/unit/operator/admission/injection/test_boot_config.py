@@ -1,0 +1,93 @@
+"""What a new pod boots follows from what is stable, and from the image that it was made of."""
+
+import msgspec
+import pytest
+
+from hotupgrade_api.image_copy import image_digest
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource import (
+    Artifact,
+    HotUpgradeSpec,
+    HttpSource,
+    NewPods,
+    NewPodsRevision,
+    OciSource,
+    OnFetchFailure,
+    Source,
+    WorkloadRef,
+)
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.revision import revision_of
+from hotupgrade_operator.admission.injection.boot_config import boot_config
+
+
+def artifact(digit: str) -> Artifact:
+    source = Source(http=HttpSource(url=f"http://a/{digit}"))
+    return Artifact(source=source, sha256=digit * 64, version=digit)
+
+
+OLD, NEW = artifact("1"), artifact("2")
+BASE = Base(image="app:1", sha256="b" * 64)
+STATUS = HotUpgradeStatus(
+    stable_revision=revision_of(OLD),
+    history=[HistoryEntry(revision=revision_of(OLD), version="1", artifact=OLD, base=BASE)],
+)
+
+
+def spec(which: NewPodsRevision = NewPodsRevision.STABLE) -> HotUpgradeSpec:
+    ref = WorkloadRef(api_version="apps/v1", kind="Deployment", name="web")
+    new = NewPods(revision=which, on_fetch_failure=OnFetchFailure.BOOT_IMAGE)
+    return HotUpgradeSpec(workload_ref=ref, artifact=NEW, new_pods=new)
+
+
+def test_boots_the_stable_revision_with_its_base() -> None:
+    boot = boot_config(spec(), STATUS, 1, "app:1")
+    assert (boot.revision, boot.artifact, boot.base) == (revision_of(OLD), OLD, BASE)
+    assert boot.on_fetch_failure == "BootImage"
+
+
+def test_boots_its_own_image_where_nothing_was_upgraded_yet() -> None:
+    assert boot_config(spec(), HotUpgradeStatus(), 1, "app:1").revision == "image"
+
+
+def test_boots_its_own_image_where_the_revision_holds_for_another() -> None:
+    assert boot_config(spec(), STATUS, 1, "app:2").revision == "image"
+
+
+@pytest.mark.parametrize(("rejected", "revision"), [(False, NEW), (True, OLD)])
+def test_latest_is_booted_while_it_is_not_rejected(rejected: bool, revision: Artifact) -> None:
+    status = msgspec.structs.replace(STATUS, accepted_generation=1)
+    if rejected:
+        status = msgspec.structs.replace(
+            status, rejected_revision=revision_of(NEW), rejected_generation=1
+        )
+    boot = boot_config(spec(NewPodsRevision.LATEST), status, 1, "app:1")
+    assert (boot.revision, boot.artifact) == (revision_of(revision), revision)
+
+
+def test_latest_is_not_booted_before_the_operator_accepted_the_spec() -> None:
+    boot = boot_config(spec(NewPodsRevision.LATEST), STATUS, 2, "app:1")
+    assert boot.revision == revision_of(OLD)
+
+
+@pytest.mark.parametrize(
+    ("ref", "on_fetch_failure", "boots"),
+    [
+        (f"web@sha256:{'5' * 64}", OnFetchFailure.WAIT, True),
+        (f"web@sha256:{'5' * 64}", OnFetchFailure.BOOT_IMAGE, False),
+        ("web:2", OnFetchFailure.WAIT, False),
+    ],
+)
+def test_container_image_is_booted_if_it_is_known_and_the_pod_may_wait_for_it(
+    ref: str, on_fetch_failure: OnFetchFailure, boots: bool
+) -> None:
+    wanted = Artifact(source=Source(oci=OciSource(ref=ref, path="/app/server")))
+    entry = HistoryEntry(revision=revision_of(wanted), version="2", artifact=wanted, base=BASE)
+    status = HotUpgradeStatus(stable_revision=entry.revision, history=[entry])
+    new_pods = NewPods(on_fetch_failure=on_fetch_failure)
+    chosen = msgspec.structs.replace(spec(), new_pods=new_pods)
+    boot = boot_config(chosen, status, 1, "app:1")
+    assert boot.artifact == (wanted if boots else None)
+    if image_digest(ref):  # a rolling update brings the version by new pods
+        status = msgspec.structs.replace(status, fallback_revision=entry.revision)
+        assert boot_config(chosen, status, 1, "app:1").artifact == wanted

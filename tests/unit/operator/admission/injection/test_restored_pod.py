@@ -1,0 +1,145 @@
+"""A pod from a backup becomes a new pod of the version that it ran."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+
+from hotupgrade_api.artifact import Artifact
+from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.twin import ANNOTATION_APP
+from hotupgrade_operator.admission.injection.boot_config import unknown_to_status
+from hotupgrade_operator.admission.injection.inject import inject, inject_again, pod_patch
+from hotupgrade_operator.admission.injection.restored_pod import as_new, trusting
+from hotupgrade_operator.objects.records import running_image, running_version
+from hotupgrade_operator.objects.records.data_version import DataVersion
+from tests.worlds.admitted_pods import init_names, pod, record, what
+from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.twin_world import WHOLE
+from tests.worlds.velero import modified
+
+PATH, TWIN = what(artifact=FOLLOWS), what(artifact=WHOLE)
+KEEPER = replace(TWIN, stop_first=True)
+
+
+def created(image, injection=PATH):
+    new = pod(image=image, imagePullPolicy="Always")
+    new["spec"]["initContainers"] = [
+        {"name": "migrate", "image": image},
+        {"name": "wait", "image": "tools:1"},
+    ]
+    return inject(new, injection)
+
+
+def released(injection=PATH):
+    saved = created("app:1", injection)
+    saved["spec"]["ephemeralContainers"] = [{"name": "hotupgrade-image-1", "image": "app:2"}]
+    notes = saved["metadata"]["annotations"]
+    notes |= dict(zip(running_image.ALL, ("app:2", "containers/0", "migrate"), strict=True))
+    if injection is not PATH:
+        notes[ANNOTATION_APP] = '{"revision": "abc"}'
+    return saved
+
+
+@pytest.mark.parametrize("injection", [PATH, TWIN, KEEPER])
+@pytest.mark.parametrize("prepared", [dict, modified])
+def test_it_equals_a_new_pod_with_that_image(injection, prepared):
+    after = inject_again(as_new(prepared(released(injection))))
+    assert after["spec"].pop("ephemeralContainers") == []
+    assert after == created("app:2", injection) == as_new(after)
+
+
+def test_containers_of_others_stay():
+    saved = released()
+    saved["spec"]["ephemeralContainers"].append({"name": "debugger"})
+    left = {"op": "add", "path": "/spec/ephemeralContainers", "value": [{"name": "debugger"}]}
+    assert left in pod_patch(saved, as_new(saved))
+
+
+def test_a_mirror_stays():
+    saved = released()
+    saved["spec"]["containers"][0]["image"] = "mirror:5000/app:1"
+    assert as_new(saved)["spec"]["containers"][0]["image"] == "mirror:5000/app:2"
+
+
+def test_in_another_cluster_it_trusts_that_operator():
+    assert trusting(created("app:1"), "B") == created("app:1", replace(PATH, ca_bundle="B"))
+
+
+def test_volumes_are_filled_before_the_agent_starts():
+    saved = released()
+    saved["spec"]["initContainers"].insert(0, {"name": "restore-wait", "image": "velero"})
+    assert init_names(inject_again(as_new(saved))) == init_names(saved)
+
+
+@pytest.mark.parametrize(("saved", "image"), [(released(), "app:2"), (created("app:1"), "app:1")])
+def test_resource_modifiers_need_no_webhook(saved, image):
+    spec = modified(saved)["spec"]
+    assert (spec["ephemeralContainers"], spec["containers"][0]["image"]) == ([], image)
+
+
+def named(revision, source):
+    return BootConfig(revision=revision, artifact=msgspec.convert({"source": source}, Artifact))
+
+
+FILE = named("r2", {"http": {"url": "https://example.com/2"}})
+COPY = named("r3", {"oci": {"ref": f"app@sha256:{'3' * 64}", "path": "/app/server"}})
+
+
+@pytest.mark.parametrize(
+    "first", [PATH, *(replace(what(), boot=each) for each in (BootConfig(), FILE, COPY))]
+)
+@pytest.mark.parametrize("last", [FILE, COPY])
+def test_it_equals_a_new_pod_with_the_named_version_that_had_its_data(first, last):
+    saved, new = created("app:1", first), created("app:1", replace(what(), boot=last))
+    for each in (saved, new):
+        each["metadata"]["annotations"][running_version.ANNOTATION] = running_version.encode(last)
+    assert inject_again(as_new(saved)) == new
+
+
+@pytest.mark.parametrize("first", [TWIN, KEEPER])
+@pytest.mark.parametrize("image", ["app:1", "app:2"])
+def test_pod_with_a_twin_gets_its_named_version_and_the_image_that_this_was_made_for(first, image):
+    last = msgspec.structs.replace(COPY, base=Base(image=image))
+    saved = created("app:1", first)
+    if image != "app:1":
+        saved["metadata"]["annotations"][ANNOTATION_APP] = '{"revision": "abc"}'
+        saved["spec"]["containers"][0]["image"] = f"app@sha256:{'2' * 64}"
+    new = created("app:1", replace(what(), boot=last, stop_first=first.stop_first))
+    saved["metadata"]["annotations"][running_version.ANNOTATION] = running_version.encode(last)
+    after = inject_again(as_new(saved))
+    assert [each["image"] for each in after["spec"]["containers"]] == [image]
+    assert (record(after).revision, init_names(after)) == (last.revision, init_names(new))
+
+
+def test_new_injection_removes_the_note_of_another_version():
+    saved = pod()
+    saved["metadata"]["annotations"] = {running_version.ANNOTATION: running_version.encode(FILE)}
+    after = inject(saved, replace(what(), boot=COPY))
+    assert running_version.ANNOTATION not in after["metadata"]["annotations"]
+
+
+@pytest.mark.parametrize("note", ["{", "{}"])
+def test_damaged_note_changes_nothing(note):
+    saved = created("app:1", what())
+    saved["metadata"]["annotations"][running_version.ANNOTATION] = note
+    assert as_new(saved) == saved
+
+
+@pytest.mark.parametrize(
+    ("pods", "known", "image", "revision"),
+    [
+        (["web-1"], [], "app:1", "r3"),
+        ([], [], "app:1", "r3"),
+        (["web-2"], [], "app:1", "r2"),
+        (["web-1"], [HistoryEntry(revision="r3")], "app:1", None),
+        (["web-1"], [], "app:2", None),
+    ],
+)
+def test_pod_that_the_backup_lacks_gets_the_version_from_its_workload(pods, known, image, revision):
+    started = msgspec.structs.replace(COPY, base=Base(image="app:1"))
+    noted = DataVersion("h", "w", FILE, started, pods)
+    found = unknown_to_status(noted, HotUpgradeStatus(history=known), pod(), image)
+    assert (found and found.revision) == revision

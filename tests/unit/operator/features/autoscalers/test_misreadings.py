@@ -1,0 +1,210 @@
+"""Which autoscalers the added containers mislead, and that the printed command mends each."""
+
+from dataclasses import replace
+
+import msgspec
+import pytest
+
+from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
+from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.features.autoscalers.misreadings import PodSize, misreadings, pod_size
+from hotupgrade_operator.features.autoscalers.resource_autoscaler import KINDS
+from hotupgrade_operator.objects.kube.limit_range import Range, with_defaults
+from tests.worlds.admitted_pods import pod, what
+from tests.worlds.resource_autoscalers import after_command, horizontal, metric, scaled, trigger
+
+WHOLE = msgspec.convert({"source": {"oci": {"scope": "Image"}}}, Artifact)
+WAYS = {"agent": {}, "twin": {"artifact": WHOLE}, "keeper": {"artifact": WHOLE}}
+PROXY = {
+    "name": "proxy",
+    "image": "p:1",
+    "resources": {"limits": {"cpu": "100m", "memory": "64Mi"}},
+}
+NATIVE = {**PROXY, "restartPolicy": "Always"}
+EXTERNAL = {"type": "External", "external": {"metric": {"name": "load"}}}
+
+
+def guaranteed(cpu="250m", memory="128Mi", **more):
+    return pod(resources={"limits": {"cpu": cpu, "memory": memory}})["spec"] | more
+
+
+def burstable(cpu="250m", memory="128Mi", **more):
+    return pod(resources={"requests": {"cpu": cpu, "memory": memory}})["spec"] | more
+
+
+def of_pod(**resources):
+    return pod()["spec"] | {"resources": resources}
+
+
+def beside(spec, container):
+    return spec | {"containers": [*spec["containers"], container]}
+
+
+def size(spec, way="agent", ranges=()) -> PodSize:
+    plain, keeps = with_defaults(spec, ranges), way == "keeper"
+    injection = replace(what(container="web", **WAYS[way]), stop_first=keeps, limit_ranges=ranges)
+    injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
+    assert len(injected["containers"]) == len(plain["containers"]) + (way != "agent")
+    return pod_size(plain, injected, "web", has_keeper=keeps)
+
+
+def found(autoscaler, of_pods, **spec):
+    kind = next(each for each in KINDS if each.kind == autoscaler["kind"])
+    stored = {**autoscaler, "metadata": {**autoscaler["metadata"], "namespace": "shop"}}
+    return misreadings(
+        filter(None, [msgspec.convert(stored, kind).read()]), what(**spec).spec, of_pods
+    )
+
+
+def mended(autoscaler, of_pods):
+    (misread,) = found(autoscaler, of_pods)
+    after = after_command(autoscaler, misread.command)
+    assert found(after, of_pods) == ()
+    return after
+
+
+SMALL = {"cpu": "100m", "memory": "128Mi"}
+AT_LEAST = (Range(type="Container", min={"cpu": "100m"}),)
+DEFAULTS = (Range(type="Container", default=SMALL, default_request=SMALL),)
+MISLED = {
+    "guaranteed": (size(guaranteed()), "cpu", 70, "70 % as about 39 %, and may run too few"),
+    "twin": (size(guaranteed(), "twin"), "cpu", 70, "70 % as about 40 %"),
+    "keeper": (size(guaranteed("1"), "keeper"), "cpu", 70, "70 % as about 54 %"),
+    "small burstable": (size(burstable("50m")), "cpu", 80, "80 % as about 70 %"),
+    "sidecar": (size(beside(guaranteed(), PROXY)), "cpu", 70, "70 % as about 45 %"),
+    "native": (size(guaranteed(initContainers=[NATIVE])), "cpu", 70, "70 % as about 45 %"),
+    "init container": (size(guaranteed(initContainers=[PROXY])), "cpu", 70, "as about 39 %"),
+    "of the pod": (size(of_pod(requests={"cpu": "50m"})), "cpu", 80, "80 % as about 70 %"),
+    "minimum": (size(burstable("500m"), "twin", AT_LEAST), "cpu", 70, "70 % as about 50 %"),
+    "defaults": (size(pod()["spec"], "agent", DEFAULTS), "cpu", 70, "70 % as about 24 %"),
+    "memory": (size(guaranteed()), "memory", 80, "80 % as about 61 %, and may run too few"),
+    "low memory": (size(burstable()), "memory", 70, "35 % as about 47 %, and may run too many"),
+    "memory value": (size(pod()["spec"]), "memory", "100Mi", "use of 100Mi as about 134Mi"),
+    "cpu value": (size(burstable(), "twin"), "cpu", "20m", "use of 20m as about 23m"),
+}
+RIGHT = {
+    "large guaranteed": (size(guaranteed("2")), "cpu", 70),
+    "large with a twin": (size(guaranteed("2"), "twin"), "cpu", 70),
+    "large with a keeper": (size(guaranteed("4"), "keeper"), "cpu", 70),
+    "burstable": (size(burstable("100m")), "cpu", 70),
+    "burstable with a keeper": (size(burstable("100m"), "keeper"), "cpu", 70),
+    "guaranteed as a whole": (size(of_pod(limits={"cpu": "250m", "memory": "1Gi"})), "cpu", 70),
+    "large memory": (size(burstable(memory="1Gi")), "memory", 70),
+    "a value ignores requests": (size(guaranteed()), "cpu", "200m"),
+    "large memory value": (size(guaranteed()), "memory", "1Gi"),
+    "no request": (size(pod()["spec"]), "cpu", 70),
+    "sidecar without a request": (size(beside(burstable("10m"), {"name": "logs"})), "cpu", 70),
+}
+
+
+@pytest.mark.parametrize("case", MISLED)
+@pytest.mark.parametrize(("kind", "part"), [(horizontal, metric), (scaled, trigger)])
+def test_misled_autoscaler_is_named_and_its_command_mends_it(case, kind, part):
+    of_pods, resource, target, reading = MISLED[case]
+    autoscaler = kind(part(resource, target))
+    (misread,) = found(autoscaler, of_pods)
+    assert misread.problem.startswith(f"{autoscaler['kind']} web ")
+    assert reading in misread.problem
+    assert mended(autoscaler, of_pods) != autoscaler
+
+
+@pytest.mark.parametrize("case", RIGHT)
+def test_reading_within_a_tenth_is_not_reported(case):
+    of_pods, resource, target = RIGHT[case]
+    assert found(horizontal(metric(resource, target)), of_pods) == ()
+
+
+@pytest.mark.parametrize("way", ["agent", "keeper"])
+def test_only_container_is_measured_alone_and_other_metrics_stay(way):
+    before = horizontal(EXTERNAL, metric("cpu", 70), metric("memory", "1Gi"))
+    first, second, third = mended(before, size(guaranteed(), way))["spec"]["metrics"]
+    assert (first, third) == (EXTERNAL, metric("memory", "1Gi"))
+    own = {**metric("cpu", 70)["resource"], "container": "web"}
+    assert second == {"type": "ContainerResource", "containerResource": own}
+
+
+@pytest.mark.parametrize(
+    ("of_pods", "target"),
+    [
+        (size(guaranteed(), "twin"), 40),
+        (size(beside(guaranteed(), PROXY)), 45),
+        (size(guaranteed(initContainers=[NATIVE])), 45),
+        (size(of_pod(requests={"cpu": "50m"})), 62),
+    ],
+    ids=["the app moves", "sidecar", "native sidecar", "of the pod"],
+)
+def test_target_is_adjusted_where_no_container_stands_for_the_pod(of_pods, target):
+    after = mended(horizontal(metric("cpu", 70)), of_pods)
+    assert after["spec"]["metrics"] == [metric("cpu", target)]
+    assert after["metadata"]["annotations"] == {"hotupgrade.io/plain-cpu-utilization": "70"}
+
+
+def test_adjusted_target_is_reported_again_when_it_no_longer_fits():
+    small, large = (size(guaranteed(cpu), "twin") for cpu in ("250m", "4"))
+    adjusted = mended(horizontal(metric("cpu", 70)), small)
+    reverted = {**adjusted, "spec": horizontal(metric("cpu", 70))["spec"]}
+    assert "is 70 %, but the 70 % in its annotation" in found(reverted, small)[0].problem
+    assert mended(reverted, small) == adjusted
+    assert mended(adjusted, large)["spec"]["metrics"] == [metric("cpu", 67)]
+    (alone,) = mended(adjusted, size(guaranteed("4")))["spec"]["metrics"]
+    assert alone["containerResource"]["target"]["averageUtilization"] == 70
+
+
+@pytest.mark.parametrize(("kind", "part"), [(horizontal, metric), (scaled, trigger)])
+def test_metric_of_the_apps_container_is_reported_once_the_app_moves_to_a_twin(kind, part):
+    before, with_twin = kind(part("cpu", 70)), size(guaranteed(), "twin")
+    of_container = mended(before, size(guaranteed()))
+    assert "measures only container web" in found(of_container, with_twin)[0].problem
+    assert mended(of_container, with_twin) == mended(before, with_twin)
+    assert found(of_container, with_twin, autoscaling=Autoscaling(mode=AutoscalingMode.HOLD)) == ()
+    assert found(of_container, size(guaranteed(), "keeper")) == ()
+    (with_sidecar,) = found(of_container, size(beside(guaranteed(), PROXY), "twin"))
+    assert not with_sidecar.command
+    assert "mode to Hold" in with_sidecar.advice
+
+
+def test_target_that_cannot_be_rounded_closely_is_accepted():
+    of_pods = size(guaranteed("1m"), "twin")
+    assert mended(horizontal(metric("cpu", 45)), of_pods)["spec"]["metrics"] == [metric("cpu", 2)]
+
+
+def test_large_init_container_counts_once_a_twin_gives_the_pod_its_own_requests():
+    migration = {**PROXY, "resources": {"limits": {"cpu": "4", "memory": "1Gi"}}}
+    spec, autoscaler = guaranteed("2", initContainers=[migration]), horizontal(metric("cpu", 70))
+    assert found(autoscaler, size(spec)) == ()
+    assert "70 % as about 33 %" in found(autoscaler, size(spec, "twin"))[0].problem
+
+
+def test_command_for_keda_names_the_container_and_quotes_no_other_trigger():
+    queue = {"type": "rabbitmq", "metadata": {"host": "amqp://me:secret@queue"}}
+    old = {"type": "memory", "metadata": {"type": "Utilization", "value": "80"}}
+    before, of_pods = scaled(queue, trigger("cpu", 70), old), size(guaranteed())
+    assert "secret" not in found(before, of_pods)[0].command
+    triggers = mended(before, of_pods)["spec"]["triggers"]
+    assert [each["metadata"].get("containerName") for each in triggers] == [None, "web", "web"]
+
+
+@pytest.mark.parametrize(
+    "autoscaler",
+    [
+        horizontal(metric("cpu", 70), name="other"),
+        horizontal(metric("cpu", 70), kind="StatefulSet"),
+        horizontal(EXTERNAL),
+        horizontal(metric("nvidia.com/gpu", 70)),
+        horizontal(metric("cpu", 70))
+        | {"metadata": {"name": "web", "ownerReferences": [{"kind": "ScaledObject", "name": "w"}]}},
+        scaled(trigger("cpu", 70, containerName="web")),
+        scaled(trigger("cpu", 0), trigger("cpu", "$(id)"), {"type": "cpu"}),
+        scaled(trigger("cpu", "1.5") | {"metricType": "Utilization"}),
+    ],
+)
+def test_autoscaler_that_does_not_measure_these_pods_is_left_alone(autoscaler):
+    assert found(autoscaler, size(guaranteed())) == ()
+
+
+@pytest.mark.parametrize("text", ["", "0", "-5", "70%", "'; id #", "9" * 200])
+def test_damaged_annotation_is_written_again(text):
+    before = horizontal(metric("cpu", 70))
+    before["metadata"]["annotations"] = {"hotupgrade.io/plain-cpu-utilization": text}
+    after = mended(before, size(guaranteed(), "twin"))
+    assert list(after["metadata"]["annotations"].values()) == ["70"]

@@ -1,0 +1,116 @@
+"""Two processes share the limits of memory and CPU: which releases go hot, and which roll."""
+
+import msgspec
+import pytest
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.handoff import Handoff, HandoffResources, Overlap
+from hotupgrade_api.launcher_messages import LauncherStatus, Mode, ProcessGeneration, ProcessState
+from hotupgrade_api.resource import Strategy, StrategyType
+from hotupgrade_operator.objects.kube.pod_spec import Limits, PodSpec
+from hotupgrade_operator.release.model.memory_headroom import headroom_of
+from tests.worlds.world import GOOD, world
+
+MIB = 1 << 20
+HOT_ONLY = Strategy(type=StrategyType.HOT_ONLY)
+
+
+def launcher(limit=0, used=0, resident=0, peak=0, cost=None):
+    sizes = {"rss_bytes": resident * MIB, "peak_bytes": peak * MIB}
+    one = ProcessGeneration(number=1, state=ProcessState.SERVING, start_cpu_seconds=cost, **sizes)
+    memory = {"memory_bytes": used * MIB, "memory_limit_bytes": limit * MIB}
+    return LauncherStatus(sequence=1, mode=Mode.TRANSPARENT, generations=[one], **memory)
+
+
+def released(status, limits, **spec):
+    w = world(GOOD, **spec)
+    for pod in w.seen.pods:
+        w.put(replace(pod, limits=limits, agent=replace(pod.agent, launcher=status)))
+    w.reconcile()
+    return w
+
+
+@pytest.mark.parametrize(
+    ("status", "rolls"),
+    [
+        pytest.param(launcher(400, 140, 140, 228), False, id="it just fits"),
+        pytest.param(launcher(400, 140, 140, 229), True, id="peak and margin"),
+        pytest.param(launcher(400, 140, 900, 950), False, id="workers share pages"),
+        pytest.param(launcher(400, 140, 140), False, id="older launcher"),
+        pytest.param(launcher(400, 200), True, id="process unknown"),
+        pytest.param(launcher(resident=200), True, id="cgroup unknown"),
+    ],
+)
+def test_release_rolls_at_once_if_two_processes_do_not_fit(status, rolls):
+    w = released(status, Limits(memory_bytes=400 * MIB))
+    assert (bool(w.rolls), bool(w.started)) == (rolls, not rolls)
+    assert ("raise the limit" in w.message("Fallback")) == rolls
+
+
+@pytest.mark.parametrize("size", [7, 60, 89, 90, 150, 243, 244, 5000])
+def test_resize_asks_for_the_least_limit_with_room(size):
+    room = headroom_of(launcher(size * 2, size, size, size))
+    enlarged = replace(room, limit=room.enough)
+    assert not (enlarged.tight or enlarged.lacks)
+    assert replace(room, limit=room.enough - 2 * MIB).tight
+
+
+@pytest.mark.parametrize("kind", [StrategyType.HOT_IF_POSSIBLE, StrategyType.HOT_ONLY])
+def test_no_pod_tries_again_after_the_kernel_has_killed_a_container(kind):
+    w = released(launcher(), Limits(), strategy=Strategy(type=kind, max_concurrent=1))
+    w.put(replace(w.find("web-0"), was_oom_killed=True))
+    exited = FailureReason.PROCESS_EXITED
+    w.progress(w.find("web-0"), state=PodState.FAILED, reason=exited, interrupted=True)
+    w.reconcile()
+    rolls = kind is not StrategyType.HOT_ONLY
+    assert (len(w.started), bool(w.rolls)) == (1, rolls)
+    assert bool(w.seen.status.rejected_revision) != rolls
+    assert ("the kernel killed the container" in w.message("Fallback")) == rolls
+
+
+@pytest.mark.parametrize(
+    ("cost", "cpus", "spec", "level"),
+    [
+        (9, 0.5, {}, "Block"),
+        (9, 3, {}, "Block"),
+        (9, 3.1, {}, "Pass"),
+        (1.9, 0.1, {}, "Pass"),
+        (9, 0, {}, None),
+        (None, 0.5, {}, "Warn"),
+        (9, 0.5, {"strategy": HOT_ONLY}, "Warn"),
+        (9, 0.5, {"handoff": Handoff(overlap=Overlap.ALLOW)}, None),
+        (9, 0.5, {"handoff": Handoff(resources=HandoffResources.IGNORE)}, None),
+    ],
+)
+def test_release_rolls_if_its_start_would_use_up_the_cpu_limit(cost, cpus, spec, level):
+    w = released(launcher(cost=cost), Limits(cpus=cpus), **spec)
+    assert {each.check: each.level for each in w.seen.status.preflight}.get("CpuHeadroom") == level
+    rolls = level == "Block"
+    assert (bool(w.rolls), bool(w.started)) == (rolls, not rolls)
+    assert ("raise it above 3.0" in w.message("Fallback")) == rolls
+
+
+@pytest.mark.parametrize(
+    ("own", "of_pod", "limits"),
+    [
+        ({}, {}, Limits()),
+        ({"cpu": "500m", "memory": "1Mi"}, {}, Limits(MIB, 0.5, 0)),
+        ({}, {"cpu": "2"}, Limits(0, 2, 2)),
+    ],
+)
+def test_limits_are_read_from_the_container_and_the_pod(own, of_pod, limits):
+    app = {"name": "web", "resources": {"limits": own}}
+    raw = {"containers": [app], "resources": {"limits": of_pod}}
+    assert msgspec.convert(raw, PodSpec).limits("web") == limits
+
+
+@pytest.mark.parametrize(("limit", "first"), [(400, 1), (4000, 4)])
+def test_one_pod_starts_alone_first_if_the_room_is_thin(limit, first):
+    early = msgspec.convert({"earlyStart": {}}, Strategy)
+    w = released(launcher(limit, 140, 140, 228), Limits(memory_bytes=limit * MIB), strategy=early)
+    assert len(w.started) == first
+    for _ in range(10):
+        w.wait(1)
+        w.reconcile()
+    assert (len(w.started), w.rolls) == (4, [])

@@ -1,0 +1,74 @@
+"""The kubelet has the last word about a version that came hot."""
+
+import msgspec
+import pytest
+
+from hotupgrade_api.pod_state import PodState
+from hotupgrade_api.revision import revision_of
+from hotupgrade_api.strategy import Pause, Step, Strategy
+from hotupgrade_operator.objects.kube.pod_status import PodCondition, unready_since
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from tests.worlds.world import GOOD, NOW, world
+
+
+def held():
+    """The new process is healthy, and has no weight yet."""
+    w = world(GOOD, pods=1, strategy=Strategy(steps=[Step(set_weight=10), Step(pause=Pause())]))
+    w.reconcile()
+    return w
+
+
+def flipped(seconds_ago, state=PodState.WATCHING):
+    w = held() if state is PodState.HOLDING else world(GOOD, pods=1)
+    w.reconcile()
+    if state is PodState.COMMITTED:
+        w.finish()
+    time = "weighted_at" if state is PodState.HOLDING else "flipped_at"
+    w.progress(w.find("web-0"), **{time: NOW.timestamp() - seconds_ago})
+    assert w.find("web-0").progress.state is state
+    return w
+
+
+def set_ready(w, ready):
+    since = "" if ready else format_time(NOW)
+    w.put(msgspec.structs.replace(w.find("web-0"), ready=ready, unready_since=since))
+    return w.decide()
+
+
+@pytest.mark.parametrize("state", [PodState.WATCHING, PodState.HOLDING, PodState.COMMITTED])
+def test_pod_that_turns_unready_causes_a_rollback(state):
+    w = flipped(5, state)
+    assert set_ready(w, False).rejection.pod == "web-0"
+    assert w.condition("Ready") == ("False", "ProbeFailed")
+    assert set_ready(flipped(-5, state), False).rejection is None  # it was unready before
+
+
+def test_dark_process_is_not_blamed():
+    w = held()
+    w.progress(w.find("web-0"), weighted_at=NOW.timestamp() - 5)
+    progress = w.find("web-0").progress
+    assert (progress.state, progress.weight) == (PodState.HOLDING, 0)
+    assert set_ready(w, False).rejection is None
+
+
+def test_version_is_neither_stable_nor_ready_without_a_ready_pod():
+    w = flipped(-5, state=PodState.COMMITTED)
+    set_ready(w, False)
+    assert w.condition("Ready") == ("False", "NoPodReady")
+    w.wait(w.seen.spec.progress_deadline_seconds + 1)
+    w.decide()
+    assert w.condition("Stalled") == ("True", "ProgressDeadlineExceeded")
+    assert w.seen.status.stable_revision != revision_of(GOOD)
+
+    set_ready(w, True)
+    assert (w.seen.status.stable_revision, w.condition("Ready")[0]) == (revision_of(GOOD), "True")
+
+    assert set_ready(w, False).rejection is None
+    assert w.condition("Ready") == ("False", "NoPodReady")
+
+
+@pytest.mark.parametrize(("containers", "since"), [("agent", ""), ("agent web", "t"), ("web", "t")])
+def test_restart_of_the_agent_says_nothing_about_the_app(containers, since):
+    message = f"containers with unready status: [{containers}]"
+    condition = PodCondition("Ready", "False", message=message, last_transition_time="t")
+    assert unready_since([condition], {"agent"}) == since

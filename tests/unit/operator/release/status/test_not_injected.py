@@ -1,0 +1,30 @@
+"""The condition and the Event for a pod without injection."""
+
+from dataclasses import replace
+
+import msgspec
+
+from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.status.events import events
+from hotupgrade_operator.release.status.render import render
+from hotupgrade_operator.release.wanted.find import find_wanted
+from tests.worlds.world import GOOD, NOW, world
+
+
+def test_reason_becomes_a_condition_and_one_warning_event() -> None:
+    w = world(GOOD)
+    w.put(
+        msgspec.structs.replace(
+            w.find("web-1"), injected=False, agent=None, refused="set its command"
+        )
+    )
+    made = plan.make(w.wanted, NOW)
+    after = render(w.wanted, made, NOW)
+    degraded = next(c for c in after.conditions if c.type == "Degraded")
+    assert (degraded.status, degraded.reason) == ("True", "NotInjected")
+    (event,) = (e for e in events(w.wanted, after, made) if e.reason == "NotInjected")
+    assert event.warning
+    assert "web-1: set its command" in event.message
+    seen = find_wanted(replace(w.seen, status=after), NOW)
+    again = render(seen, plan.make(seen, NOW), NOW)
+    assert not [e for e in events(seen, again, made) if e.reason == "NotInjected"]

@@ -1,0 +1,71 @@
+"""Which artifacts a spec may have."""
+
+import msgspec
+import pytest
+
+from hotupgrade_api.resource import Artifact
+from hotupgrade_operator.release.validation.artifact import MAX_BYTES, artifact_problem
+
+HTTP = {"http": {"url": "https://a.example.com/web"}}
+OCI = {"oci": {"ref": "a.example.com/web:2", "path": "/app"}}
+PUBLIC: dict[str, object] = {"source": HTTP, "sha256": "a" * 64}
+LOGIN = {"name": "login"}
+
+
+def problem(fields: dict[str, object]) -> str:
+    return artifact_problem(msgspec.convert(fields, Artifact))
+
+
+def test_private_source_is_accepted() -> None:
+    assert problem(PUBLIC) == problem({**PUBLIC, "secretRef": LOGIN}) == ""
+
+
+def test_artifact_that_would_not_fit_into_a_history_is_refused() -> None:
+    long = {"s3": {"endpoint": "s3.example.com", "bucket": "b", "key": "k" * MAX_BYTES}}
+    assert "bytes: must have 16384 at most" in problem({**PUBLIC, "source": long})
+
+
+@pytest.mark.parametrize(
+    ("fields", "why"),
+    [
+        (
+            {"secretRef": LOGIN},
+            "secretRef is set with source.oci: must not be set; the pod's image",
+        ),
+        ({"signature": {"cosign": {"key": "k"}}}, "the cluster's image policy checks signatures"),
+        ({"platforms": {"linux/arm64": PUBLIC}}, "use an image for several platforms"),
+    ],
+)
+def test_fields_for_files_are_refused_beside_an_image(fields: dict[str, object], why: str) -> None:
+    assert problem({"source": OCI}) == ""
+    assert why in problem({"source": OCI, **fields})
+
+
+OTHER = {"source": {"http": {"url": "http://b.example.com/web"}}, "sha256": "a" * 64}
+
+
+@pytest.mark.parametrize(
+    ("platforms", "why"),
+    [
+        ({"linux/arm64": PUBLIC, "linux/amd64": PUBLIC}, ""),
+        ({"linux/x86_64": PUBLIC}, "[linux/x86_64]: must be linux/amd64 or linux/arm64"),
+        ({"linux/arm64": {**PUBLIC, "source": OCI}}, "source.oci: must be http or s3"),
+        (
+            {"linux/arm64": {**PUBLIC, "source": {"http": {"url": "http://a:99999/"}}}},
+            "[linux/arm64].source.http.url is 'http://a:99999/': must be",
+        ),
+        (
+            {"linux/arm64": PUBLIC, "linux/amd64": OTHER},
+            "at a.example.com:443, b.example.com:80: must be at one host and port",
+        ),
+    ],
+)
+def test_each_platform_has_a_file_at_the_same_host(platforms: dict[str, object], why: str) -> None:
+    found = problem({"platforms": platforms})
+    assert why in found
+    assert bool(why) is bool(found)
+
+
+@pytest.mark.parametrize("name", ["../login", "Login", "login."])
+def test_name_that_no_secret_can_have_is_refused(name: str) -> None:
+    assert "must be the name of a Secret" in problem({**PUBLIC, "secretRef": {"name": name}})

@@ -1,0 +1,14 @@
+"""handoff.keptConnections: where it is allowed."""
+
+import pytest
+
+from hotupgrade_api.handoff import Handoff, HandoffMode, KeptConnections
+from hotupgrade_operator.release.validation.handoff import kept_connections_problem
+
+
+@pytest.mark.parametrize("mode", HandoffMode)
+def test_move_needs_mode_transparent(mode: HandoffMode) -> None:
+    problem = kept_connections_problem(Handoff(mode=mode, kept_connections=KeptConnections.MOVE))
+    refusal = f"spec.handoff.keptConnections is Move: must be Leave in mode {mode}"
+    assert problem == (refusal if mode in (HandoffMode.ACTIVATION, HandoffMode.SIGNAL) else "")
+    assert kept_connections_problem(Handoff(mode=mode)) == ""

@@ -1,0 +1,291 @@
+"""A version fails after the old process has stopped."""
+
+import dataclasses
+
+import pytest
+from msgspec.structs import replace
+
+from hotupgrade_api.agent_messages import FailureReason, PodState
+from hotupgrade_api.handoff import GoBack
+from hotupgrade_api.resource_status import DeliveryStatus
+from hotupgrade_api.strategy import Strategy, StrategyType
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from tests.worlds.followed_image import FOLLOWS
+from tests.worlds.image_world import digest
+from tests.worlds.stopping_world import (
+    CLAIMS,
+    NEVER,
+    RECREATE,
+    run,
+    stopping,
+    until_last_pod_starts,
+)
+from tests.worlds.world import GOOD, world
+
+CRASHES = {"ready": False, "restarts": 3, "start_problem": "container web does not run: Error"}
+
+
+def starting(pods=2, top=CLAIMS, image="app:2", **more):
+    """Its last pod has started the image."""
+    w = stopping(FOLLOWS, pods, top=top, **more)
+    w.registry["app:3"] = digest(5)
+    w.registry[image] = w.registry["app:2"]
+    run(w, 2)
+    w.set_image(image)
+    until_last_pod_starts(w)
+    w.reconcile()
+    return w
+
+
+def failing(exits, pods=2, **more):
+    """The same, and so many of that pod's processes have exited."""
+    w = starting(pods, **more)
+    w.exit_after_stop(w.seen.pods[-1], exits)
+    w.reconcile()
+    return w
+
+
+def halted(pods=2, image="app:2"):
+    """The fresh pod crashes too. Also returns it as it is when it serves."""
+    w = failing(2, pods, image=image)
+    fresh = w.seen.pods[-1]
+    w.put(replace(fresh, agent=replace(fresh.agent, launcher=None), **CRASHES))
+    run(w, 5)
+    assert w.condition("Stalled")[0] == "False"
+    run(w, 60)
+    assert (w.condition("Halted")[0], w.created_pods, w.rolls, w.releases) == ("True", 1, [], [])
+    return w, replace(fresh, ready_since=format_time(w.now))
+
+
+def test_first_failure_is_no_verdict_and_no_other_pod_stops():
+    w = failing(1)
+    run(w, 10)
+    assert (w.condition("Stalled")[0], w.created_pods, w.stopped) == ("False", 0, ["web-1"])
+    assert "web-1 starts again: exit 1" in w.message("Ready")
+
+
+def test_fresh_pod_ends_the_release_without_a_failure():
+    w = failing(2)
+    assert (w.find("web-1").first_image, w.stored_for) == ("app:2", {"web-1"})
+    run(w, 30)
+    assert (w.condition("Ready")[0], w.created_pods, w.releases) == ("True", 1, [True])
+    assert [each.result for each in w.seen.status.upgrades] == ["Stable", "Stable"]
+
+
+def test_pod_of_an_agent_that_counts_no_failures_is_replaced_when_clients_no_longer_wait():
+    w = starting()
+    w.exit_after_stop(w.find("web-1"))
+    w.progress(w.find("web-1"), failures=0)
+    w.reconcile()
+    assert w.created_pods == 0
+    w.change(w.find("web-1"), clock=w.now.timestamp() + 60)
+    w.reconcile()
+    assert w.created_pods == 1
+
+
+@pytest.mark.parametrize("pods", [1, 2])
+def test_release_neither_ends_nor_rolls_while_the_fresh_pod_starts(pods):
+    w = failing(2, pods)
+    w.put(replace(w.seen.pods[-1], started=False, ready=False, agent=None))
+    run(w, 30)
+    assert (w.condition("Ready")[0], w.releases, w.rolls) == ("False", [], [])
+
+
+@pytest.mark.parametrize("pods", [1, 2])
+def test_halt_ends_with_success_when_the_version_becomes_healthy(pods):
+    w, healthy = halted(pods)
+    assert "migrated the data" in w.message("Halted")
+    w.put(healthy)
+    run(w, 30)
+    assert (w.condition("Ready")[0], w.created_pods, w.releases) == ("True", 1, [True])
+
+
+def test_rejection_by_a_person_stays():
+    w = failing(2)
+    w.request("abort/1")
+    run(w, 2)
+    w.put(replace(w.find("web-1"), ready_since=format_time(w.now)))
+    w.change_hold(is_edited=True)
+    run(w, 60)
+    assert (w.condition("Halted"), w.releases) == (("True", "Aborted"), [])
+
+
+def test_edit_during_a_halt_replaces_the_broken_pod_and_rolls():
+    w, _ = halted()
+    w.change_hold(is_edited=True)
+    w.reconcile()
+    assert (w.created_pods, w.releases) == (2, [False])
+    w.change(w.find("web-0"), revision="hot", committed_revision="hot")
+    before = len(w.started)
+    run(w, 3)
+    assert len(w.started) == before, "no pod goes back to its first image"
+    while w.roll_one():
+        w.reconcile()
+    run(w, 3)
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
+@pytest.mark.parametrize("image", ["app:1", "app:3"])
+@pytest.mark.parametrize("pods", [1, 2])
+def test_undo_or_another_image_replaces_the_broken_pod(image, pods):
+    w, _ = halted(pods)
+    w.set_image(image)
+    for _ in range(40):
+        w.reconcile()
+        assert w.condition("Stalled")[0] == "False"
+        w.run_pods()
+    assert (w.seen.pods[-1].first_image, w.created_pods) == (image, 2)
+    assert (w.condition("Ready")[0], w.releases) == ("True", [True])
+
+
+def test_undo_is_no_success_until_the_replaced_pod_serves():
+    w, _ = halted(3)
+    w.set_image("app:1")
+    for _ in range(40):
+        w.reconcile()
+        if w.created_pods == 2:
+            break
+        w.run_pods()
+    fresh = w.seen.pods[-1]
+    w.put(replace(fresh, started=False, ready=False, agent=None))
+    run(w, 20)
+    assert (fresh.first_image, w.condition("Ready")[0]) == ("app:1", "False")
+    w.put(fresh)
+    run(w, 5)
+    assert w.condition("Ready") == ("True", "Upgraded")
+
+
+def test_hot_only_keeps_the_pod_and_goes_on_when_a_try_succeeds():
+    w = failing(2, strategy=Strategy(type=StrategyType.HOT_ONLY))
+    run(w, 10)
+    assert (w.condition("Halted")[0], w.created_pods) == ("True", 0)
+    w.go_on(w.find("web-1"))
+    run(w, 30)
+    assert (w.condition("Ready")[0], w.created_pods) == ("True", 0)
+
+
+def test_release_rolls_if_the_previous_version_does_not_start_either():
+    w = failing(2, top=None)  # the new version, and then the previous one
+    assert (len(w.rolls), w.seen.status.rejected_revision) == (1, "")
+    assert "the previous version does not start" in w.message("Fallback")
+
+
+def test_start_that_never_ends_fails_at_the_progress_deadline():
+    w = starting(top=None)
+    for seconds, stalled in ((500, "NotStalled"), (200, "ProgressDeadlineExceeded")):
+        w.wait(seconds)
+        w.reconcile()
+        assert w.condition("Stalled")[1] == stalled
+    assert w.seen.status.rejected_revision
+
+
+def test_version_that_an_older_operator_has_started_is_stored():
+    w = failing(1)
+    w.stored_for.clear()
+    w.write(replace(w.seen.status, delivery=DeliveryStatus()))
+    w.reconcile()
+    assert w.stored_for == {"web-1"}
+
+
+def test_upgrade_whose_container_restarts_gets_one_more_try():
+    w = world(GOOD, 1)
+    for stalled in ("False", "True"):
+        w.wait(10)
+        w.reconcile()
+        w.fail(w.find("web-0"), FailureReason.PROCESS_EXITED, interrupted=True)
+        w.reconcile()
+        assert w.condition("Stalled")[0] == stalled
+    assert len(w.started) == 2
+
+
+def test_halt_outlasts_a_scale_down():
+    w, _ = halted()
+    w.seen = dataclasses.replace(w.seen, pods=w.seen.pods[:1])
+    w.change_workload(replicas=1)
+    run(w, 3)
+    assert w.seen.status.started.includes("web-1")
+
+
+def test_restore_during_a_halt_remembers_the_pod_that_is_scaled_away():
+    w, _ = halted()
+    w.lose_status(uid="restored", pods=w.seen.pods[:1])
+    w.change_workload(replicas=1)
+    run(w, 4)
+    assert w.seen.status.started.includes("web-1")
+    assert w.seen.workload.hold.started.includes("web-1")
+
+
+@pytest.mark.parametrize("image", ["app:2", "other/app:1", f"app:1@{digest(2)}"])
+@pytest.mark.parametrize("own", ["app:1", "mirror/app:1", f"mirror/app@{digest(1)}"])
+def test_untouched_pod_that_becomes_ready_again_does_not_end_a_halt(image, own):
+    w, _ = halted(image=image)
+    w.seen = dataclasses.replace(w.seen, pods=w.seen.pods[:1])
+    w.change_workload(replicas=1)
+    w.put(replace(w.find("web-0"), first_image=own, ready_since=format_time(w.now)))
+    run(w, 30)
+    assert (w.condition("Halted")[0], w.stopped) == ("True", ["web-1"])
+
+
+@pytest.mark.parametrize("image", ["mirror/app:2@sha256:1", "app@sha256:1", ""])
+def test_fresh_pod_whose_image_has_another_name_is_not_replaced_again(image):
+    w = failing(2)
+    w.put(
+        replace(
+            w.find("web-1"),
+            first_image=image,
+            started=False,
+            agent=None,
+            revision_label="",
+            running_image="",
+            **CRASHES,
+        )
+    )
+    run(w, 30)
+    assert (w.created_pods, w.condition("Halted")[0]) == (1, "True")
+
+
+def test_halt_at_the_deadline_does_not_interrupt_a_slow_start():
+    w = starting()
+    w.wait(700)
+    w.reconcile()
+    assert (w.condition("Halted")[0], w.find("web-1").progress.state) == ("True", PodState.PROBING)
+
+
+def test_failed_version_does_not_become_stable_when_its_agent_is_killed():
+    w = failing(1, pods=1)
+    run(w, 2)
+    pod = w.find("web-0")
+    w.put(replace(pod, agent=None, ready=True, revision_label=pod.progress.revision))
+    run(w, 5)
+    assert (w.seen.status.stable_revision, w.releases) == ("image", [])
+    assert w.condition("Ready")[0] == "False"
+
+
+def test_failed_version_does_not_become_stable_when_the_spec_is_edited():
+    w = failing(1, pods=1)
+    pod = w.find("web-0")
+    assert pod.agent.revision == pod.progress.revision
+    w.put(replace(pod, ready=True))
+    w.seen = dataclasses.replace(w.seen, generation=w.seen.generation + 1)
+    run(w, 5)
+    assert (w.seen.status.stable_revision, w.releases) == ("image", [])
+
+
+@pytest.mark.parametrize(
+    ("kind", "change", "halts"),
+    [
+        ("Deployment", {}, "True"),
+        ("Deployment", {"template_digest": "b"}, "False"),
+        ("StatefulSet", {"template_digest": "b"}, "True"),
+    ],
+)
+def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(kind, change, halts):
+    top = RECREATE if kind == "Deployment" else CLAIMS
+    w = stopping(GOOD, 1, kind, top, handoff=replace(NEVER, go_back=GoBack.NEVER))
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
+    w.reconcile()
+    assert w.condition("Halted")[0] == "True"
+    w.change_workload(generation=w.seen.workload.generation + 1, **change)
+    w.reconcile()
+    assert w.condition("Halted")[0] == halts
+    assert w.seen.status.started.includes("web-0")
