@@ -24,9 +24,10 @@ from tests.cluster.layout import DATA_VARIABLE
 from tests.conformance.pins import Pip
 from tests.e2e.device import offered_device
 from tests.e2e.namespace import Namespace
+from tests.e2e.pipeline import PLUGIN
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
+from tests.e2e.release import operator_and_registry
 from tests.programs.catalogue import APPS, SITE
-from tests.programs.trial import PLUGIN, installed
 from tests.reports import write_report
 
 EXAMPLE = Path(__file__).resolve().parents[1] / "examples/model-server/model-server.yaml"
@@ -131,7 +132,7 @@ def main() -> None:
     if DATA_VARIABLE not in os.environ:
         model_layer()
         return
-    with installed() as (cluster, registry):
+    with operator_and_registry() as (cluster, registry):
         images = {version: push(registry, version) for version in VERSIONS}
         cluster.create_namespace("model", {})
         namespace = Namespace(cluster, "model")

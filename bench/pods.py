@@ -3,26 +3,24 @@
 import os
 import re
 import statistics
-import tempfile
 import time
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from functools import reduce
-from pathlib import Path
 
 from bench.followed_image import ways
 from bench.processes import Memory, larger, memory
 from bench.report import MIB, machine
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_operator.objects.kube.limit_range import sum_of_containers
-from tests.cluster.layout import DATA_VARIABLE, Layout
-from tests.e2e.cluster import WAIT_SECONDS, Cluster
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.cluster import WAIT_SECONDS
+from tests.e2e.namespace import Namespace
 from tests.e2e.node import processes_of
+from tests.e2e.pipeline import Pipeline
 from tests.e2e.pod import Pod
-from tests.e2e.registry import Registry, pull_secret, registry
-from tests.e2e.release import install
+from tests.e2e.registry import Registry, pull_secret
+from tests.e2e.release import operator_and_registry
 from tests.functional.launcher_process import go_build
 from tests.reports import write_report
 
@@ -67,8 +65,8 @@ def prepare(namespace: Namespace, image: str, enabled: bool) -> None:
     workload["spec"]["replicas"] = 0
     if enabled:
         spec = enabling.new_spec("Deployment", "web")
-        namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec, {}))
-        namespace.until("the operator has seen it", lambda: namespace.condition("web", "Ready"))
+        hot_upgrade = enabling.new_hot_upgrade("web", namespace.name, spec, {})
+        Pipeline(namespace).apply_hot_upgrade(hot_upgrade)
         workload = enabling.labelled(workload, "web")
     namespace.apply(pull_secret(), workload)
 
@@ -124,12 +122,8 @@ def memory_rows(namespace: Namespace, images: Registry) -> Iterator[str]:
 
 
 def main() -> None:
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    cluster.create_namespace(OPERATOR_NAMESPACE, {})
-    install(cluster)
-    plain, enabled = Namespace(cluster, "without"), Namespace(cluster, "with")
-    log = cluster.layout.logs / "registry.log"
-    with tempfile.TemporaryDirectory() as folder, registry(Path(folder), log) as images:
+    with operator_and_registry() as (cluster, images):
+        plain, enabled = Namespace(cluster, "without"), Namespace(cluster, "with")
         first = push(images, "v1")
         for namespace in (plain, enabled):
             prepare(namespace, first, namespace is enabled)

@@ -23,9 +23,10 @@ from bench.new_connections import REST_SECONDS, TIMEOUT_SECONDS, connections, fa
 from bench.release_picture import Connection, median_release, picture
 from bench.report import machine
 from tests.cluster.layout import DATA_VARIABLE
+from tests.e2e.release import operator_and_registry
 from tests.programs import clients
 from tests.programs.catalogue import PROGRAMS, Program, Release
-from tests.programs.trial import Shop, installed, open_shop
+from tests.programs.trial import Shop, open_shop
 from tests.reports import write_report
 
 PROBE = PROGRAMS[0].probe | {"periodSeconds": 10, "timeoutSeconds": 5, "failureThreshold": 6}
@@ -155,7 +156,7 @@ def main() -> None:
         SQLALCHEMY.get()
         POSTGRESQL.base(Release.FIRST)
         return
-    with installed() as (cluster, images), ExitStack() as stack:
+    with operator_and_registry() as (cluster, images), ExitStack() as stack:
         shops = [
             stack.enter_context(open_shop(way.program, cluster, images, way.options is not None))
             for way in WAYS

@@ -3,22 +3,19 @@
 import argparse
 import os
 import socket
-import tempfile
 import time
 from collections.abc import Iterator
 from contextlib import nullcontext
 from datetime import UTC, datetime
-from pathlib import Path
 
 from bench.followed_image import clients, page, ways
 from bench.followed_image.page import Run
 from bench.followed_image.ways import Way
 from bench.report import machine
-from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, Layout
-from tests.e2e.cluster import Cluster
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
-from tests.e2e.registry import Registry, registry
-from tests.e2e.release import install
+from tests.cluster.layout import NODE_ADDRESS
+from tests.e2e.namespace import Namespace
+from tests.e2e.registry import Registry
+from tests.e2e.release import operator_and_registry
 from tests.functional.launcher_process import go_build
 from tests.reports import write_report
 
@@ -100,12 +97,8 @@ def parse() -> argparse.Namespace:
 
 def main() -> None:
     options = parse()
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    cluster.create_namespace(OPERATOR_NAMESPACE, {})
-    install(cluster)
     runs: list[Run] = []
-    log = cluster.layout.logs / "registry.log"
-    with tempfile.TemporaryDirectory() as folder, registry(Path(folder), log) as images:
+    with operator_and_registry() as (cluster, images):
         for name in dict.fromkeys(["rolling", *options.ways]):
             runs += runs_of(ways.WAYS[name], Namespace(cluster, name), images, options)
     text = page.render(runs, options.pipeline, datetime.now(UTC).strftime("%Y-%m-%d"), machine())

@@ -13,6 +13,7 @@ from tests.e2e import manifests
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import Namespace
+from tests.e2e.pipeline import RELEASE_SECONDS, Pipeline
 from tests.e2e.pod import Pod
 from tests.e2e.registry import PULL_SECRET, pull_secret
 
@@ -20,7 +21,6 @@ PODS = 6
 AT_A_TIME = 2  # 25 %, rounded up, as in the other ways
 PRE_STOP_SECONDS = 5
 OUT_OF_SERVICE_SECONDS = 1  # for kube-proxy to learn that a pod is not ready
-MOST_SECONDS = 300.0
 GATE = "example.com/in-place"
 
 
@@ -47,11 +47,8 @@ def _create(namespace: Namespace, workload: Object) -> None:
     namespace.apply(pull_secret(), manifests.service("web"), workload)
 
 
-def _until_rolled_out(namespace: Namespace) -> None:
-    namespace.kubectl("rollout", "status", "deployment/web", f"--timeout={MOST_SECONDS:g}s")
-
-
 def _set_image(namespace: Namespace, image: str) -> None:
+    """Does not start kubectl, as Pipeline.set_image does, because that time would be measured."""
     template = {"spec": {"containers": [{"name": "web", "image": image}]}}
     namespace.cluster.patch("deployment", namespace.name, "web", {"spec": {"template": template}})
 
@@ -59,7 +56,7 @@ def _set_image(namespace: Namespace, image: str) -> None:
 def deploy(namespace: Namespace, image: str) -> None:
     """As a pipeline does."""
     _set_image(namespace, image)
-    _until_rolled_out(namespace)
+    Pipeline(namespace).until_rolled_out()
 
 
 def _prepare_rolling(surge: str, namespace: Namespace, workload: Object) -> None:
@@ -67,7 +64,7 @@ def _prepare_rolling(surge: str, namespace: Namespace, workload: Object) -> None
     (app,) = workload["spec"]["template"]["spec"]["containers"]
     app["lifecycle"] = {"preStop": {"sleep": {"seconds": PRE_STOP_SECONDS}}}
     _create(namespace, workload)
-    _until_rolled_out(namespace)
+    Pipeline(namespace).until_rolled_out()
 
 
 def _roll(namespace: Namespace, image: str) -> None:
@@ -76,16 +73,15 @@ def _roll(namespace: Namespace, image: str) -> None:
         return all(pod["spec"]["containers"][0]["image"] == image for pod in pods)
 
     _set_image(namespace, image)
-    namespace.until("the old pods are gone", only_new_pods, MOST_SECONDS)
+    namespace.until("the old pods are gone", only_new_pods, RELEASE_SECONDS)
 
 
 def _prepare_hot(scope: OciScope, namespace: Namespace, workload: Object) -> None:
     spec = enabling.new_spec("Deployment", "web")
     spec["artifact"] = enabling.with_scope(spec["artifact"], scope)
-    namespace.apply(enabling.new_hot_upgrade("web", namespace.name, spec, {}))
-    namespace.until("the operator has seen it", lambda: namespace.condition("web", "Ready"))
+    Pipeline(namespace).apply_hot_upgrade(enabling.new_hot_upgrade("web", namespace.name, spec, {}))
     _create(namespace, enabling.labelled(workload, "web"))
-    _until_rolled_out(namespace)
+    Pipeline(namespace).until_rolled_out()
     namespace.until_condition("web", "Ready", "Upgraded")
 
 
@@ -106,11 +102,11 @@ def _upgrade_hot(namespace: Namespace, image: str) -> None:
         return ready is not None and ready.reason == "Upgraded"
 
     _set_image(namespace, image)
-    namespace.until("every pod has flipped", in_window, MOST_SECONDS)
+    namespace.until("every pod has flipped", in_window, RELEASE_SECONDS)
     # The old version answers no more. Waiting for the window would only make the run longer.
     namespace.request("web", "promote")
-    namespace.until("the pods are upgraded", upgraded, MOST_SECONDS)
-    _until_rolled_out(namespace)
+    namespace.until("the pods are upgraded", upgraded, RELEASE_SECONDS)
+    Pipeline(namespace).until_rolled_out()
 
 
 def _prepare_in_place(namespace: Namespace, workload: Object) -> None:
@@ -119,7 +115,7 @@ def _prepare_in_place(namespace: Namespace, workload: Object) -> None:
     namespace.until("every pod exists", lambda: len(namespace.pods("web")) == PODS)
     for pod in namespace.pods("web"):
         _set_gate(namespace, pod, "True")
-    _until_rolled_out(namespace)
+    Pipeline(namespace).until_rolled_out()
 
 
 def _change_in_place(namespace: Namespace, image: str) -> None:
@@ -136,7 +132,7 @@ def _change_in_place(namespace: Namespace, image: str) -> None:
         time.sleep(OUT_OF_SERVICE_SECONDS)
         change = {"spec": {"containers": [{"name": "web", "image": image}]}}
         namespace.cluster.patch("pod", namespace.name, pod.name, change)
-        namespace.until("the container has restarted", restarted, MOST_SECONDS)
+        namespace.until("the container has restarted", restarted, RELEASE_SECONDS)
         _set_gate(namespace, pod, "True")
         namespace.until("the pod is ready", lambda: namespace.pod(pod.name).ready)
 

@@ -8,9 +8,13 @@ from pathlib import Path
 from tests.e2e.namespace import Namespace
 
 
-def run(namespace, *command, seconds=300):
+def run(namespace, *command, seconds=300, variables=None):
+    """variables: are added to the environment."""
     command = [*map(str, command), "--namespace", namespace.name]
-    return subprocess.run(command, capture_output=True, text=True, check=False, timeout=seconds)
+    env = {**os.environ, **(variables or {})}
+    return subprocess.run(
+        command, env=env, capture_output=True, text=True, check=False, timeout=seconds
+    )
 
 
 def plugin(namespace: Namespace, *arguments: str, code: int = 0) -> str:

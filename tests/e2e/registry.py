@@ -6,6 +6,7 @@ import os
 import re
 import signal
 import tarfile
+import threading
 import urllib.error
 import urllib.request
 from collections.abc import Iterable, Iterator
@@ -30,6 +31,7 @@ LOGIN = "Basic " + base64.b64encode(f"{USER}:{PASSWORD}".encode()).decode()
 MANIFEST = "application/vnd.oci.image.manifest.v1+json"
 PULL_SECRET = "registry"
 PULLED = re.compile(r'"GET /v2/\S+/blobs/\S+ HTTP/1.1" 200 (\d+)')
+PUSHING = threading.Lock()  # all images are packed into the same file
 
 
 @dataclass(frozen=True)
@@ -83,21 +85,22 @@ class Registry:
 
     def push_image(self, tag: str, image: Image) -> str:
         """Leaves out the layers that it has. Returns the image's name."""
-        packed = self.folder / "image.tar"
-        archive.write(packed, [image], self.pushed)
-        with tarfile.open(packed) as tar:
-            content = {
-                member.name: found.read()
-                for member in tar.getmembers()
-                if (found := tar.extractfile(member)) is not None
-            }
-        (described,) = json.loads(content["index.json"])["manifests"]
-        manifest = content[_blob(described)]
-        parts = json.loads(manifest)
-        for part in (parts["config"], *parts["layers"]):
-            if _blob(part) in content:
-                self.upload(part["digest"], content[_blob(part)])
-        self.pushed.append(image)
+        with PUSHING:
+            packed = self.folder / "image.tar"
+            archive.write(packed, [image], self.pushed)
+            with tarfile.open(packed) as tar:
+                content = {
+                    member.name: found.read()
+                    for member in tar.getmembers()
+                    if (found := tar.extractfile(member)) is not None
+                }
+            (described,) = json.loads(content["index.json"])["manifests"]
+            manifest = content[_blob(described)]
+            parts = json.loads(manifest)
+            for part in (parts["config"], *parts["layers"]):
+                if _blob(part) in content:
+                    self.upload(part["digest"], content[_blob(part)])
+            self.pushed.append(image)
         return self.push_manifest(tag, manifest)
 
     def push_manifest(self, tag: str, manifest: bytes, kind: str = MANIFEST) -> str:

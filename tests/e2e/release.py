@@ -3,16 +3,19 @@
 import json
 import os
 import subprocess
+import tempfile
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from tests.cluster.images import names
-from tests.cluster.layout import NODE_ADDRESS, OLDEST_VARIABLE, host_port
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, OLDEST_VARIABLE, Layout, host_port
 from tests.e2e import manifests
 from tests.e2e.cluster import TIMEOUT, Cluster
 from tests.e2e.manifests import GO, Options
 from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
+from tests.e2e.registry import Registry, registry
 from tools import dockerfiles
 from tools.chart import CHART
 
@@ -25,8 +28,8 @@ RECEIVER_PORT = 8099  # of the node, for notifications
 
 def install(cluster: Cluster, *more_values: str) -> Namespace:
     """Installs the operator in its existing namespace."""
-    registry, _, _ = names.REGISTRY.rpartition("/")
-    values = [f"image.registry={registry}", "istio.enabled=true", "gatewayAPI.enabled=true"]
+    host, _, _ = names.REGISTRY.rpartition("/")
+    values = [f"image.registry={host}", "istio.enabled=true", "gatewayAPI.enabled=true"]
     values += ["images.enabled=true", "images.follow=true", "images.whole=true"]
     values += ["autoscaling.enabled=true"]
     values += ["operator.resources.requests.cpu=150m"]  # its webhooks answer while pods start
@@ -44,6 +47,19 @@ def install(cluster: Cluster, *more_values: str) -> Namespace:
     done = helm("install", NAME, str(CHART), *(f"--set={value}" for value in values))
     assert done.returncode == 0, done.stderr
     return await_operator(cluster)
+
+
+@contextmanager
+def operator_and_registry() -> Iterator[tuple[Cluster, Registry]]:
+    """Gives a program without pytest's fixtures the cluster in which it runs, and a registry.
+    Installs the operator unless it is ready, as it may be in the shell of `make cluster`."""
+    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
+    if not is_ready(cluster):
+        cluster.create_namespace(OPERATOR_NAMESPACE, {})
+        install(cluster)
+    log = cluster.layout.logs / "registry.log"
+    with tempfile.TemporaryDirectory() as folder, registry(Path(folder), log) as images:
+        yield cluster, images
 
 
 def await_operator(cluster: Cluster) -> Namespace:

@@ -8,16 +8,13 @@ Exit status: 0 if every case ends as it must, else 1.
 import argparse
 import os
 import sys
-import tempfile
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 from hotupgrade_api.artifact import OciScope
-from tests.cluster.layout import DATA_VARIABLE, Layout
-from tests.e2e.cluster import Cluster
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
-from tests.e2e.registry import Registry, registry
-from tests.e2e.release import install, is_ready
+from tests.cluster.layout import DATA_VARIABLE
+from tests.e2e.namespace import Namespace
+from tests.e2e.registry import Registry
+from tests.e2e.release import operator_and_registry
 from tests.image_corpus.cases import CASES, WHOLE_CASES, Case
 from tests.image_corpus.trial import try_case
 from tests.reports import write_report
@@ -39,13 +36,8 @@ def main(names: list[str], scope: OciScope) -> int:
         for case in chosen:
             case.images()
         return 0
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    if not is_ready(cluster):
-        cluster.create_namespace(OPERATOR_NAMESPACE, {})
-        install(cluster)
     with (
-        tempfile.TemporaryDirectory() as folder,
-        registry(Path(folder), Path(folder, "log")) as images,
+        operator_and_registry() as (cluster, images),
         ThreadPoolExecutor(WHOLE_AT_ONCE if whole else 1) as pool,
     ):
         trials = [

@@ -1,6 +1,5 @@
 """Deploys the first image of a case, sets the second one, and compares with a new pod."""
 
-import threading
 import uuid
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,6 +12,7 @@ from tests.cluster.images.layer import Entry, layer_of, write_layer
 from tests.e2e.cluster import Object
 from tests.e2e.manifests import PORT
 from tests.e2e.namespace import Namespace
+from tests.e2e.pipeline import Pipeline
 from tests.e2e.registry import PULL_SECRET, Registry, pull_secret
 from tests.e2e.workload import UPGRADE_SECONDS, response
 from tests.image_corpus import likeness
@@ -20,7 +20,6 @@ from tests.image_corpus.cases import Case
 from tests.image_corpus.layouts import Content
 
 RESOURCES = {"requests": {"cpu": "100m", "memory": "64Mi"}, "limits": {"memory": "512Mi"}}
-PUSHING = threading.Lock()  # a Registry packs one image at a time
 
 
 @dataclass(frozen=True)
@@ -51,14 +50,14 @@ def try_case(
     if scope is OciScope.IMAGE:
         tool = {likeness.BUSYBOX_PATH: BUSYBOX.read_bytes()}
         old, new = (replace(each, files={**each.files, **tool}) for each in (old, new))
-    with PUSHING:
-        first, second = _push(old, registry), _push(new, registry)
-    namespace.apply(pull_secret(), _hot_upgrade(scope))
-    namespace.until("the operator sees it", lambda: namespace.conditions("web"))
+    first, second = _push(old, registry), _push(new, registry)
+    pipeline = Pipeline(namespace)
+    namespace.apply(pull_secret())
+    pipeline.apply_hot_upgrade(_hot_upgrade(scope))
     fresh = {"apiVersion": "v1", "kind": "Pod", **_template("fresh", second, new, scope)}
     namespace.apply(_deployment(_template("web", first, old, scope)), fresh)
     before = _settled(namespace, "")
-    namespace.kubectl("set", "image", "deployment/web", f"web={second}")
+    pipeline.set_image(second)
     hot = _settled(namespace, second) == before
     return Outcome(
         hot=hot,

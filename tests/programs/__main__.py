@@ -11,11 +11,12 @@ from concurrent.futures import ThreadPoolExecutor
 from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS
 from tests.conformance.pins import libraries
 from tests.e2e.daemon import running
+from tests.e2e.release import operator_and_registry
 from tests.functional.launcher_process import listens
 from tests.programs.catalogue import PROGRAMS, REDIS, Release
 from tests.programs.clients import QUEUE_PORT
 from tests.programs.results import HEAD, problems, row
-from tests.programs.trial import compare, installed
+from tests.programs.trial import compare
 from tests.reports import write_report
 
 AT_ONCE = 3  # a comparison mostly waits
@@ -34,7 +35,7 @@ def main(names):
                 program.base(release)
         return 0
     with (
-        installed() as (cluster, images),
+        operator_and_registry() as (cluster, images),
         _queue(images.folder / "queue.log"),
         ThreadPoolExecutor(AT_ONCE) as pool,
     ):

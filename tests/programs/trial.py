@@ -4,24 +4,19 @@ import itertools
 import json
 import os
 import shlex
-import subprocess
-import sys
 import tempfile
 import threading
 import time
 import uuid
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, nullcontext
-from pathlib import Path
 
 from tests.cluster.images.image import ENVIRONMENT, Image
 from tests.cluster.images.layer import layer_of, write_layer
-from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS, Layout
-from tests.e2e.cluster import Cluster
-from tests.e2e.namespace import OPERATOR_NAMESPACE, Namespace
-from tests.e2e.registry import ADDRESS, LOGIN, PULL_SECRET, Registry, pull_secret, registry
-from tests.e2e.release import install, is_ready
+from tests.cluster.layout import DATA_VARIABLE, NODE_ADDRESS
+from tests.e2e.namespace import Namespace
+from tests.e2e.pipeline import RELEASE_SECONDS, Pipeline
+from tests.e2e.registry import ADDRESS, LOGIN, PULL_SECRET, pull_secret
 from tests.programs import clients
 from tests.programs.catalogue import Release
 from tests.programs.pgbench import Pgbench
@@ -29,25 +24,9 @@ from tests.programs.results import Result
 
 NOBODY = 65534
 RELEASES = (Release.GOOD, Release.UNREADY, Release.CRASHING)
-GOOD_SECONDS, BAD_SECONDS = 300, 10  # the pipeline's timeouts
+BAD_SECONDS = 10  # the pipeline's timeout for a release that cannot arrive
 SHORT_WAITS = {"handoff": {"rollbackWindowSeconds": 5, "readyTimeoutSeconds": 20}}
 PAUSE_SECONDS, MOST_ORDERS = 0.2, 3000  # of each client in each release
-PLUGIN = str(Path(sys.executable).with_name("kubectl-hotupgrade"))
-PUSHING = threading.Lock()  # a Registry packs one image at a time
-
-
-@contextmanager
-def installed() -> Iterator[tuple[Cluster, Registry]]:
-    """The cluster in which this runs, with the operator and a registry."""
-    cluster = Cluster(Layout(Path(os.environ[DATA_VARIABLE])))
-    if not is_ready(cluster):
-        cluster.create_namespace(OPERATOR_NAMESPACE, {})
-        install(cluster)
-    with (
-        tempfile.TemporaryDirectory() as folder,
-        registry(Path(folder), Path(folder, "registry.log")) as images,
-    ):
-        yield cluster, images
 
 
 def compare(program, cluster, registry, releases=RELEASES):
@@ -77,7 +56,8 @@ class Shop:
     def __init__(self, program, namespace, registry, store, enabled):
         self.program, self.namespace, self.store, self.enabled = program, namespace, store, enabled
         self.kind = "StatefulSet" if program.data == "StatefulSet" else "Deployment"
-        self.workload, self.registry = f"{self.kind.lower()}/web", registry
+        self.registry, login = registry, {"REGISTRY_AUTH_FILE": _login(registry, namespace)}
+        self.pipeline = Pipeline(namespace, self.kind, variables=login)
         self.images = {release: self.push(release) for release in Release}
         self.numbers, self.acknowledged = itertools.count(), set()
 
@@ -91,13 +71,13 @@ class Shop:
         """options: of `enable`. spec: a patch of what that has written."""
         self.namespace.apply(pull_secret(), *self._objects())
         self.address = self.namespace.service_address("web")
-        self._succeed(self._rollout_status(GOOD_SECONDS))
+        self.pipeline.until_rolled_out()
         if self.enabled:
-            self._succeed(self._run(PLUGIN, "enable", self.workload, *options))
+            self.pipeline.enable(*options)
             if spec:
                 patch = json.dumps({"spec": spec})
                 self.namespace.kubectl("patch", "hotupgrade/web", "--type=merge", "--patch", patch)
-            self._succeed(self._rollout_status(GOOD_SECONDS))
+            self.pipeline.until_rolled_out()
         self.settle(Release.FIRST)
 
     def release(self, release):
@@ -107,8 +87,12 @@ class Shop:
         with self._load() as orders, self.pgbench.load(failures) if self.pgbench else nullcontext():
             self.set_image(release)
             if not is_good:  # its short timeout must not end before the version was tried
-                self.namespace.until("it starts", lambda: self._has_started(release), GOOD_SECONDS)
-            done = self._pipeline(GOOD_SECONDS if is_good else BAD_SECONDS)
+                self.namespace.until(
+                    "it starts", lambda: self._has_started(release), RELEASE_SECONDS
+                )
+            done = self.pipeline.wait(
+                RELEASE_SECONDS if is_good else BAD_SECONDS, enabled=self.enabled
+            )
             if is_good and not done.returncode:
                 self.settle(release)
             serves = self.versions()
@@ -203,7 +187,7 @@ class Shop:
 
         self.set_image(Release.GOOD)
         if self.kind == "StatefulSet" and not self.enabled:
-            self.namespace.until("the bad pod is replaced", is_replaced, GOOD_SECONDS)
+            self.namespace.until("the bad pod is replaced", is_replaced, RELEASE_SECONDS)
         self.settle(Release.GOOD)
 
     def settle(self, release):
@@ -211,8 +195,8 @@ class Shop:
             ending = any("deletionTimestamp" in pod["metadata"] for pod in self._pods())
             return not ending and self.versions() == {release}
 
-        self._succeed(self._pipeline(GOOD_SECONDS))
-        self.namespace.until(f"only version {release} runs", has_settled, GOOD_SECONDS)
+        self.pipeline.until_released(enabled=self.enabled)
+        self.namespace.until(f"only version {release} runs", has_settled, RELEASE_SECONDS)
 
     def _pods(self):
         return self.namespace.cluster.list("pod", self.namespace.name, "app=web")
@@ -221,28 +205,7 @@ class Shop:
         return {pod.uid for pod in self.namespace.pods("web")}
 
     def set_image(self, release):
-        self.namespace.kubectl("set", "image", self.workload, f"web={self.images[release]}")
-
-    def _pipeline(self, seconds):
-        if self.enabled:
-            return self._run(PLUGIN, "status", "web", "--wait", f"--timeout={seconds}")
-        return self._rollout_status(seconds)
-
-    def _rollout_status(self, seconds):
-        return self._run("kubectl", "rollout", "status", self.workload, f"--timeout={seconds}s")
-
-    def _run(self, *words):
-        env = {**os.environ, "REGISTRY_AUTH_FILE": str(self._login())}
-        command = [*words, "--namespace", self.namespace.name]
-        return subprocess.run(command, env=env, capture_output=True, text=True, check=False)
-
-    def _login(self):
-        file = self.registry.folder / f"{self.namespace.name}.json"
-        file.write_text(json.dumps({"auths": {ADDRESS: {"auth": LOGIN.split()[1]}}}))
-        return file
-
-    def _succeed(self, done):
-        assert done.returncode == 0, f"{done.stdout}{done.stderr}\n{self.namespace.diagnostics()}"
+        self.pipeline.set_image(self.images[release])
 
     def push(self, release, suffix=""):
         program, tag = self.program, f"{self.namespace.name}-{release}{suffix}"
@@ -257,8 +220,7 @@ class Shop:
             work_dir="/app",
             stop_signal=program.stop_signal,
         )
-        with PUSHING:
-            return self.registry.push_image(tag, image)
+        return self.registry.push_image(tag, image)
 
     def _objects(self):
         """Tuned for a rolling update. The manifest has no command, as most have none."""
@@ -294,6 +256,13 @@ class Shop:
         yield _object("v1", "PersistentVolume", disk, name)
         claim = {**kind, "volumeName": name, "resources": {"requests": size}}
         yield _object("v1", "PersistentVolumeClaim", claim)
+
+
+def _login(registry, namespace):
+    """Writes the file with which the plugin reads images, and returns its path."""
+    file = registry.folder / f"{namespace.name}.json"
+    file.write_text(json.dumps({"auths": {ADDRESS: {"auth": LOGIN.split()[1]}}}))
+    return str(file)
 
 
 def _peer(number):

@@ -3,25 +3,22 @@
 import itertools
 import json
 import subprocess
-import sys
 import time
 from collections.abc import Collection
 from dataclasses import dataclass, field
-from pathlib import Path
 
 from tests.cluster.node import SHORT_BACK_OFF
 from tests.e2e import neighbours
 from tests.e2e.cluster import WAIT_SECONDS, Cluster, Object
-from tests.e2e.commands import run
 from tests.e2e.ledger import MIGRATION, NAME, Ledger, LedgerImages
 from tests.e2e.namespace import RESTRICTED, Namespace
 from tests.e2e.node import processes_in, processes_of
+from tests.e2e.pipeline import Pipeline
 from tests.e2e.resource_metrics import Usages
 from tests.stories import accidents
 from tests.stories.story import Flaw, Kind, Shape
 
 NUMBERS = itertools.count(1)
-PLUGIN = Path(sys.executable).with_name("kubectl-hotupgrade")
 
 
 @dataclass(frozen=True)
@@ -111,12 +108,7 @@ class ClusterSite(Ledger):
         return bool(self.acknowledged)
 
     def wait(self, seconds: float, *, enabled: bool) -> tuple[int, str]:
-        if enabled:
-            command = (PLUGIN, "status", NAME, "--wait", f"--timeout={seconds:.0f}")
-        else:
-            kind = self.shape.kind
-            command = ("kubectl", "rollout", "status", kind, NAME, f"--timeout={seconds:.0f}s")
-        done = run(self.namespace, *command, seconds=seconds + WAIT_SECONDS)
+        done = Pipeline(self.namespace, self.shape.kind, NAME).wait(seconds, enabled=enabled)
         return done.returncode, (done.stderr or done.stdout.strip().rpartition("\n")[2]).strip()
 
     def diagnostics(self) -> str:
