@@ -8,6 +8,7 @@ from tests.cluster import binaries
 from tests.cluster.images import catalogue, store
 from tests.cluster.requirements import CannotStart, check
 from tests.cluster.unit import Unit, clean
+from tools import go_tools
 
 
 def main() -> int:
@@ -26,6 +27,7 @@ def main() -> int:
             return 0
         if arguments.verb == "build":
             binaries.build()
+            go_tools.binary("helm")
             catalogue.images()
             store.build(catalogue.bases())
             return 0
