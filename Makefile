@@ -16,7 +16,15 @@ ANY_CHECKOUT := export GOFLAGS="$$(go env GOFLAGS) -trimpath"
 # Every target with a description is phony.
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9 -]*\):.*  [\#][\#] .*/\1/p' Makefile)
 
-help:  ## lists the targets
+HELP_FIRST := demo test-quick lint test e2e
+HELP_NEXT := quickstart fmt docs-serve simulate cluster test-long bench release
+describe = for target in $(1); do printf '  %-12s %s\n' $$target "$$(sed -n "s/^$$target:.*  [\#][\#] //p" Makefile)"; done
+help:  ## lists the targets for daily work
+	@echo 'Start here'; $(call describe,$(HELP_FIRST))
+	@echo; echo 'Also useful'; $(call describe,$(HELP_NEXT))
+	@echo; echo '`make help-all` adds the single checks, long tests, benchmarks and generated files.'
+
+help-all:  ## lists all targets
 	@awk -F ':.*  ## ' '/^##@/ { print "\n" substr($$0, 5) } \
 	  /^[a-z]/ && NF == 2 { printf "  %-21s %s\n", $$1 (length($$1) > 21 ? sprintf("\n%23s", "") : ""), $$2 }' Makefile
 
@@ -32,7 +40,7 @@ $(VENV)/stamp: pyproject.toml constraints.txt api/hotupgrade_api/program_version
 demo: .demo/stamp  ## shows a hot upgrade on this machine, in a minute
 	.demo/bin/hotupgrade demo $(ARGS)
 
-quickstart:  ## creates a kind cluster, installs hotupgrade, and upgrades a web server and PostgreSQL under load
+quickstart:  ## upgrades a web server and PostgreSQL under load, in a new kind cluster
 	@deploy/quickstart.sh check
 	@$(MAKE) --silent .demo/stamp
 	@PATH="$(CURDIR)/.demo/bin:$$PATH" TAG=$(TAG) deploy/quickstart.sh cluster images install web postgresql next
@@ -50,7 +58,7 @@ demo-windows: packages-windows $(VENV)/stamp  ## shows the launcher for Windows,
 
 ##@ Check the source
 
-lint:  ## runs the next three checks, and builds the manual
+lint:  ## checks Python, Go and the chart, and builds the manual
 	$(MAKE) --jobs 2 --output-sync lint-python lint-go lint-chart docs
 
 # All checkouts share mypy's cache, one at a time: most of its work is to read the Kubernetes client.
@@ -82,7 +90,7 @@ docs: .docs/stamp  ## builds the manual as a site with search, into build/site; 
 	.docs/bin/python -m tools.site_pages
 	.docs/bin/zensical build --clean --strict
 
-docs-serve: docs  ## shows that site at http://127.0.0.1:8000
+docs-serve: docs  ## builds the manual, and shows it at http://127.0.0.1:8000
 	.docs/bin/python -m http.server --bind 127.0.0.1 --directory build/site
 
 .docs/stamp: tools/requirements-docs.txt
@@ -99,14 +107,14 @@ fmt: $(VENV)/stamp  ## formats Python and Go
 # Without the last option, files with few, long tests would start last.
 PYTEST := $(BIN)/pytest --dist loadfile --no-loadscope-reorder
 HAND_OVER := tests/functional/agent/upgrade/test_upgrades.py::test_upgrade_is_committed_without_a_failed_request
-test-quick: packages-quick $(VENV)/stamp  ## runs unit, contract and simulated tests and one real upgrade; needs no root and no system package
+test-quick: packages-quick $(VENV)/stamp  ## runs unit, contract and simulated tests, and one real upgrade; needs no root
 	$(PYTEST) --quick --numprocesses auto --maxprocesses $(strip $(WORKERS)) $(HAND_OVER) tests/unit tests/contract tests/simulated
 
 packages-quick packages-test packages-e2e packages-kernels packages-windows:  ## installs the programs that these tests need: .ci/packages.txt
 	@PYTHON=$(PYTHON) .ci/install-packages $(@:packages-%=%)
 
 WORKERS := 6  # more than CPUs, because tests of real processes mostly wait
-test: packages-test  ## runs all tests that need no cluster
+test: packages-test  ## runs all tests that need no cluster; needs root
 	$(MAKE) --jobs 2 test-python test-go
 
 test-python: $(VENV)/stamp  ## runs the Python part of `make test`
@@ -123,7 +131,7 @@ test-go:  ## runs the Go part of `make test`
 	  test -z "$$tested" || $(GO_TEST) -race -skip '$(MODEL)' $$tested); done
 	$(MODEL_TEST) -run '$(MODEL)'
 
-cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, and its images
+cluster-build: packages-e2e $(VENV)/stamp  ## builds the Kubernetes of the e2e tests, its images, and Helm
 	$(BIN)/python -m tests.cluster build
 
 CLUSTERS := 3  # at the same time; each runs one test file after the other
@@ -148,9 +156,9 @@ cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with K
 
 ##@ Long tests, which CI does not run
 
-LONG := test-release test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+LONG := test-publish test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
 test-long: FUZZTIME := 20s
-test-long:  ## runs all long tests, also after a failure; takes hours, and needs root. LONG="race soak"
+test-long:  ## runs all long tests, also after a failure, for hours; needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
 	  if $(MAKE) $$target FUZZTIME=$(FUZZTIME); then result=passed; else result=FAILED; code=1; fi; \
 	  results="$$results $$target $$result $$(($$(date +%s) - began))"; done; \
@@ -213,9 +221,13 @@ test-releases: cluster-build  ## upgrades each released commit to this checkout,
 	  RELEASE=$$commit $(IN_CLUSTER) -m pytest tests/e2e/releases.py -s --tb=short --no-summary; done
 
 PUBLISHED := $(CURDIR)/build/published
-test-release: cluster-build  ## pushes a signed release to a registry on loopback, installs it, and runs the tutorial; needs root
+test-publish: cluster-build  ## pushes a signed release to a registry on loopback, installs it, and runs the tutorial; needs root
 	$(BIN)/python -m tests.e2e.published $(PUBLISHED)
 	HOTUPGRADE_PUBLISHED=$(PUBLISHED) $(IN_CLUSTER) -m pytest tests/e2e/test_tutorial.py -m '' --tb=short
+
+# The former name of test-publish.
+.PHONY: test-release
+test-release: test-publish
 
 race: $(VENV)/stamp  ## runs the functional tests with Go's race detector in the launcher; needs a C compiler
 	RACE=1 $(BIN)/pytest -m '' tests/functional --ignore tests/functional/launcher/windows -k 'launcher or agent or pools or chat' --numprocesses 4 --dist loadfile $(ARGS)
@@ -329,7 +341,7 @@ PUSH = REGISTRY=$(or $(REGISTRY),$(error REGISTRY is empty: make $@ REGISTRY=hos
 images:  ## builds the three images for PLATFORMS and pushes them: make images REGISTRY=host/path
 	$(PUSH) deploy/push-images.sh
 
-release:  ## pushes images and chart, and writes the files of a release into dist: make release REGISTRY=host/path
+release:  ## pushes images and chart to REGISTRY=host/path, and writes the other files into dist
 	$(MAKE) dist VERSION=$(TAG)
 	$(PUSH) deploy/release.sh
 

@@ -1,4 +1,4 @@
-"""`make test-release`: a release in a registry on loopback, and its install as the README gives it.
+"""`make test-publish`: a release in a registry on loopback, and its install as the README gives it.
 
 `python -m tests.e2e.published FOLDER` runs `make release`. That needs the package registries, so
 it runs outside of the cluster. The cluster then starts a registry with the same folder.
