@@ -75,7 +75,8 @@ func ownImage(root string, brought []string, staying map[string]string) (imagedi
 	folder, folderErr := os.Getwd()
 	slices.Sort(groups)
 	user := fmt.Sprintf("%d:%d", os.Getuid(), os.Getgid())
-	if groups = slices.DeleteFunc(groups, func(group int) bool { return group == os.Getgid() }); len(groups) > 0 {
+	groups = slices.DeleteFunc(groups, func(group int) bool { return group == os.Getgid() })
+	if len(groups) > 0 {
 		user += fmt.Sprint(" with the groups ", groups)
 	}
 	image := imagediff.Image{Root: root, Settings: imagediff.Settings{User: user, WorkDir: folder, Brought: brought, Staying: staying}}

@@ -55,7 +55,8 @@ func mainExec(args []string) int {
 			return cli.Fail(fmt.Errorf("cannot enter the serving version's folder: %w", err))
 		}
 	}
-	if err = exec.ErrNotFound; command.Path != "" {
+	err = exec.ErrNotFound
+	if command.Path != "" {
 		err = syscall.Exec(command.Path, command.Argv, environ.Override(os.Environ(), command.Env))
 	}
 	cli.Fail(fmt.Errorf("cannot run %s: %w", command.Argv[0], err))

@@ -99,7 +99,8 @@ func parseGate(args []string) (g gate, err error) {
 	if err = cli.Parse(flags, args); err != nil {
 		return g, err
 	}
-	if g.words = flags.Args(); g.kind == "" || g.request != "" && len(g.words) > 0 {
+	g.words = flags.Args()
+	if g.kind == "" || g.request != "" && len(g.words) > 0 {
 		err = errors.New("cannot probe: gate startup|readiness|liveness [OPTIONS] [-- COMMAND [ARG...]] is right")
 	}
 	return g, err

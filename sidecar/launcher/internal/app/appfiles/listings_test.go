@@ -10,10 +10,12 @@ import (
 
 func TestListingIsKeptOnlyWhileItsFolderIsUnchanged(t *testing.T) {
 	folder, kept := t.TempDir(), listings{}
-	if kept.of(folder, time.Now()); len(kept) > 0 {
+	kept.of(folder, time.Now())
+	if len(kept) > 0 {
 		t.Fatal("the listing of a new folder was kept")
 	}
-	if kept.of(folder, time.Now().Add(2*settled)); len(kept) != 1 {
+	kept.of(folder, time.Now().Add(2*settled))
+	if len(kept) != 1 {
 		t.Fatal("the listing of a settled folder was not kept")
 	}
 	lastListings.Store(&kept)

@@ -46,7 +46,8 @@ func (e *Ender) Look(processes []procfs.Stat) (ended int, err error) {
 	}
 	for _, h := range choose(holders) {
 		n, failed := e.end(h)
-		if ended += n; failed != nil && !errors.Is(failed, moving.ErrNotNow) && procfs.Alive(h.pid) {
+		ended += n
+		if failed != nil && !errors.Is(failed, moving.ErrNotNow) && procfs.Alive(h.pid) {
 			err = cmp.Or(err, failed)
 		}
 	}
@@ -80,8 +81,11 @@ func (e *Ender) end(h holder) (ended int, err error) {
 		past := e.known[inode]
 		if c.isTied() && !hasResponded(socket) {
 			past.unansweredAt = c.Segments
-		} else if past.ended = unix.Shutdown(socket, unix.SHUT_RD) == nil; past.ended {
-			ended++
+		} else {
+			past.ended = unix.Shutdown(socket, unix.SHUT_RD) == nil
+			if past.ended {
+				ended++
+			}
 		}
 		e.known[inode] = past
 	})

@@ -108,7 +108,8 @@ func (c call) bindAddress() (a sockaddr.Address, err error) {
 	if a, err = sockaddr.Parse(raw); err != nil || a.Family() != p.Family {
 		return a, errUnmanaged
 	}
-	if a.Kind = p.Kind; a.Kind == sockaddr.UnixDatagram && (a.Abstract() || !c.isUnixDatagram()) || c.inOtherNamespace(a) {
+	a.Kind = p.Kind
+	if a.Kind == sockaddr.UnixDatagram && (a.Abstract() || !c.isUnixDatagram()) || c.inOtherNamespace(a) {
 		return a, errUnmanaged
 	}
 	if a.IsPath() {

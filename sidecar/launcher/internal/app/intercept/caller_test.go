@@ -100,7 +100,8 @@ func (c testCaller) next(t *testing.T, memory []byte) (n seccomp.Notification, a
 	}
 	t.Cleanup(inFlight.RUnlock)
 	at = n.Data.Args[1]
-	if memory = memory[:min(len(memory), callerBytes)]; len(memory) > 0 {
+	memory = memory[:min(len(memory), callerBytes)]
+	if len(memory) > 0 {
 		if err := procfs.WriteMemory(n.PID, at, memory); err != nil {
 			t.Fatal(err)
 		}

@@ -106,7 +106,8 @@ func (c call) connectAddress() (to sockaddr.Address, err error) {
 	if err != nil || !found || p.Kind == sockaddr.UDP || p.Family != to.Family() || c.inOtherNamespace(to) {
 		return to, errUnmanaged
 	}
-	if to.Kind = p.Kind; to.Kind == sockaddr.UnixDatagram && !c.isUnixDatagram() {
+	to.Kind = p.Kind
+	if to.Kind == sockaddr.UnixDatagram && !c.isUnixDatagram() {
 		return to, errUnmanaged
 	}
 	if to.IsPath() {

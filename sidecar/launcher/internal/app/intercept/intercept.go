@@ -162,7 +162,8 @@ func receive(listener syscall.RawConn, n *seccomp.Notification) bool {
 	received := false
 	err := listener.Read(func(fd uintptr) (done bool) {
 		inFlight.RLock()
-		if received, done = seccomp.Receive(int(fd), n); !received {
+		received, done = seccomp.Receive(int(fd), n)
+		if !received {
 			inFlight.RUnlock()
 		}
 		return done

@@ -17,7 +17,8 @@ func (c call) listen() (answered bool) {
 	inode, err := c.inode()
 	if errors.Is(err, os.ErrPermission) && c.valid() { // the process changed its user after bind
 		var found bool
-		if inode, found = c.sockets.SlotAt(c.fd); inode != 0 {
+		inode, found = c.sockets.SlotAt(c.fd)
+		if inode != 0 {
 			err = nil
 		} else if !found {
 			c.reportUninspected(err)

@@ -48,7 +48,8 @@ func (r replacement) run() (answered bool, err error) {
 	case procfs.Sandboxed(r.thread):
 		whyNoTrace = errors.New("the app has a seccomp filter of its own, which might end it for a call that it would be made to do")
 	default:
-		if trace(func() { answered, err = r.replaceByTracing() }); answered {
+		trace(func() { answered, err = r.replaceByTracing() })
+		if answered {
 			return true, err
 		}
 		whyNoTrace = err
@@ -131,7 +132,8 @@ func (r replacement) replaceByTracing() (answered bool, err error) {
 	if err = thread.Send(r.fd, appEnd); err == nil {
 		err = copyReceivedOptions(pair[0], socket)
 	}
-	if err = errors.Join(err, thread.Close(appEnd)); err != nil {
+	err = errors.Join(err, thread.Close(appEnd))
+	if err != nil {
 		logging.Event("cannot read the options of the app's socket", "error", err.Error())
 	}
 	if err = thread.Replace(r.fd, added, closeOnExec); err == nil {

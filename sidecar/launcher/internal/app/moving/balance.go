@@ -56,7 +56,8 @@ func (b *balance) due(weight int, t connections.Traffic, moved int64, now time.T
 func (m *Mover) Balance(generation int, target Target, weight func() int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.balanced++; m.balanced == 1 {
+	m.balanced++
+	if m.balanced == 1 {
 		go m.keepBalance(generation, target, weight)
 	}
 }

@@ -35,7 +35,8 @@ func simulate(weight, pool, looks int, movable bool) (percent float64, rounds in
 			for i := range on {
 				if on[i] == process && movable && moved[process] < most {
 					moved[process]++
-					if on[i] = 0; random.IntN(100) < weight {
+					on[i] = 0
+					if random.IntN(100) < weight {
 						on[i] = 1
 					}
 				}

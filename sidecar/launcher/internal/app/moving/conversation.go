@@ -107,7 +107,8 @@ func (c *conversation) response(piece []byte, now time.Time) (out []byte) {
 			out, c.head = append(out, c.head[:length]...), c.head[length:]
 		default:
 			head, changed := withClose(c.head[:length])
-			if c.outcome = unmovable; changed {
+			c.outcome = unmovable
+			if changed {
 				c.outcome = asked
 			}
 			return slices.Concat(out, head, c.release()[length:])

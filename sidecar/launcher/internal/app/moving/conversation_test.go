@@ -84,7 +84,8 @@ func FuzzHTTP1(f *testing.F) {
 		for len(raw) > 0 {
 			head, rest, _ := bytes.Cut(raw, []byte("\r\n\r\n"))
 			response, err := http.ReadResponse(bufio.NewReader(strings.NewReader(string(head)+"\r\n\r\n")), nil)
-			if raw = rest; err != nil || response.StatusCode >= 200 {
+			raw = rest
+			if err != nil || response.StatusCode >= 200 {
 				return response, rest
 			}
 		}

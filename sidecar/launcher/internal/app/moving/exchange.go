@@ -169,7 +169,8 @@ func (c *channel) replace(s held, current, replacement int, used func() bool) (i
 			_, _ = c.unregister(s.fd, removed)
 			undone = c.place(current, s.fd, closeOnExec)
 		}
-		if undone = errors.Join(undone, c.register(s.fd, removed)); undone != nil {
+		undone = errors.Join(undone, c.register(s.fd, removed))
+		if undone != nil {
 			return false, fmt.Errorf("%w; cannot undo that: %w", err, undone)
 		}
 	}

@@ -133,7 +133,8 @@ var errLate = errors.New("late")
 func (f *faulty) Ran() bool { return f.ran || f.Caller.Ran() }
 
 func (f *faulty) Call(nr uintptr, args ...uintptr) (uintptr, error) {
-	if f.left--; f.left == 0 {
+	f.left--
+	if f.left == 0 {
 		if err := f.fault(); err == errLate {
 			f.ran = true
 		} else if err != nil && nr != unix.SYS_CLOSE && nr != unix.SYS_MUNMAP { // these always take effect
@@ -196,7 +197,8 @@ func TestConnectionSurvivesAFailureAtEachStep(t *testing.T) {
 					at = step
 				}
 				hit, err := a.exchangeWithFault(s, at, fail)
-				if check(fmt.Sprint("taking: ", taking), at, err); taking == failsTaking {
+				check(fmt.Sprint("taking: ", taking), at, err)
+				if taking == failsTaking {
 					reached = hit
 				}
 				if err != nil {

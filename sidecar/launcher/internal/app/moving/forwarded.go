@@ -38,7 +38,8 @@ func otherEnd(fd int, connected []sockdiag.Socket) uint64 {
 	inode, _ := procfs.OwnInode(fd)
 	if at := slices.IndexFunc(connected, func(s sockdiag.Socket) bool { return s.Inode == inode }); at >= 0 {
 		own := connected[at]
-		if at = slices.IndexFunc(connected, func(s sockdiag.Socket) bool { return s.Local == own.Remote && s.Remote == own.Local }); at >= 0 {
+		at = slices.IndexFunc(connected, func(s sockdiag.Socket) bool { return s.Local == own.Remote && s.Remote == own.Local })
+		if at >= 0 {
 			return connected[at].Inode
 		}
 	}

@@ -56,7 +56,8 @@ func withClose(head []byte) (result []byte, changed bool) {
 		case bytes.EqualFold(name, []byte("keep-alive")):
 		case bytes.EqualFold(name, []byte("connection")):
 			for option := range bytes.SplitSeq(value, []byte(",")) {
-				if option = bytes.TrimSpace(option); bytes.EqualFold(option, []byte("close")) {
+				option = bytes.TrimSpace(option)
+				if bytes.EqualFold(option, []byte("close")) {
 					return head, false
 				} else if len(option) > 0 && !bytes.EqualFold(option, []byte("keep-alive")) {
 					options = append(append(options, ", "...), option...)

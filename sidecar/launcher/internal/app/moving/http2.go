@@ -83,7 +83,8 @@ const (
 // next reads the piece up to the end of the current frame, and returns the number of bytes.
 func (s *frameScanner) next(piece []byte) (n int, f frame, result scanResult) {
 	n = copy(s.header[s.filled:], piece)
-	if s.filled += n; s.filled < frameHeaderBytes {
+	s.filled += n
+	if s.filled < frameHeaderBytes {
 		return n, f, partOfFrame
 	}
 	h := s.header[:]
@@ -93,7 +94,8 @@ func (s *frameScanner) next(piece []byte) (n int, f frame, result scanResult) {
 		return len(piece), f, noFrame
 	}
 	passed := min(f.length-s.payload, len(piece)-n)
-	if s.payload += passed; s.payload < f.length {
+	s.payload += passed
+	if s.payload < f.length {
 		return len(piece), f, partOfFrame
 	}
 	s.filled, s.payload = 0, 0

@@ -57,7 +57,8 @@ func (r *relay) pumpToClient(buffer []byte, now time.Time) (more bool) {
 func (r *relay) copy(d *direction, from, to int, buffer []byte, edit func([]byte) []byte) (more bool) {
 	for range piecesPerTurn {
 		if len(d.unsent) > 0 {
-			if d.unsent = r.send(d, to, d.unsent); len(d.unsent) > 0 {
+			d.unsent = r.send(d, to, d.unsent)
+			if len(d.unsent) > 0 {
 				return false
 			}
 		}

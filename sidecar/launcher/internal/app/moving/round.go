@@ -135,7 +135,8 @@ func (r *round) poolInUse(now time.Time) bool {
 func (r *round) step() {
 	lists := r.mustAsk
 	if lists {
-		if r.waiting, r.mustAsk = r.list(), false; r.few {
+		r.waiting, r.mustAsk = r.list(), false
+		if r.few {
 			r.waiting = r.waiting[:min(len(r.waiting), perRepeat)]
 		}
 	}
@@ -165,7 +166,8 @@ func (r *round) step() {
 func (r *round) await() {
 	busy, wait := false, tick
 	for c, ready := range r.relays {
-		if busy = busy || ready; c.timed() && !c.toClient.ended {
+		busy = busy || ready
+		if c.timed() && !c.toClient.ended {
 			wait = shortTick
 		}
 	}

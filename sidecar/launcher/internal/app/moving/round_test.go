@@ -27,7 +27,8 @@ func TestStopSignalWaitsForTheNextRequestOnAConnectionThatWasJustTaken(t *testin
 	if r.pending(time.Now().Add(reuseTime)) {
 		t.Error("it waits for a connection that stays silent")
 	}
-	if c.outcome = unmovable; r.pending(before) {
+	c.outcome = unmovable
+	if r.pending(before) {
 		t.Error("it waits for a connection that cannot be moved")
 	}
 }
@@ -72,7 +73,8 @@ func TestPoolIsInUseWhileItsClientIsAskedAndHasSilentConnections(t *testing.T) {
 		r.relays[c] = false
 	}
 	for i, c := range pool {
-		if now = now.Add(reuseTime); r.poolInUse(now) {
+		now = now.Add(reuseTime)
+		if r.poolInUse(now) {
 			t.Errorf("before request %d: a silent client counts", i)
 		}
 		c.fromClient([]byte("GET / HTTP/1.1\r\n\r\n"), now)
@@ -89,7 +91,8 @@ func TestFirstStopsFollowAtOnceAndManyTakeLessThanATenthOfTheTime(t *testing.T) 
 	start := time.Unix(1, 0)
 	s := stops{nextAt: start}
 	for range 100 {
-		if s.record(s.nextAt, took); s.count == 8 && s.nextAt.Sub(start) != 16*took {
+		s.record(s.nextAt, took)
+		if s.count == 8 && s.nextAt.Sub(start) != 16*took {
 			t.Errorf("8 stops need %v, want %v", s.nextAt.Sub(start), 16*took)
 		}
 	}
@@ -105,7 +108,8 @@ func TestNoRoundIsRepeatedAfterAClientGaveUpRequests(t *testing.T) {
 	c, now := &relay{conversation: conversation{http2: session{moment: nextFrame}}}, time.Now()
 	c.fromClient([]byte(request(1)), now)
 	c.fromServer([]byte(head(1)), now)
-	if r.review(c, now); r.harmed {
+	r.review(c, now)
+	if r.harmed {
 		t.Error("a client that waits for its response counts as harmed")
 	}
 	c.toServer.ended = true
@@ -154,7 +158,8 @@ func TestStopSignalWaitsUntilSilentConnectionsAreTakenOnlyIfOthersCouldBeMoved(t
 		"silent beside HTTP":  {round{seenMovable: true}, reuseTime, true},
 		"busy, of a database": {round{seenOther: true}, 0, false},
 	} {
-		if test.r.waiting = []candidate{{idle: test.idle}}; test.r.pending(time.Now()) != test.waits {
+		test.r.waiting = []candidate{{idle: test.idle}}
+		if test.r.pending(time.Now()) != test.waits {
 			t.Errorf("%s: it waits: %v", name, !test.waits)
 		}
 	}
@@ -163,7 +168,8 @@ func TestStopSignalWaitsUntilSilentConnectionsAreTakenOnlyIfOthersCouldBeMoved(t
 func TestNoFurtherConnectionIsTakenAfterTheStopSignalOfAGap(t *testing.T) {
 	m, r := Mover{running: true}, round{waiting: []candidate{{}}}
 	active.Add(1) // as for a round that the Mover has begun
-	if m.TakeNoMore(); m.takeOrder(1, &r) || len(r.waiting) > 0 {
+	m.TakeNoMore()
+	if m.takeOrder(1, &r) || len(r.waiting) > 0 {
 		t.Error("the round goes on")
 	}
 }

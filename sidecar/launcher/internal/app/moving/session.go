@@ -140,7 +140,8 @@ func (s *session) fromServer(piece []byte, now time.Time) (out []byte, known boo
 		} else {
 			out = append(append(out, s.release()...), piece[:n]...)
 		}
-		if piece = piece[n:]; s.moment == nextFrame && s.mayInsert() {
+		piece = piece[n:]
+		if s.moment == nextFrame && s.mayInsert() {
 			s.follow(piece, now)
 			return slices.Concat(out, []byte(goAway), piece), true, asked
 		}
@@ -152,7 +153,8 @@ func (s *session) fromServer(piece []byte, now time.Time) (out []byte, known boo
 func (s *session) follow(piece []byte, now time.Time) {
 	for len(piece) > 0 {
 		n, f, result := s.server.next(piece)
-		if piece = piece[n:]; result == wholeFrame {
+		piece = piece[n:]
+		if result == wholeFrame {
 			s.noteResponse(f, now)
 		}
 	}

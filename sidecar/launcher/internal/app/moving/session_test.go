@@ -62,7 +62,8 @@ func TestAnswerToAPingIsRemovedAfterTheRoundWasCanceled(t *testing.T) {
 	r.fromClient([]byte(request(1)), now)
 	r.fromServer([]byte(head(1)+tail(1)), now)
 	r.due(now.Add(quietTime))
-	if r.outcome = unrecognized; !r.holdsBytes(now) || r.holdsBytes(now.Add(2*answerTime)) {
+	r.outcome = unrecognized
+	if !r.holdsBytes(now) || r.holdsBytes(now.Add(2*answerTime)) {
 		t.Error("it must wait for the answer, but not for ever")
 	}
 	if got := r.fromClient([]byte(request(3)+pingAnswer), now); string(got) != request(3) || r.holdsBytes(now) {
@@ -94,7 +95,8 @@ func TestClientThatClosesBeforeItsResponsesAfterGoAwayLosesRequests(t *testing.T
 	}
 	rest := tail(3)
 	for i, piece := range []string{head(1) + tail(1) + head(3), rest[:4], rest[4:]} {
-		if talk.fromServer([]byte(piece), now); talk.losesRequestsAtClose() != (i < 2) {
+		talk.fromServer([]byte(piece), now)
+		if talk.losesRequestsAtClose() != (i < 2) {
 			t.Errorf("after piece %d: loses requests: %v", i, i >= 2)
 		}
 	}

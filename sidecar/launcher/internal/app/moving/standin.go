@@ -109,7 +109,8 @@ func (p *spareStandIns) take(client int) (s standIn, err error) {
 	if err != nil {
 		return s, err
 	}
-	if p.last = e; len(p.ready) > 0 && e.equals(p.ends) {
+	p.last = e
+	if len(p.ready) > 0 && e.equals(p.ends) {
 		s, p.ready = p.ready[0], p.ready[1:]
 	} else if s, err = newStandIn(e); err != nil {
 		return s, err
@@ -145,7 +146,8 @@ func boundSocket(family int, at unix.Sockaddr, sharesPort bool) (int, error) {
 // connectTo connects the socket, whose address is from, and returns the other end. It accepts no other peer.
 func connectTo(listener, socket int, from netip.AddrPort) (int, error) {
 	to, err := unix.Getsockname(listener)
-	if err = errors.Join(err, unix.Listen(listener, 1)); err != nil {
+	err = errors.Join(err, unix.Listen(listener, 1))
+	if err != nil {
 		return 0, err
 	}
 	if err := unix.Connect(socket, to); err != nil && !errors.Is(err, unix.EINPROGRESS) {

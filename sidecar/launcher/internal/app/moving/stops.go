@@ -102,7 +102,8 @@ func (r *round) takeSome() bool {
 	if len(r.waiting) == 0 || room == 0 {
 		return false
 	}
-	if room = withinFileLimit(room); room == 0 {
+	room = withinFileLimit(room)
+	if room == 0 {
 		r.waiting, r.err = nil, cmp.Or(r.err, errNoRoom)
 		return false
 	}
@@ -113,7 +114,8 @@ func (r *round) takeSome() bool {
 		if len(holders[c.inode]) != 1 {
 			return true
 		}
-		if pid = cmp.Or(pid, holders[c.inode][0]); pid != holders[c.inode][0] || len(batch) == room {
+		pid = cmp.Or(pid, holders[c.inode][0])
+		if pid != holders[c.inode][0] || len(batch) == room {
 			return false
 		}
 		s := r.taking(c)
@@ -125,7 +127,8 @@ func (r *round) takeSome() bool {
 	r.makeRoom(4 * len(batch))
 	if len(batch) > 0 && errors.Is(r.stop(pid, swaps), ptrace.ErrNotNow) {
 		for _, c := range batch {
-			if c.tries++; c.tries < maxTries {
+			c.tries++
+			if c.tries < maxTries {
 				r.waiting = append(r.waiting, c)
 			}
 		}
@@ -178,7 +181,8 @@ func (r *round) taking(from candidate) swap {
 		if err == nil {
 			standIn, c.ours, c.standIn = s.app, s.ours, s.inode
 			c.client, err = unix.FcntlInt(uintptr(current), unix.F_DUPFD_CLOEXEC, 0)
-			if err = cmp.Or(err, r.add(c)); err != nil {
+			err = cmp.Or(err, r.add(c))
+			if err != nil {
 				done(false)
 			}
 		}

@@ -41,7 +41,8 @@ func (i *Image) Locate() {
 		file = netfd.Path(int(i.File.Fd()))
 	} else {
 		i.Path = LookPath(i.Argv[0], i.Environ())
-		if file = i.Path; i.Dir != "" && file != "" && !filepath.IsAbs(file) {
+		file = i.Path
+		if i.Dir != "" && file != "" && !filepath.IsAbs(file) {
 			file = filepath.Join(i.Dir, file)
 		}
 	}

@@ -94,7 +94,8 @@ func (c Child) AwaitExec() (listener int, whyUntrapped string, err error) {
 	case buffer[0] == reportUntrapped:
 		whyUntrapped = c.setup.whyUntrapped
 	}
-	if listener = onlyDescriptor(oob[:oobn]); listener != netfd.None {
+	listener = onlyDescriptor(oob[:oobn])
+	if listener != netfd.None {
 		seccomp.EnableSyncWakeUp(listener)
 	}
 	if c.setup.beforeExec != nil {

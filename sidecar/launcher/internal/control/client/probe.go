@@ -73,7 +73,8 @@ func (c *Client) ProbeUntil(u ProbeURL, id string, s *protocol.LauncherStatus) (
 		if err != nil {
 			return s, err
 		}
-		if s = next; s.UpgradeByID(id).State != protocol.UpgradeListening {
+		s = next
+		if s.UpgradeByID(id).State != protocol.UpgradeListening {
 			return s, nil
 		}
 	}

@@ -18,7 +18,8 @@ func TestPeersAreTheLaunchersOwnUIDRootAndThoseListed(t *testing.T) {
 	if err := p.Set("root"); err == nil {
 		t.Error("got no error for a user name")
 	}
-	if p = (Peers{}); p.Set("any") != nil || !p.allow(4711) {
+	p = Peers{}
+	if p.Set("any") != nil || !p.allow(4711) {
 		t.Error("`any` does not allow UID 4711")
 	}
 }

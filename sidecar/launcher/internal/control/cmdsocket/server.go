@@ -126,7 +126,8 @@ func (s Server) serveClient(client *os.File, readOnly error) {
 			return
 		}
 		answer := s.answer(client, lines.Bytes(), in.attached, readOnly)
-		if in.closeAttached(); !reply(client, answer) {
+		in.closeAttached()
+		if !reply(client, answer) {
 			return
 		}
 	}
@@ -152,11 +153,13 @@ func (r *reader) Read(into []byte) (n int, err error) {
 		n, controlBytes, _, _, err = unix.Recvmsg(int(fd), into, control, unix.MSG_CMSG_CLOEXEC)
 		return !errors.Is(err, unix.EAGAIN)
 	})
-	if err = cmp.Or(waitErr, err); err != nil {
+	err = cmp.Or(waitErr, err)
+	if err != nil {
 		return 0, err
 	}
 	_, files := netfd.ParseControlMessages(control[:controlBytes])
-	if r.attached = append(r.attached, files...); n == 0 {
+	r.attached = append(r.attached, files...)
+	if n == 0 {
 		return 0, io.EOF
 	}
 	return n, nil

@@ -75,7 +75,8 @@ func firstLine(t *testing.T, peer *os.File) string {
 	buffer := make([]byte, 4096)
 	for !bytes.ContainsRune(all, '\n') {
 		n, err := peer.Read(buffer)
-		if all = append(all, buffer[:n]...); err != nil {
+		all = append(all, buffer[:n]...)
+		if err != nil {
 			break
 		}
 	}

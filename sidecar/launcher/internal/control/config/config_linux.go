@@ -214,7 +214,8 @@ const (
 )
 
 func (r *Readiness) set(text string) error {
-	if *r = Readiness(text); *r != ReadyNotify && *r != ReadyProbe {
+	*r = Readiness(text)
+	if *r != ReadyNotify && *r != ReadyProbe {
 		return errors.New("notify or probe is right")
 	}
 	return nil

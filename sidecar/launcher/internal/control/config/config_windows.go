@@ -76,7 +76,8 @@ func Parse(args []string, getenv func(string) string) (Config, error) {
 	if err := cli.Parse(flags, args); err != nil {
 		return c, explain(err)
 	}
-	if c.Argv = flags.Args(); len(c.Argv) == 0 {
+	c.Argv = flags.Args()
+	if len(c.Argv) == 0 {
 		return c, errNoCommand
 	}
 	if len(c.Listens) == 0 {
@@ -151,7 +152,8 @@ func (c *Config) assignPorts(variables []string) error {
 func (c *Config) checkMode() error {
 	isTold := func(l Listen) bool { return len(l.Placeholders) > 0 || l.Variable != "" }
 	anyIsTold := slices.ContainsFunc(c.Listens, isTold)
-	if c.Mode = protocol.Mode(strings.ToLower(string(c.Mode))); c.Mode == Auto {
+	c.Mode = protocol.Mode(strings.ToLower(string(c.Mode)))
+	if c.Mode == Auto {
 		c.Mode = map[bool]protocol.Mode{true: protocol.ModeRelay, false: protocol.ModePass}[anyIsTold]
 	}
 	switch c.Mode {

@@ -50,7 +50,8 @@ func Main(args []string) int {
 	if err := cli.Parse(flags, args); err != nil {
 		return cli.UsageError(err)
 	}
-	if s.argv = flags.Args(); len(s.argv) == 0 {
+	s.argv = flags.Args()
+	if len(s.argv) == 0 {
 		return cli.UsageError(errors.New("cannot supervise: no command"))
 	}
 	footprint.UseOneProcessor()

@@ -39,7 +39,8 @@ func runExecProbe(command spawn.Image, of listeners.Borrower, calls *intercept.P
 		child, err = spawn.Start(command, spawn.Options{Trap: true, Calls: seccomp.Wanted{OnlyConnections: true}, Input: empty, Output: writer})
 		return child.PID, err
 	})
-	if _ = writer.Close(); err != nil {
+	_ = writer.Close()
+	if err != nil {
 		return protocol.ProbeOutcome{Failure: err.Error()}
 	}
 	output := make(chan string, 1)

@@ -8,11 +8,13 @@ func TestWeightOfAnExitedProcessIsWithdrawnIfAnotherHasWeight(t *testing.T) {
 	exited, last := m.generation(1), m.generation(2)
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
-	if m.l.withdrawWeightLocked(exited); exited.Weight != 0 {
+	m.l.withdrawWeightLocked(exited)
+	if exited.Weight != 0 {
 		t.Errorf("got weight %d, want 0", exited.Weight)
 	}
 	m.wantAllClientsAt(t, last)
-	if m.l.withdrawWeightLocked(last); last.Weight != 50 {
+	m.l.withdrawWeightLocked(last)
+	if last.Weight != 50 {
 		t.Errorf("got weight %d for the last process with weight, want 50", last.Weight)
 	}
 }

@@ -86,7 +86,8 @@ func (l *Launcher) parkLocked(g *process.Generation, h protocol.Handoff) (err er
 	if l.gap == nil {
 		err = l.sockets.ParkLocked(&g.Owner)
 		l.gap = &gap{beganAt: time.Now(), worker: l.isWorkerLocked(g), stoppedOld: !g.Alive() || g.Stopped}
-		if g.Weight, l.generations.RestartAt = 0, (time.Time{}); g.State == protocol.ProcessServing {
+		g.Weight, l.generations.RestartAt = 0, time.Time{}
+		if g.State == protocol.ProcessServing {
 			g.State = protocol.ProcessWarm
 		}
 		logging.Event("parked", "generation", g.Number)
@@ -132,7 +133,8 @@ func (l *Launcher) awaitQuiet(p *gap, g *process.Generation, h protocol.Handoff)
 	needless := l.gap != p || p.quiet || p.worker || !g.Alive()
 	queues, _ := l.sockets.QueuesLocked(&g.Owner)
 	clients := l.sockets.TrackerLocked(&g.Owner)
-	if p.quiet = true; !needless {
+	p.quiet = true
+	if !needless {
 		l.moveConnectionsLocked(h, g)
 	}
 	l.mu.Unlock()
@@ -171,7 +173,8 @@ func (l *Launcher) runHook(p *gap, g *process.Generation, words []string, h prot
 
 // giveUpOldLocked records that a process generation will not serve again.
 func (l *Launcher) giveUpOldLocked(g *process.Generation, h protocol.Handoff) {
-	if l.gap.stoppedOld = true; g.Alive() && !g.Stopped {
+	l.gap.stoppedOld = true
+	if g.Alive() && !g.Stopped {
 		g.State, g.Stopped, g.Drain.Handoff, g.Drain.BeganAt = protocol.ProcessDraining, true, h, l.gap.beganAt
 		g.Notify.Watchdog.Stop()
 	}
@@ -210,7 +213,8 @@ func (l *Launcher) advanceGapLocked(pause time.Duration) {
 	if l.gap == nil || table.Stopping || table.AnyAliveLocked() {
 		return
 	}
-	if l.gap.stoppedOld = true; table.HasChildren() {
+	l.gap.stoppedOld = true
+	if table.HasChildren() {
 		table.KillDescendants()
 		pause = min(max(pause+pause/4, minKilledPause), maxKilledPause)
 		l.clock.After(pause, func() { l.locked(func() { l.advanceGapLocked(pause) })() })
@@ -238,7 +242,8 @@ func (l *Launcher) withAppPaused(try func(last bool) (done bool)) {
 		done := try(last)
 		l.mu.Unlock()
 		resumeReaper()
-		if resumeCalls(); done || last {
+		resumeCalls()
+		if done || last {
 			return
 		}
 	}
@@ -257,7 +262,8 @@ func (l *Launcher) releaseLocked(g *process.Generation, last bool) error {
 	}
 	p := l.gap
 	p.endedAt, p.waited, l.gap = time.Now(), waiting, nil
-	if g.Weight, l.generations.Serving = 100, g; g.State != protocol.ProcessStarting {
+	g.Weight, l.generations.Serving = 100, g
+	if g.State != protocol.ProcessStarting {
 		g.State = protocol.ProcessServing
 	}
 	g.Mover.Cancel()
@@ -313,7 +319,8 @@ func (l *Launcher) releaseLateLocked(g *process.Generation, last bool) error {
 
 // handleListenLocked is called when a process generation has opened a listener.
 func (l *Launcher) handleListenLocked(g *process.Generation) {
-	if l.CheckReadyLocked(g); l.sockets.OwesReleaseLocked(&g.Owner) {
+	l.CheckReadyLocked(g)
+	if l.sockets.OwesReleaseLocked(&g.Owner) {
 		l.clock.After(0, func() { l.withAppPaused(func(last bool) bool { return l.releaseLateLocked(g, last) == nil }) })
 	}
 }

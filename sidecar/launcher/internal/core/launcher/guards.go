@@ -46,7 +46,8 @@ func (l *Launcher) handleFullMemory(u *upgrade, message string, limit int64) {
 		// The agent applies this rule within one container. It does not know the limit of a pod.
 		peak := u.Old.Measured.Status.PeakBytes
 		isLarge := u.Old.Remote && u.Old.Alive() && peak >= limit/8
-		if l.RollBackLocked(u.New, protocol.RollbackOutOfMemory, message); isLarge {
+		l.RollBackLocked(u.New, protocol.RollbackOutOfMemory, message)
+		if isLarge {
 			u.conflict = fmt.Sprintf("the old one uses up to %d MiB of the pod's memory", peak>>20)
 		}
 	}

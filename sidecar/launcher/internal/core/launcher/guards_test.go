@@ -19,7 +19,8 @@ func TestUpgradeWithTheLeastWeightIsRolledBackFirstAtTheMemoryLimit(t *testing.T
 		t.Errorf("got %s without weight and %s with weight, want rolled back and shifted", light.State, heavy.State)
 	}
 	m.kill(light.New)
-	if m.l.handleFullMemory(heavy, "full", 1<<30); heavy.State != protocol.UpgradeRolledBack {
+	m.l.handleFullMemory(heavy, "full", 1<<30)
+	if heavy.State != protocol.UpgradeRolledBack {
 		t.Errorf("got %s while memory is still full, want rolled back", heavy.State)
 	}
 }

@@ -79,7 +79,8 @@ func (c *container) run(f func()) {
 		for range maxSteps {
 			before := c.l.sequence
 			c.settle()
-			if c.l.pair.Step(); c.startsApp {
+			c.l.pair.Step()
+			if c.startsApp {
 				c.startsApp = false
 				must(c.l.StartServing(c.l.container.Own))
 			}
@@ -115,7 +116,8 @@ func (c *container) end() {
 	for _, k := range c.earlier {
 		k.Close()
 	}
-	if c.link.Close(); c.waits() {
+	c.link.Close()
+	if c.waits() {
 		c.stop()
 		c.resume = nil
 	}

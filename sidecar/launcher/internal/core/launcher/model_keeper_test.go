@@ -104,7 +104,8 @@ func (p *keeperPod) link(giver, taker *container, left *int, send func(protocol.
 	c.Attached = []int{netfd.None}
 	previous := giver.link
 	giver.link, taking.closed = giving, false
-	if giver.run(func() { giver.l.pair.Give(c, &giver.l.starting) }); giving.closed { // refused
+	giver.run(func() { giver.l.pair.Give(c, &giver.l.starting) })
+	if giving.closed { // refused
 		giver.link = previous
 		return
 	}
@@ -114,7 +115,8 @@ func (p *keeperPod) link(giver, taker *container, left *int, send func(protocol.
 }
 
 func (p *keeperPod) do(event string) {
-	if p.events()[event](); p.isQuiet() || p.left.kills+p.left.races == 0 {
+	p.events()[event]()
+	if p.isQuiet() || p.left.kills+p.left.races == 0 {
 		p.settle()
 	}
 }
@@ -159,7 +161,8 @@ func (p *keeperPod) recover() {
 	before, events := p.signature(), slices.Sorted(maps.Keys(p.events()))
 	for _, word := range []string{"starts again", "exits", stopTimer, checkTimer, restartTimer, "resume", "binds", "weight 100", "start", "stop signal"} {
 		if at := slices.IndexFunc(events, func(event string) bool { return strings.Contains(event, word) }); at >= 0 {
-			if p.do(events[at]); p.signature() != before {
+			p.do(events[at])
+			if p.signature() != before {
 				return
 			}
 		}

@@ -83,7 +83,8 @@ func (p *pod) events() map[string]func() {
 			events[name+"is killed"] = func() { p.left.kills--; c.end() }
 			if c.waits() || c.hasNews() {
 				events[name+"the link times out"] = func() {
-					if c.link.stalled(); c.killed {
+					c.link.stalled()
+					if c.killed {
 						p.left.kills--
 					}
 				}
@@ -139,7 +140,8 @@ func (p *pod) move(giver, taker *container) {
 	giver.link, taker.link = &modelLink{owner: giver, gives: true, closed: true}, &modelLink{owner: taker}
 	giver.link.peer, taker.link.peer = taker.link, giver.link
 	c := protocol.Command{Upgrade: fmt.Sprint(p.left.moves), Attached: []int{netfd.None}, IgnoreMemory: true}
-	if giver.run(func() { giver.l.pair.Give(c, &giver.l.starting) }); giver.link.closed { // refused
+	giver.run(func() { giver.l.pair.Give(c, &giver.l.starting) })
+	if giver.link.closed { // refused
 		taker.link.Close()
 		return
 	}
@@ -152,7 +154,8 @@ func (p *pod) do(event string) {
 	if events[event] == nil {
 		panic(fmt.Sprintf("%q cannot happen, only %q", event, slices.Sorted(maps.Keys(events))))
 	}
-	if events[event](); p.isQuiet() || p.left.kills+p.left.races == 0 {
+	events[event]()
+	if p.isQuiet() || p.left.kills+p.left.races == 0 {
 		p.settle()
 	}
 }

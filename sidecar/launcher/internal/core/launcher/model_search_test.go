@@ -63,13 +63,15 @@ func (s *search) expand(path []string) {
 			w = s.replay(path, true)
 		}
 		w.do(event)
-		if state = w.signature(); state == before || s.seen[state] {
+		state = w.signature()
+		if state == before || s.seen[state] {
 			continue
 		}
 		s.seen[state], s.path = true, append(slices.Clone(path), event)
 		w.close()
 		w = s.replay(s.path, false)
-		if s.violation = w.check(); s.violation != nil {
+		s.violation = w.check()
+		if s.violation != nil {
 			return
 		}
 		s.todo = append(s.todo, s.path)

@@ -107,7 +107,8 @@ func idleModel(a sockaddr.Address, c config.Config) *model {
 	l.generations.Accepted.Read = func() (int64, bool) { return 0, false }
 	l.sockets.FindHolders = func([]int) (map[uint64]procfs.Descriptor, bool) { return nil, false }
 	l.sockets.AttachTCP = func(fd int, code []unix.SockFilter) error {
-		if m.program = code; m.dry {
+		m.program = code
+		if m.dry {
 			return nil
 		}
 		return steer.Attach(fd, code)
@@ -324,7 +325,8 @@ func (m *model) settle() {
 		default:
 			delete(m.timers, name)
 			before := m.signature()
-			if f(); m.signature() != before {
+			f()
+			if m.signature() != before {
 				m.lateTimer = fmt.Errorf("the obsolete timer %s changed %s to %s", name, before, m.signature())
 			}
 		}

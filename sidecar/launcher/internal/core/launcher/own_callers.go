@@ -51,7 +51,8 @@ func (l *Launcher) admitOwnCallersLocked() {
 	}
 	callers, why := l.sockets.FindCallersLocked(agent)
 	l.sockets.AdmitLocked(callers, open...)
-	if p.own.relayed = callers == steer.Nobody; p.own.relayed {
+	p.own.relayed = callers == steer.Nobody
+	if p.own.relayed {
 		logging.Event("the pod's own callers wait with the clients", "why", why)
 	} else {
 		p.own.admitted = true

@@ -45,7 +45,10 @@ func (l *Launcher) postStartAfterStopLocked(u *upgrade) {
 	l.runPostStartLocked(u.New, func(failure string) {
 		if failure != "" {
 			l.RollBackLocked(u.New, protocol.RollbackStartFailed, failure)
-		} else if u.first.hookRuns = false; l.gap != nil {
+			return
+		}
+		u.first.hookRuns = false
+		if l.gap != nil {
 			l.admitOwnCallersLocked()
 		}
 	})

@@ -35,7 +35,8 @@ func (l *Launcher) measureUsage() {
 		activity = connections.ActivityOf(c.Old, now)
 	}
 	l.locked(func() {
-		if u.meter, u.usage = meter, usage; isWarm {
+		u.meter, u.usage = meter, usage
+		if isWarm {
 			activity.Connects = max(u.Old.Calls.Peers.Seen().Connects, u.Old.Measured.Status.Connects)
 			activity.Moved = u.Old.Mover.Moved.Load()
 			u.work = u.work.After(activity, now)

@@ -43,7 +43,8 @@ func (l *Launcher) reexec(c protocol.Command, client *os.File) *protocol.Launche
 	for until := time.Now().Add(saveTimeout); ; time.Sleep(saveInterval) {
 		thaw := l.freeze()
 		stateFD, err = l.writeStateLocked(new(savedstate.Descriptors))
-		if thaw(); !errors.As(err, new(savedstate.Busy)) || errors.Is(err, pairing.ErrMoving) || errors.Is(err, errGap) || time.Now().After(until) {
+		thaw()
+		if !errors.As(err, new(savedstate.Busy)) || errors.Is(err, pairing.ErrMoving) || errors.Is(err, errGap) || time.Now().After(until) {
 			break
 		}
 	}

@@ -123,10 +123,12 @@ func (l *Launcher) setUp() error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mode = chosen; l.config.Socket == "" {
+	l.mode = chosen
+	if l.config.Socket == "" {
 		return nil
 	}
-	switch l.commands, err = cmdsocket.Listen(l.config.Socket); {
+	l.commands, err = cmdsocket.Listen(l.config.Socket)
+	switch {
 	case err == nil:
 		go l.server().Serve(l.commands)
 	case l.config.SocketGiven && !l.config.InPod() || errors.Is(err, cmdsocket.ErrTaken):
@@ -144,7 +146,8 @@ func (l *Launcher) startFirst() error {
 	supersede := func(why string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if l.superseded = why; why != "" {
+		l.superseded = why
+		if why != "" {
 			logging.Event("superseded", "why", why)
 		}
 	}

@@ -97,10 +97,12 @@ func TestStatusChangesOnlyWhenAllAddressesListen(t *testing.T) {
 	second := f.freeAddress()
 	f.listen(f.generations.Serving, second)
 	starting, before := f.add(protocol.ProcessStarting, 0), f.sequence
-	if f.listen(starting, first); f.sequence != before {
+	f.listen(starting, first)
+	if f.sequence != before {
 		t.Errorf("after the first address: got %d changes, want 0", f.sequence-before)
 	}
-	if f.listen(starting, second); f.sequence != before+1 || starting.State != protocol.ProcessListening {
+	f.listen(starting, second)
+	if f.sequence != before+1 || starting.State != protocol.ProcessListening {
 		t.Errorf("after both addresses: got %d changes and state %s, want 1 and %s", f.sequence-before, starting.State, protocol.ProcessListening)
 	}
 }

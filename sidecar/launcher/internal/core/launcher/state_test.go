@@ -153,7 +153,8 @@ func TestUnknownOrIncompleteStateIsRefused(t *testing.T) {
 		"a missing process generation": {"processes", `{"Serving":9}`, "no process generation 9"},
 	} {
 		saved := mustSave(t, duringUpgrade(t))
-		if saved.Parts[c.part] = json.RawMessage(c.value); c.value == "" {
+		saved.Parts[c.part] = json.RawMessage(c.value)
+		if c.value == "" {
 			delete(saved.Parts, c.part)
 		}
 		if _, err := idleLauncher(config.Config{}).restoreLocked(saved); err == nil || !strings.Contains(err.Error(), c.want) {

@@ -90,11 +90,13 @@ func logParkingError(err error) {
 
 // startAfterStopLocked may be called only when every process has ended.
 func (l *Launcher) startAfterStopLocked(u *upgrade) {
-	if u.State = protocol.UpgradeStopped; u.first.paused {
+	u.State = protocol.UpgradeStopped
+	if u.first.paused {
 		return
 	}
 	g, err := l.LaunchLocked(u.spec, u.first.executable, 0)
-	if u.first.closeExecutable(); err != nil {
+	u.first.closeExecutable()
+	if err != nil {
 		l.rollBackFirstLocked(u, reasonForStartError(err), err.Error())
 		return
 	}
@@ -121,7 +123,8 @@ func (l *Launcher) awaitMissingPortsLocked(g *process.Generation) {
 func (l *Launcher) changeStopFirst(u *upgrade, c protocol.Command) (refused *protocol.LauncherError) {
 	l.withAppPaused(func(last bool) bool {
 		var err error
-		switch refused = nil; c.Command {
+		refused = nil
+		switch c.Command {
 		case "resume":
 			u.first.paused = false
 			l.advanceGapLocked(0)
@@ -171,7 +174,8 @@ func (l *Launcher) flipFirstLocked(u *upgrade, c protocol.Command, last bool) (*
 		if err := l.releaseLocked(u.New, last); err != nil {
 			return nil, err
 		}
-		if u.New.State = protocol.ProcessServing; u.New.ListenedAt.IsZero() {
+		u.New.State = protocol.ProcessServing
+		if u.New.ListenedAt.IsZero() {
 			u.New.ListenedAt = began
 		}
 		u.State, u.Used, u.flipMS, u.flippedAt = protocol.UpgradeFlipped, true, logging.Milliseconds(time.Since(began)), time.Now()
@@ -227,7 +231,8 @@ func (l *Launcher) rollBackFirstLocked(u *upgrade, reason protocol.RollbackReaso
 // describe adds to the status of its upgrade.
 func (s *stopFirst) describe(status *protocol.UpgradeStatus) {
 	status.HookRuns = s.hookRuns && !status.State.Final()
-	if status.StopFirst = true; s.gap != nil {
+	status.StopFirst = true
+	if s.gap != nil {
 		status.StoppedOld, status.GapMS, status.Waited = s.gap.stoppedOld, logging.Milliseconds(s.gap.length()), s.gap.waited
 	}
 }

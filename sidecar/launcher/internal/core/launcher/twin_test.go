@@ -38,7 +38,8 @@ func withDarkMove(t *testing.T, from protocol.Role) (p *pod, giver, taker *conta
 	discardLog(t)
 	p = newPod(freeAddress(t), t.TempDir(), from, budget{moves: 1}, false)
 	t.Cleanup(p.close)
-	if giver, taker = p.app, p.twin; from == protocol.RoleTwin {
+	giver, taker = p.app, p.twin
+	if from == protocol.RoleTwin {
 		giver, taker = taker, giver
 	}
 	p.do("move to the " + string(taker.role))

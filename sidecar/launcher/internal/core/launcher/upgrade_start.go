@@ -32,7 +32,8 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	l.starting.Lock()
 	defer l.starting.Unlock()
 	var repeated bool
-	if l.locked(func() { repeated = l.upgrades.withID(c.Upgrade) != nil })(); repeated {
+	l.locked(func() { repeated = l.upgrades.withID(c.Upgrade) != nil })()
+	if repeated {
 		return nil
 	}
 	done, refused := l.pair.Take(c)
@@ -190,7 +191,8 @@ func (l *Launcher) startNew(c protocol.Command, u upgrade, executable program.Ex
 		u.endFileWatch()
 		return refused, err
 	}
-	if <-u.New.ExecDone; !shortage.Is(u.New.StartError) {
+	<-u.New.ExecDone
+	if !shortage.Is(u.New.StartError) {
 		return nil, nil
 	}
 	<-u.New.Gone
@@ -213,7 +215,8 @@ func (l *Launcher) recordFailedStart(c protocol.Command, u *upgrade, err error) 
 		return refused
 	}
 	u.State, u.Old, u.reason, u.message = protocol.UpgradeRolledBack, l.generations.Serving, reasonForStartError(err), err.Error()
-	if l.upgrades = append(l.upgrades.active(), u); u.first != nil {
+	l.upgrades = append(l.upgrades.active(), u)
+	if u.first != nil {
 		u.first.gap = l.gap
 	}
 	logging.Event("refused", "upgrade", u.id, "reason", u.reason, "error", u.message)

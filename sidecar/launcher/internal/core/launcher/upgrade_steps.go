@@ -138,7 +138,8 @@ func (l *Launcher) checkRunsLocked(u *upgrade) *protocol.LauncherError {
 func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherError {
 	began, before, table := time.Now(), u.Upgrade, l.generations
 	state, refused := u.State.Weighted(weight)
-	if refused = cmp.Or(l.mode.CheckWeight(weight), refused); refused != nil {
+	refused = cmp.Or(l.mode.CheckWeight(weight), refused)
+	if refused != nil {
 		return refused
 	}
 	if weight < 100 && (!u.Old.Alive() || u.Old.Drain.Retired) && table.Serving != u.Old {
@@ -173,7 +174,8 @@ func (l *Launcher) setWeightLocked(u *upgrade, weight int) *protocol.LauncherErr
 		}
 		return nil
 	}
-	if table.Serving = u.New; before.State != protocol.UpgradeFlipped {
+	table.Serving = u.New
+	if before.State != protocol.UpgradeFlipped {
 		l.mode.FlippedLocked(before)
 		u.flipMS, u.flippedAt = logging.Milliseconds(time.Since(began)), time.Now()
 		logging.Event("flipped", "upgrade", u.id, "generation", u.New.Number, "ms", u.flipMS)
@@ -227,7 +229,8 @@ func (l *Launcher) promoteLocked(u *upgrade) *protocol.LauncherError {
 	u.State, l.superseded = protocol.UpgradePromoted, ""
 	l.setTimerLocked(u)
 	logging.Event("promoted", "upgrade", u.id, "generation", u.New.Number)
-	if l.closeUnusedStoresLocked(); u.first != nil {
+	l.closeUnusedStoresLocked()
+	if u.first != nil {
 		l.sockets.DropParkingLocked()
 	}
 	l.mode.EndOldLocked(u.Upgrade)

@@ -87,7 +87,8 @@ func (f *Flows) sweepers() (all []*steer.Sweeper, err error) {
 	f.set.slotsLocked(f.owner, func(g *group, s *slot) {
 		if u, ok := g.transport.(*udp); ok && u.flows != nil {
 			sweeper, failed := u.flows.Sweeper(flowID(s))
-			if err = cmp.Or(err, failed); failed == nil {
+			err = cmp.Or(err, failed)
+			if failed == nil {
 				all = append(all, sweeper)
 			}
 		}

@@ -77,13 +77,15 @@ func TestFlowsStayWhenTheirTableGrowsDuringDrain(t *testing.T) {
 	set.SteerOrLogLocked()
 	begun := udpClients(t, g, 40)
 	sendFromEach(t, g, begun[:4])
-	if set.growFlowTables(); table.Size() != steer.SmallTable {
+	set.growFlowTables()
+	if table.Size() != steer.SmallTable {
 		t.Errorf("with 4 flows, the table has room for %d", table.Size())
 	}
 	sendFromEach(t, g, begun)
 	old.Weight, old.State, g.slots[1].owner.Weight = 0, protocol.ProcessDraining, 100
 	flows := set.WatchFlowsLocked(old, 0)
-	if set.growFlowTables(); table.Size() != steer.FullTable {
+	set.growFlowTables()
+	if table.Size() != steer.FullTable {
 		t.Errorf("with 40 flows, the table has room for %d", table.Size())
 	}
 	if got := sendFromEach(t, g, begun); countOf(got, 0) != 40 || flows.Ended() {

@@ -66,7 +66,8 @@ func (s *slot) free() {
 	if s.tainted {
 		s.closedAt = time.Now()
 	}
-	if s.probed = nil; s.owner != nil && s.owner.isDark() {
+	s.probed = nil
+	if s.owner != nil && s.owner.isDark() {
 		s.probed = s.owner
 	}
 	s.owner, s.listening, s.hidden, s.replaced, s.missingSince = nil, false, false, false, time.Time{}

@@ -109,7 +109,8 @@ func (g *group) addParking(model *slot, role parkingRole) error {
 	sockopt.MakeLike(s.fd, model.fd)
 	s.parking, s.admits, s.probed = role, steer.Nobody, nil
 	err = g.listen(s, parkingBacklog)
-	if s.listening = false; err != nil {
+	s.listening = false
+	if err != nil {
 		s.parking = notParking
 	}
 	return err
@@ -202,7 +203,8 @@ func (g *group) clearFree() {
 		if s.isOwned() || s.isParking() || g.address.Kind == sockaddr.UDP && inUse {
 			continue
 		}
-		if g.syncOrder(); !inUse || !g.transport.refuse(s) {
+		g.syncOrder()
+		if !inUse || !g.transport.refuse(s) {
 			g.drop(s)
 		}
 		g.syncOrder()
@@ -287,7 +289,8 @@ func (set *Set) UnparkLocked(owner *Owner, replaced bool) {
 			g.endParking(p)
 		}
 		logSteeringError(g.steer())
-		if g.clearFree(); g.parkingSlot() == nil {
+		g.clearFree()
+		if g.parkingSlot() == nil {
 			g.endCallersSlot()
 		}
 	}
@@ -308,7 +311,8 @@ func (set *Set) replaceLocked(g *group, s, p *slot) {
 // endParking leaves a free slot, which clearFree then closes.
 func (g *group) endParking(p *slot) {
 	p.parking = notParking
-	if logSteeringError(g.steer()); g.address.Kind == sockaddr.UDP {
+	logSteeringError(g.steer())
+	if g.address.Kind == sockaddr.UDP {
 		g.drop(p)
 	}
 }

@@ -58,10 +58,12 @@ func TestRandomNameIsMatchedByCounterpart(t *testing.T) {
 		set.groups[grp.address] = grp
 	}
 	listen(set.serving, "listener-4a5b6c7d")
-	if listen(next, "app.sock"); !set.isMissing(next) {
+	listen(next, "app.sock")
+	if !set.isMissing(next) {
 		t.Error("nothing is missing before the new owner has a counterpart")
 	}
-	if listen(next, "listener-0z9y8x7w"); set.isMissing(next) {
+	listen(next, "listener-0z9y8x7w")
+	if set.isMissing(next) {
 		t.Error("the random name is missing although the new owner has a counterpart")
 	}
 }

@@ -337,14 +337,16 @@ func mayUseFlowTables() bool {
 func (g *group) adopt(s *slot) {
 	switch t := g.transport.(type) {
 	case *unixPath:
-		if _ = t.openFolder(); len(t.files) == 0 {
+		_ = t.openFolder()
+		if len(t.files) == 0 {
 			t.user = procfs.Credentials{UID: unix.Geteuid(), GID: unix.Getegid()}
 		}
 		k, _ := kindOf(s.fd)
 		user := int(k.user)
 		t.peerUser = &user
 	case *unixAbstract:
-		if t.copies++; t.fd < 0 {
+		t.copies++
+		if t.fd < 0 {
 			t.fd, _ = unix.FcntlInt(uintptr(s.fd), unix.F_DUPFD_CLOEXEC, 0)
 		}
 	case *udp:

@@ -97,7 +97,8 @@ func (g *group) openSocket(number int, options sockopt.Values, at procfs.Descrip
 	}
 	fd, err := k.create()
 	if err != nil {
-		if fd = g.spares.take(k); fd == netfd.None {
+		fd = g.spares.take(k)
+		if fd == netfd.None {
 			return fd, otherUser(g.address, "the spare sockets of that user are used up")
 		}
 	}

@@ -144,7 +144,8 @@ func (*udp) leaveGroup(s *slot) (err error) {
 // close also closes the table of flows with the last socket.
 func (u *udp) close(s *slot) {
 	_ = unix.Close(s.fd)
-	if u.sockets--; u.sockets == 0 && u.flows != nil {
+	u.sockets--
+	if u.sockets == 0 && u.flows != nil {
 		u.flows.Close()
 		u.flows, u.triedTable = nil, false
 	}

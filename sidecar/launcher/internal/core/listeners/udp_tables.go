@@ -18,7 +18,8 @@ type flowTables struct {
 }
 
 func (t *flowTables) nextSize() steer.TableSize {
-	if t.made++; t.made <= firstFullTables {
+	t.made++
+	if t.made <= firstFullTables {
 		return steer.FullTable
 	}
 	return steer.SmallTable

@@ -54,7 +54,8 @@ func (*unixAbstract) steering() protocol.Steering       { return protocol.Steeri
 // close releases the name with the last copy.
 func (u *unixAbstract) close(s *slot) {
 	_ = unix.Close(s.fd)
-	if u.copies--; u.copies <= 0 && u.fd >= 0 {
+	u.copies--
+	if u.copies <= 0 && u.fd >= 0 {
 		_ = unix.Close(u.fd)
 		u.fd = -1
 	}

@@ -48,7 +48,8 @@ func TestAbstractNameLastsUntilLastSlotIsDropped(t *testing.T) {
 	if got := roundTrip(t, dialPath(t, g.address.Path)); got != "served" {
 		t.Errorf("client got %q, want served", got)
 	}
-	if g.dropAll(); g.transport.(*unixAbstract).fd >= 0 {
+	g.dropAll()
+	if g.transport.(*unixAbstract).fd >= 0 {
 		t.Error("the socket is still open after the last slot was dropped")
 	}
 }

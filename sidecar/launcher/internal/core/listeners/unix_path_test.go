@@ -36,7 +36,8 @@ func TestUnixDatagramsFollowWeight(t *testing.T) {
 		}
 		_ = client.Close()
 	}
-	if send(); g.transport.queued(old.fd) != 1 || g.transport.queued(next.fd) != 0 {
+	send()
+	if g.transport.queued(old.fd) != 1 || g.transport.queued(next.fd) != 0 {
 		t.Error("before the flip: the datagram did not reach only the old owner")
 	}
 	discardDatagrams(old.fd)
@@ -44,7 +45,8 @@ func TestUnixDatagramsFollowWeight(t *testing.T) {
 	if err := set.SteerLocked(); err != nil {
 		t.Fatal(err)
 	}
-	if send(); g.transport.queued(old.fd) != 0 || g.transport.queued(next.fd) != 1 {
+	send()
+	if g.transport.queued(old.fd) != 0 || g.transport.queued(next.fd) != 1 {
 		t.Error("after the flip: the datagram did not reach only the new owner")
 	}
 	if !set.Borrower(old.owner).Unlink(g.address.Path) {
@@ -57,7 +59,8 @@ func TestUnixOrphansAreForwarded(t *testing.T) {
 	set := newTestSet(t, g)
 	old, live := g.slots[0], g.slots[1]
 	client := dialPath(t, g.address.Path)
-	if old.owner.Weight, live.owner.Weight = 0, 100; set.SteerLocked() != nil {
+	old.owner.Weight, live.owner.Weight = 0, 100
+	if set.SteerLocked() != nil {
 		t.Fatal("cannot steer")
 	}
 	serveSlot(t, live)
@@ -89,7 +92,8 @@ func TestUnixOrphansStayQueuedWhileTargetIsFull(t *testing.T) {
 			waiting[i] = dialPath(t, g.address.Path)
 		}
 	})
-	if old.owner.Weight, live.owner.Weight = 0, 100; set.SteerLocked() != nil {
+	old.owner.Weight, live.owner.Weight = 0, 100
+	if set.SteerLocked() != nil {
 		t.Fatal("cannot steer")
 	}
 	old.owner, old.listening = nil, false // its process has exited

@@ -128,7 +128,8 @@ type pathWatcher struct {
 
 // startLocked watches for pathWatchDuration from now.
 func (w *pathWatcher) startLocked() {
-	if w.until = time.Now().Add(pathWatchDuration); !w.running {
+	w.until = time.Now().Add(pathWatchDuration)
+	if !w.running {
 		w.running = true
 		go w.run()
 	}

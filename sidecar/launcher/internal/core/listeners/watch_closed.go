@@ -112,7 +112,8 @@ func (w *closedWatcher) appendHeld(held []heldSlot, now time.Time) (_ []heldSlot
 	if changed {
 		w.set.UpdateLocked()
 	}
-	if pause = closedInterval; reloading {
+	pause = closedInterval
+	if reloading {
 		pause = reloadInterval
 	}
 	return held, pause * time.Duration(1+len(held)/manySlots)
@@ -170,7 +171,8 @@ func (w *closedWatcher) closeLocked(g *group, s *slot) {
 	s.free()
 	s.closedAt = time.Now()
 	if !g.isServed() {
-		if g.drop(s); !restarts {
+		g.drop(s)
+		if !restarts {
 			g.refuse()
 		}
 	}

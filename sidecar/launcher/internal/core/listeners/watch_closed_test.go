@@ -18,7 +18,8 @@ func TestFindHoldersRunsWithoutLock(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1", 50, 50)
 	set, calls := newTestSet(t, g), 0
 	set.FindHolders = func(pids []int) (map[uint64]procfs.Descriptor, bool) {
-		if calls++; !set.mu.TryLock() {
+		calls++
+		if !set.mu.TryLock() {
 			t.Fatal("FindHolders was called with the lock held")
 		}
 		set.mu.Unlock()
@@ -85,7 +86,8 @@ func TestClientsOfClosedListenerAreForwarded(t *testing.T) {
 	if got := roundTrip(t, client); got != "served" {
 		t.Errorf("queued client got %q, want served", got)
 	}
-	if set.queues.check(time.Now().Add(time.Second)); len(g.slots) != 1 || len(g.order) != 1 {
+	set.queues.check(time.Now().Add(time.Second))
+	if len(g.slots) != 1 || len(g.order) != 1 {
 		t.Errorf("got %d slots, want 1; the app's epoll sets would still report the closed one", len(g.slots))
 	}
 	connectFrom(t, ":0", g.address.String())
@@ -98,12 +100,14 @@ func TestListenerIsFoundAtNewDescriptor(t *testing.T) {
 	set.FindHolders = func([]int) (map[uint64]procfs.Descriptor, bool) {
 		return map[uint64]procfs.Descriptor{s.inode: at}, true
 	}
-	if runClosedChecks(set); s.place != at || s.isClosing() {
+	runClosedChecks(set)
+	if s.place != at || s.isClosing() {
 		t.Errorf("place = %+v, want %+v", s.place, at)
 	}
 	s.place = procfs.Descriptor{}
 	set.FindHolders = func([]int) (map[uint64]procfs.Descriptor, bool) { return nil, false }
-	if runClosedChecks(set); !s.isServed() {
+	runClosedChecks(set)
+	if !s.isServed() {
 		t.Error("slot was closed although its holder cannot be inspected")
 	}
 }
@@ -118,10 +122,12 @@ func TestClosedAddressIsNotRequired(t *testing.T) {
 	set.serving = old
 	addListener(t, kept, next)
 	kept.slots[1].place = procfs.Descriptor{PID: uint32(procfs.Self), FD: kept.slots[1].fd}
-	if set.Events.Listens(next); set.ready[next] {
+	set.Events.Listens(next)
+	if set.ready[next] {
 		t.Fatal("ready although it does not listen on the other port")
 	}
-	if runClosedChecks(set); !set.ready[next] {
+	runClosedChecks(set)
+	if !set.ready[next] {
 		t.Error("not ready after the other port was closed")
 	}
 }
@@ -136,7 +142,8 @@ func TestReplacedListenerGetsNoClients(t *testing.T) {
 		s.place = procfs.Descriptor{PID: uint32(procfs.Self), FD: s.fd}
 	}
 	old.listenedAt = now
-	if set.closed.markReplacedLocked(g, fresh, now); old.isClosing() {
+	set.closed.markReplacedLocked(g, fresh, now)
+	if old.isClosing() {
 		t.Error("a listener opened together with the new one was marked as replaced")
 	}
 	set.closed.markReplacedLocked(g, fresh, now.Add(time.Minute))
@@ -150,7 +157,8 @@ func TestReplacedListenerGetsNoClients(t *testing.T) {
 	if n := QueueLength(old.fd); n > 0 {
 		t.Errorf("replaced listener got %d clients, want 0", n)
 	}
-	if set.closed.check(now.Add(time.Minute + reloadDuration)); old.isClosing() {
+	set.closed.check(now.Add(time.Minute + reloadDuration))
+	if old.isClosing() {
 		t.Error("listener that the app kept is still marked as replaced")
 	}
 }
@@ -159,7 +167,8 @@ func TestListenerOfExitingProcessIsNotClosed(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1", 100)
 	set, s := newTestSet(t, g), g.slots[0]
 	s.owner.PID = 1 << 30 // it has exited, but the exit is not handled yet
-	if runClosedChecks(set); !s.isServed() {
+	runClosedChecks(set)
+	if !s.isServed() {
 		t.Error("slot was closed, so clients are refused until the restart")
 	}
 }

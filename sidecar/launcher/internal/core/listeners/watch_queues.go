@@ -91,7 +91,8 @@ func (w *queueWatcher) check(now time.Time) {
 		if a.Kind == sockaddr.UDP && set.decideLocked(g, now) {
 			w.hasUndecided = true
 		}
-		if g.dropUnusedParking(); g.parkingSlot() == nil && g.isAbandoned(set.Owners.ServingLocked(), now) {
+		g.dropUnusedParking()
+		if g.parkingSlot() == nil && g.isAbandoned(set.Owners.ServingLocked(), now) {
 			g.dropAll()
 		}
 		var buffer [usualSlots]*slot

@@ -29,7 +29,8 @@ func TestEphemeralPortIsDroppedAfterOwnerExits(t *testing.T) {
 	}
 	gone.State = protocol.ProcessExited
 	set.ReleaseLocked(gone)
-	if set.queues.check(now.Add(time.Second)); len(g.slots) != 1 {
+	set.queues.check(now.Add(time.Second))
+	if len(g.slots) != 1 {
 		t.Error("slot was dropped before the serving owner had time to bind the port")
 	}
 	set.queues.check(now.Add(time.Hour))
@@ -94,7 +95,8 @@ func testAbandonedAddress(t *testing.T, state protocol.ProcessState) {
 	client := connectFrom(t, ":0", g.address.String())
 	_ = client.SetDeadline(time.Now().Add(time.Minute))
 	set.ReleaseLocked(refused)
-	if set.queues.check(now.Add(time.Second)); len(g.slots) != 1 {
+	set.queues.check(now.Add(time.Second))
+	if len(g.slots) != 1 {
 		t.Error("slot was dropped, but the serving owner may still bind the address after a restart")
 	}
 	g.openedAt = now.Add(time.Second) // after the serving owner began to listen

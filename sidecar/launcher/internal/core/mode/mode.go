@@ -189,7 +189,8 @@ func New(env Env) (m Mode, err error) {
 	default:
 		m, err = newTransparent(env)
 	}
-	if err = cmp.Or(env.Config.Invalid, err); err == nil || env.Config.Mode != config.Auto && !env.Config.InPod() {
+	err = cmp.Or(env.Config.Invalid, err)
+	if err == nil || env.Config.Mode != config.Auto && !env.Config.InPod() {
 		return m, err
 	}
 	logging.Event("not hot capable", "why", err.Error())

@@ -28,7 +28,8 @@ func (m *steered) openNotifyLocked(g *process.Generation) (env []string, err err
 		interval = m.Manager.WatchdogInterval
 	}
 	env = []string{g.Notify.Socket.Variable()}
-	if g.Notify.Watchdog.Interval = interval; interval > 0 {
+	g.Notify.Watchdog.Interval = interval
+	if interval > 0 {
 		env = append(env, "WATCHDOG_USEC="+strconv.FormatInt(interval.Microseconds(), 10))
 	}
 	return env, nil

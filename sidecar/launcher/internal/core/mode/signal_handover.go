@@ -45,7 +45,8 @@ func (m *signalMode) setHandOverLocked(h *handOver) {
 	if m.handOver != nil {
 		m.handOver.from.Lineage.Awaited = nil
 	}
-	if m.handOver = h; h != nil {
+	m.handOver = h
+	if h != nil {
 		h.from.Lineage.Awaited = h.to
 	}
 }

@@ -137,7 +137,8 @@ func (m *signalMode) restartInBackgroundLocked(running *process.Generation, spec
 	m.Core.DrainLocked(running, h)
 	hasProcess := running.PID > 0
 	m.inBackgroundLocked(func() {
-		if time.Sleep(delay); hasProcess {
+		time.Sleep(delay)
+		if hasProcess {
 			<-running.Gone
 		}
 		err := m.Core.StartServing(spec)
@@ -165,7 +166,8 @@ func (m *signalMode) revive(old, new *process.Generation, s unix.Signal, rest []
 	m.Clock.Poll(old.Gone, successorInterval, signalTimeout-time.Since(retiredAt), hasNoWorker)
 	for range reviveTries {
 		before := succession.TakeSnapshot("").PIDs()
-		if send(); !m.Profile.Workers || m.awaitNewWorker(old, main, before) {
+		send()
+		if !m.Profile.Workers || m.awaitNewWorker(old, main, before) {
 			break
 		}
 	}
@@ -175,7 +177,8 @@ func (m *signalMode) revive(old, new *process.Generation, s unix.Signal, rest []
 	if !m.Profile.Workers {
 		return
 	}
-	if clock.Sleep(m.Clock, new.Gone, new.Spec.Handoff.Drain); hasNoWorker() {
+	clock.Sleep(m.Clock, new.Gone, new.Spec.Handoff.Drain)
+	if hasNoWorker() {
 		send()
 	}
 }

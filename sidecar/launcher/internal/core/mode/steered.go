@@ -40,7 +40,8 @@ func (m *steered) RestoreOldLocked(u Upgrade, weight int) {
 		u.Old.Weight = weight
 	}
 	if m.Generations.Serving == u.New {
-		if m.Generations.Serving = u.Old; !u.Old.Alive() || u.Old.Drain.Retired { // it has exited, or will
+		m.Generations.Serving = u.Old
+		if !u.Old.Alive() || u.Old.Drain.Retired { // it has exited, or will
 			m.Core.RestartLocked(u.Old, 0)
 		}
 	}

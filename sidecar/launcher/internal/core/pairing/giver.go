@@ -90,7 +90,8 @@ func (p *Pair) answerTaker(k Link, starting sync.Locker) {
 	if p.offered != k { // a later "give" has closed it
 		return
 	}
-	if p.offered = nil; in.Ask == nil {
+	p.offered = nil
+	if in.Ask == nil {
 		k.Close()
 		return
 	}
@@ -136,7 +137,8 @@ func setWeight(g *process.Generation, weight int) {
 	if !g.Alive() || g.Stopped {
 		return
 	}
-	if g.Weight = weight; g.State != protocol.ProcessStarting {
+	g.Weight = weight
+	if g.State != protocol.ProcessStarting {
 		g.State = stateAt(weight)
 	}
 }

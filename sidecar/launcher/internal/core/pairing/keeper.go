@@ -36,7 +36,8 @@ func (p *Pair) Keep(c protocol.Command) *protocol.LauncherError {
 	p.asksToKeep = false
 	if refused = p.checkParcelLocked(c, in); refused != nil {
 		netfd.CloseAll(in.Files)
-		if k.Close(); p.keeping == nil {
+		k.Close()
+		if p.keeping == nil {
 			p.unlockStoreLocked()
 		}
 		return refused
@@ -106,7 +107,8 @@ func (p *Pair) stepKeeperLocked() {
 			return
 		default:
 			k.link.Close()
-			if k.link, p.keep.State, p.keep.StoppedOld = nil, protocol.UpgradeStopped, true; k.parcel.BeganAt.IsZero() {
+			k.link, p.keep.State, p.keep.StoppedOld = nil, protocol.UpgradeStopped, true
+			if k.parcel.BeganAt.IsZero() {
 				k.parcel.BeganAt = p.Now()
 			}
 			p.Core.Changed()
@@ -119,7 +121,8 @@ func (p *Pair) stepKeeperLocked() {
 
 // checkHandOnLocked refuses while the previous launcher runs, because its app may.
 func (p *Pair) checkHandOnLocked() *protocol.LauncherError {
-	switch p.stepKeeperLocked(); {
+	p.stepKeeperLocked()
+	switch {
 	case p.keeping == nil:
 		return protocol.Refusal(protocol.CodeBusy, "cannot give the sockets: this launcher keeps none")
 	case p.keeping.link != nil || p.asksToKeep:
@@ -143,7 +146,8 @@ func (p *Pair) ChangeKeepLocked(c protocol.Command) (named bool, refused *protoc
 	if c.Command != "rollback" {
 		return true, protocol.Refusal(protocol.CodeConflict, "cannot %s: this launcher only keeps the sockets; rollback makes it let go", c.Command)
 	}
-	if p.stepKeeperLocked(); p.keeping != nil {
+	p.stepKeeperLocked()
+	if p.keeping != nil {
 		p.keep.Reason, p.keep.Message = protocol.RollbackRequested, c.Message
 		p.letGoLocked(protocol.UpgradeRolledBack)
 	}
@@ -160,7 +164,8 @@ func (p *Pair) KeepStatusLocked() *protocol.UpgradeStatus {
 }
 
 func (p *Pair) letGoLocked(state protocol.UpgradeState) {
-	if p.closeKeptLocked(); !p.asksToKeep {
+	p.closeKeptLocked()
+	if !p.asksToKeep {
 		p.unlockStoreLocked() // last, because the app's launcher may bind the addresses at once
 	}
 	p.keep.State = state
@@ -170,7 +175,8 @@ func (p *Pair) letGoLocked(state protocol.UpgradeState) {
 
 func (p *Pair) closeKeptLocked() {
 	if k := p.keeping; k != nil {
-		if netfd.CloseAll(k.files); k.link != nil {
+		netfd.CloseAll(k.files)
+		if k.link != nil {
 			k.link.Close()
 		}
 	}

@@ -132,7 +132,8 @@ func (k *socketLink) read(wake func()) {
 	for more := true; more; wake() {
 		m, err := k.receive(packet, control)
 		k.mu.Lock()
-		if more = err == nil && !k.ended; more {
+		more = err == nil && !k.ended
+		if more {
 			k.inbox = append(k.inbox, m)
 		} else {
 			netfd.CloseAll(m.Files)
@@ -182,7 +183,8 @@ func (k *socketLink) Send(m Message) {
 			control = unix.UnixRights(files[:count]...)
 		}
 		text, files = text[bytes:], files[count:]
-		if last = len(text)+len(files) == 0; last {
+		last = len(text)+len(files) == 0
+		if last {
 			packet[0] = lastPacket
 		}
 		closed := k.raw.Write(func(fd uintptr) bool {

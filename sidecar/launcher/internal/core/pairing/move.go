@@ -31,7 +31,8 @@ type move struct {
 // beginMoveLocked gives each launcher every second number, because both may start a process at the same time.
 func (p *Pair) beginMoveLocked(m *move, lastNumber int) {
 	p.move, p.side, p.Generations.LastNumber = m, protocol.PartTaking, lastNumber
-	if m.parity = (lastNumber + 1) % 2; m.gives {
+	m.parity = (lastNumber + 1) % 2
+	if m.gives {
 		p.side, m.parity = protocol.PartGiving, lastNumber%2
 	}
 	p.Sockets.ShareLocked(p, m.gives)
@@ -107,7 +108,8 @@ func (p *Pair) awaitLocked(wanted kind) {
 		if !ok {
 			return
 		}
-		if p.recordLocked(in); in.Kind == wanted {
+		p.recordLocked(in)
+		if in.Kind == wanted {
 			return
 		}
 	}

@@ -318,7 +318,8 @@ func (p *Pair) SaveLocked(kept *savedstate.Descriptors) (*State, error) {
 
 // RestoreLocked touches no descriptor.
 func (p *Pair) RestoreLocked(saved *State) {
-	if p.runs = p.Generations.Serving != nil; saved != nil {
+	p.runs = p.Generations.Serving != nil
+	if saved != nil {
 		p.storeLock = saved.StoreLock
 		p.Sockets.AddSparesLocked(saved.Spares)
 	}

@@ -130,8 +130,11 @@ func (p *Pair) orderLocked() (o order) {
 	old, next := p.move.old, p.Core.Upgrading()
 	if serving := p.Generations.Serving; !serving.Remote {
 		o.Serves, o.Promoted = serving.Number, next == nil
-	} else if o.Weight = 100; next != nil {
-		o.Weight -= next.Weight
+	} else {
+		o.Weight = 100
+		if next != nil {
+			o.Weight -= next.Weight
+		}
 	}
 	if old.Drain.Retired {
 		o.Retired = old.Number

@@ -85,7 +85,8 @@ func (t *Table) FollowBeforeExec(g *Generation) (err error) {
 		if attached == nil {
 			return nil
 		}
-		if err = <-attached; err == nil {
+		err = <-attached
+		if err == nil {
 			return nil
 		}
 		time.Sleep(attachPause)

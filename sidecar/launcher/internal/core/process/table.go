@@ -60,7 +60,8 @@ func (t *Table) AddLocked(g *Generation) {
 		if old.Alive() {
 			continue
 		}
-		if exited++; exited > maxExited {
+		exited++
+		if exited > maxExited {
 			old.Executable.Target.Close()
 			t.removed, t.All = append(t.removed, old), slices.Delete(t.All, i, i+1)
 		}

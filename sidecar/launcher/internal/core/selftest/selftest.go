@@ -161,7 +161,8 @@ func (o *oneSocket) Bind(sockaddr.Address, sockopt.Values, procfs.Descriptor) (i
 }
 
 func (o *oneSocket) Listen(_ uint64, backlog int) (bool, error) {
-	if o.err = unix.Listen(o.fd, backlog); o.err == nil {
+	o.err = unix.Listen(o.fd, backlog)
+	if o.err == nil {
 		o.err = steer.Attach(o.fd, steer.Program([]steer.Share{{Indexes: []int{0}}}, []steer.Probe{{Generation: 1, Indexes: []int{0}}}))
 	}
 	return true, o.err

@@ -41,7 +41,8 @@ func (w Webhook) Post(ctx context.Context, message any) error {
 	body, err := json.Marshal(message)
 	for try, again := 1, err == nil; again; try++ {
 		again, err = w.postOnce(ctx, body)
-		if again = again && try < tries && ctx.Err() == nil; again {
+		again = again && try < tries && ctx.Err() == nil
+		if again {
 			time.Sleep(pause)
 		}
 	}

@@ -32,7 +32,8 @@ func TestPostRepeatsOnlyWhatMayPassAndKeepsTheURLSecret(t *testing.T) {
 		}))
 		webhook, _ := Parse(server.URL + "/secret?secret")
 		got := fmt.Sprint(webhook.Post(context.Background(), map[string]string{"text": "hello"}))
-		if server.Close(); !strings.Contains(got, test.want) || strings.Contains(got, "secret") || len(codes) > 0 {
+		server.Close()
+		if !strings.Contains(got, test.want) || strings.Contains(got, "secret") || len(codes) > 0 {
 			t.Errorf("%v: got %q with %d answers left, want %q", test.codes, got, len(codes), test.want)
 		}
 	}

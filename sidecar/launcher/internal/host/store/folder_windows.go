@@ -23,7 +23,8 @@ func createOrCheck(root string) error { return CreateFor(root) }
 func CreateFor(root string, accounts ...*windows.SID) error {
 	attributes, err := access.OnlyTrusted(accounts...)
 	path, pathErr := windows.UTF16PtrFromString(root)
-	if err = errors.Join(err, pathErr, os.MkdirAll(filepath.Dir(root), 0o755)); err != nil {
+	err = errors.Join(err, pathErr, os.MkdirAll(filepath.Dir(root), 0o755))
+	if err != nil {
 		return err
 	}
 	if err := windows.CreateDirectory(path, attributes); !errors.Is(err, windows.ERROR_ALREADY_EXISTS) {

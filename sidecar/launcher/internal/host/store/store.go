@@ -181,7 +181,8 @@ func (s Store) replace(path string, mode fs.FileMode, write func(io.Writer) erro
 	if err = write(file); err == nil {
 		err = errors.Join(os.Chmod(file.Name(), mode), file.Sync())
 	}
-	if err = errors.Join(err, file.Close()); err == nil {
+	err = errors.Join(err, file.Close())
+	if err == nil {
 		err = os.MkdirAll(filepath.Dir(path), 0o755)
 	}
 	if err == nil {

@@ -74,7 +74,8 @@ func TestFailedDownloadsSayWhyWithoutSecrets(t *testing.T) {
 		"--download-timeout":                            {hang, func(s *source) { s.timeout = 20 * time.Millisecond }},
 	} {
 		s := sourceOf(t, test.handler)
-		if s.url.User = url.UserPassword("secret", "secret"); test.change != nil {
+		s.url.User = url.UserPassword("secret", "secret")
+		if test.change != nil {
 			test.change(&s)
 		}
 		if _, err := readAll(s); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "secret") {

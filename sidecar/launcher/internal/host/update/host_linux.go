@@ -36,7 +36,8 @@ func openHost(_ string, pid int) (host, error) {
 	if err = unix.Flock(int(h.lock.Fd()), unix.LOCK_EX|unix.LOCK_NB); err == nil {
 		return h, nil
 	}
-	if h.close(); errors.Is(err, unix.EWOULDBLOCK) {
+	h.close()
+	if errors.Is(err, unix.EWOULDBLOCK) {
 		return nil, errOtherRun
 	}
 	return nil, fail(reasonStore, "cannot lock %s: %v", h.store.Root, err)

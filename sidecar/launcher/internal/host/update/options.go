@@ -125,7 +125,8 @@ func (o *Options) setToken(file, token string) error {
 		}
 		token = string(raw)
 	}
-	switch o.source.token = strings.TrimSpace(token); {
+	o.source.token = strings.TrimSpace(token)
+	switch {
 	case file != "" && o.source.token == "" || strings.ContainsAny(o.source.token, "\r\n"):
 		return errors.New("the token must be one line of text")
 	case o.source.token != "" && !isProtected(o.source.url):

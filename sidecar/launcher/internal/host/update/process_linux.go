@@ -41,7 +41,8 @@ func inspectLauncher(pid int) (launcherProcess, error) {
 	case c.Store == "":
 		return p, errors.New("the launcher has no store, so a restart would run the old version; `run --store DIRECTORY` is right")
 	}
-	if p.command, p.store = c.Argv, c.Store; filepath.IsAbs(c.Store) {
+	p.command, p.store = c.Argv, c.Store
+	if filepath.IsAbs(c.Store) {
 		return p, nil
 	}
 	folder, err := os.Readlink(p.proc + "/cwd")

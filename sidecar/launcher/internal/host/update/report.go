@@ -66,7 +66,8 @@ func Run(ctx context.Context, o Options, stdout, stderr io.Writer) int {
 			say("warning: %v", warning)
 		}
 	}
-	if say("%s", line.Text); err != nil {
+	say("%s", line.Text)
+	if err != nil {
 		return 1
 	}
 	return 0
@@ -89,7 +90,8 @@ func (u *updater) describe(began, now time.Time) auditLine {
 
 func (a *auditLine) setSuccess(changed bool) {
 	revision := store.Revision(a.SHA256)
-	if a.Result, a.Text = resultUnchanged, "unchanged: revision "+revision+" serves already"; changed {
+	a.Result, a.Text = resultUnchanged, "unchanged: revision "+revision+" serves already"
+	if changed {
 		a.Result, a.Text = resultUpdated, "updated: revision "+revision+" serves and is committed"
 	}
 }

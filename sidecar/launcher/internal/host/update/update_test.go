@@ -113,7 +113,8 @@ func (w *world) run(ctx context.Context, digest string, retry bool) (reason stri
 	go func() {
 		defer close(done)
 		_, err := u.steps(ctx)
-		if reason = ""; err != nil {
+		reason = ""
+		if err != nil {
 			reason = explain(ctx, err).reason
 		}
 	}()
@@ -173,7 +174,8 @@ func TestCrashAtAnyStepLeavesTheOldVersionCommitted(t *testing.T) {
 	for _, isKilled := range []bool{false, true} {
 		atEachStep(func(w *world, _ func()) {
 			if w.upgrade != nil && !w.upgrade.State.Final() {
-				if w.crash(); isKilled {
+				w.crash()
+				if isKilled {
 					runtime.Goexit()
 				}
 			}

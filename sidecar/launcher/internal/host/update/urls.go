@@ -54,7 +54,8 @@ func get(ctx context.Context, u *url.URL, send func(*http.Request) (*http.Respon
 		if err == nil && !mayFollow(u, next) {
 			return response, nil
 		}
-		if _ = response.Body.Close(); err != nil {
+		_ = response.Body.Close()
+		if err != nil {
 			return nil, errors.New("a redirect has no valid Location")
 		}
 		u = next

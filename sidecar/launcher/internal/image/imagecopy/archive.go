@@ -40,7 +40,8 @@ func archive(folder string, to io.Writer, result *protocol.ImageCopy, followed b
 			return err
 		}
 		if followed && header.Typeflag != tar.TypeSymlink {
-			if header.Mode &^= int64(workcopy.Writable); app.canWrite(info) {
+			header.Mode &^= int64(workcopy.Writable)
+			if app.canWrite(info) {
 				header.Mode |= int64(workcopy.Writable)
 				result.Writable = true
 			}

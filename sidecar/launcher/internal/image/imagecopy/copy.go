@@ -169,7 +169,8 @@ func replace(name string, share func(*os.File) error, write func(io.Writer) erro
 	if err == nil {
 		err = file.Sync()
 	}
-	if err = errors.Join(err, file.Close()); err == nil {
+	err = errors.Join(err, file.Close())
+	if err == nil {
 		return os.Rename(name+partial, name)
 	}
 	return errors.Join(err, os.Remove(name+partial))

@@ -144,7 +144,8 @@ func ownFolder(path string) string {
 	}
 	folder := "/"
 	for name := range strings.SplitSeq(filepath.Clean(path), "/") {
-		if folder = filepath.Join(folder, name); !slices.Contains(sharedFolders, folder) {
+		folder = filepath.Join(folder, name)
+		if !slices.Contains(sharedFolders, folder) {
 			return folder
 		}
 	}
@@ -184,7 +185,8 @@ func (c comparison) startedByName() []part {
 	}
 	name := filepath.Base(c.differing[0].path)
 	p := c.partAt(c.locate(name), name)
-	if p.byName = c.isStartedByName(p); !p.byName {
+	p.byName = c.isStartedByName(p)
+	if !p.byName {
 		return nil
 	}
 	return []part{p}
@@ -272,11 +274,13 @@ func (i Image) resolve(path string) string {
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(real, rest[0])
 		target, err := os.Readlink(i.Root + next)
-		if rest = rest[1:]; err != nil || links == maxLinks {
+		rest = rest[1:]
+		if err != nil || links == maxLinks {
 			real = next
 			continue
 		}
-		if links++; filepath.IsAbs(target) {
+		links++
+		if filepath.IsAbs(target) {
 			real = "/"
 		}
 		rest = append(strings.Split(target, "/"), rest...)

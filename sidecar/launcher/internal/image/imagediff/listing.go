@@ -113,7 +113,8 @@ func (i Image) isIgnored(path string, found fs.DirEntry) bool {
 	endsWith := func(pattern string) bool {
 		end := len(path)
 		for range strings.Count(pattern, "/") {
-			if end = strings.LastIndexByte(path[:end], '/'); end < 0 {
+			end = strings.LastIndexByte(path[:end], '/')
+			if end < 0 {
 				return false
 			}
 		}
@@ -185,7 +186,8 @@ type reader struct {
 func read(listing []byte) *reader {
 	r := &reader{}
 	packed, err := gzip.NewReader(bytes.NewReader(listing))
-	if r.err = err; err == nil {
+	r.err = err
+	if err == nil {
 		r.records = gob.NewDecoder(packed)
 		r.err = r.records.Decode(&r.settings)
 	}
@@ -194,7 +196,8 @@ func read(listing []byte) *reader {
 }
 
 func (r *reader) next() {
-	if r.current = (entry{}); r.err == nil {
+	r.current = entry{}
+	if r.err == nil {
 		if err := r.records.Decode(&r.current); err != io.EOF {
 			r.err = err
 		}

@@ -164,7 +164,8 @@ func (c comparison) oldPathInText(content []byte, p part, inside bool) string {
 			if at := strings.IndexAny(named, "*?$%#\\"); at >= 0 { // the rest is computed
 				named = filepath.Dir(named[:at])
 			}
-			if named = filepath.Clean(named); named == p.path || isIn(named, p.path) && c.leadsToOld(named) {
+			named = filepath.Clean(named)
+			if named == p.path || isIn(named, p.path) && c.leadsToOld(named) {
 				return named
 			}
 		}

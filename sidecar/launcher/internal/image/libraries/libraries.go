@@ -41,7 +41,8 @@ func Of(program, libraryPath string) (map[string]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			if found[name] = ""; library == nil {
+			found[name] = ""
+			if library == nil {
 				continue
 			}
 			if found[name], err = digest(library.path); err != nil {

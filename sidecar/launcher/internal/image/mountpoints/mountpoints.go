@@ -65,7 +65,8 @@ func (in image) check(name string, wantFolder bool) (string, error) {
 		case !found:
 		case info.Mode()&fs.ModeSymlink != 0:
 			target, err := os.Readlink(path.Join(in.root, next))
-			if links++; err != nil || links > maxLinks {
+			links++
+			if err != nil || links > maxLinks {
 				return "", fmt.Errorf("the image's link %s cannot be followed", next)
 			}
 			if path.IsAbs(target) {
@@ -87,7 +88,8 @@ func (in image) check(name string, wantFolder bool) (string, error) {
 // stat does not find what a volume hides, or what this user may not see.
 func (in image) stat(name string) (info fs.FileInfo, found bool) {
 	for parent := name; parent != "/"; {
-		if parent = path.Dir(parent); in.mounted[parent] {
+		parent = path.Dir(parent)
+		if in.mounted[parent] {
 			return nil, false
 		}
 	}

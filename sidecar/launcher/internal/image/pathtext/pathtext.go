@@ -24,7 +24,8 @@ func Starts(text, path string) iter.Seq[int] {
 			start, end := at+next, at+next+len(path)
 			at = start + 1
 			if beginsPath(text[:start]) && endsName(text[end:]) {
-				if at = end; !yield(start) {
+				at = end
+				if !yield(start) {
 					return
 				}
 			}

@@ -21,7 +21,8 @@ func trusted(more []*windows.SID) ([]*windows.SID, error) {
 	system, systemErr := windows.CreateWellKnownSid(windows.WinLocalSystemSid)
 	administrators, administratorsErr := windows.CreateWellKnownSid(windows.WinBuiltinAdministratorsSid)
 	own, err := windows.GetCurrentProcessToken().GetTokenUser()
-	if err = errors.Join(err, systemErr, administratorsErr); err != nil {
+	err = errors.Join(err, systemErr, administratorsErr)
+	if err != nil {
 		return nil, fmt.Errorf("cannot find this process's account: %w", err)
 	}
 	return append([]*windows.SID{system, administrators, own.User.Sid}, more...), nil

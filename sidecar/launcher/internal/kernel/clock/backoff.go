@@ -17,7 +17,8 @@ func (b *Backoff) Next(ran time.Duration) time.Duration {
 	if ran >= backoffReset {
 		b.Crashes = 0
 	}
-	if b.Crashes++; b.Crashes == 1 {
+	b.Crashes++
+	if b.Crashes == 1 {
 		return 0
 	}
 	return min(minBackoff<<min(b.Crashes-2, 10), maxBackoff)

@@ -89,7 +89,8 @@ func LockProgram() (unlock func()) {
 	return func() {
 		programLocks.Lock()
 		defer programLocks.Unlock()
-		if programLocks.count--; programLocks.count == 0 {
+		programLocks.count--
+		if programLocks.count == 0 {
 			_ = unix.Munlockall()
 		}
 	}

@@ -158,7 +158,8 @@ func eachSocket(pids []int, fn func(at Descriptor, inode uint64)) (all bool) {
 		has, err := socketsIn(pid, fn)
 		if !has && err == nil {
 			for _, tid := range Threads(pid) {
-				if has, err = socketsIn(tid, fn); has || err != nil {
+				has, err = socketsIn(tid, fn)
+				if has || err != nil {
 					break
 				}
 			}

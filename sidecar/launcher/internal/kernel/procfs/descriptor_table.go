@@ -171,7 +171,8 @@ func (s EpollSets) Registrations(fd int, inode uint64) (found []Registration, al
 	for i := range s {
 		if e := &s[i]; e.inode == inode {
 			r, has := parseRegistration(e.line, fd, inode)
-			if all = all && has; has {
+			all = all && has
+			if has {
 				r.Epoll = e.epoll
 				found = append(found, r)
 			}

@@ -32,7 +32,8 @@ func TestRereadFindsWhatChangedSinceTheFirstRead(t *testing.T) {
 	duplicate := opened(unix.FcntlInt(uintptr(kept), unix.F_DUPFD_CLOEXEC, 0))
 
 	table, sets, rereadErr := before.Reread()
-	if err = errors.Join(err, rereadErr); err != nil {
+	err = errors.Join(err, rereadErr)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if got := slices.Sorted(slices.Values(table.Sockets[keptInode])); !slices.Equal(got, []int{kept, duplicate}) || table.Sockets[replacedInode] != nil {

@@ -90,7 +90,8 @@ func (h *Holders) list(pids []int) {
 	known := h.processes
 	h.processes = map[int]*descriptors{}
 	for _, pid := range pids {
-		if h.processes[pid] = known[pid]; known[pid] == nil {
+		h.processes[pid] = known[pid]
+		if known[pid] == nil {
 			h.processes[pid] = &descriptors{count: -1}
 		}
 	}

@@ -29,7 +29,8 @@ func parseStat(raw []byte) (Stat, error) {
 	var fields [3][]byte
 	n := 0
 	for field := range bytes.FieldsSeq(raw[end+1:]) {
-		if fields[n] = field; n == len(fields)-1 {
+		fields[n] = field
+		if n == len(fields)-1 {
 			break
 		}
 		n++

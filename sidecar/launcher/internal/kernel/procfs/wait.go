@@ -76,7 +76,8 @@ func WaitOf(tid int) (w Wait, waits bool) {
 }
 
 func (w *Wait) add(fd int, reads, writes bool) {
-	if w.Writes = w.Writes || writes; reads {
+	w.Writes = w.Writes || writes
+	if reads {
 		w.Reads = append(w.Reads, fd)
 	}
 }

@@ -15,7 +15,8 @@ func withPortableNumber(c call) call {
 	case unix.SYS_PAUSE:
 		c.number = unix.SYS_RT_SIGSUSPEND
 	case unix.SYS_POLL:
-		if c.number, c.args[2] = unix.SYS_PPOLL, 1; endless {
+		c.number, c.args[2] = unix.SYS_PPOLL, 1
+		if endless {
 			c.args[2] = 0
 		}
 	case unix.SYS_RESTART_SYSCALL:

@@ -155,7 +155,8 @@ func (p *Party) LetGo() {
 func LetAllGo(timeout time.Duration) (breakpointsLeft bool) {
 	for until := time.Now().Add(timeout); time.Now().Before(until); time.Sleep(time.Millisecond) {
 		left := make(chan int, 1)
-		if breakpointsLeft = false; !following.add(false, func() {
+		breakpointsLeft = false
+		if !following.add(false, func() {
 			following.letGo(func(*followedProcess) bool { return true })
 			for _, t := range following.threads {
 				breakpointsLeft = breakpointsLeft || t.breakpoints != nil
@@ -180,7 +181,8 @@ func (f *follower) add(start bool, job func()) bool {
 }
 
 func (f *follower) addLocked(job func()) {
-	if f.jobs = append(f.jobs, job); !f.running {
+	f.jobs = append(f.jobs, job)
+	if !f.running {
 		f.running = true
 		go f.run()
 	} else if len(f.jobs) == 1 {
@@ -214,7 +216,8 @@ func (f *follower) run() {
 	for idle := false; ; {
 		f.mu.Lock()
 		jobs := f.jobs
-		if f.jobs, f.tid, f.waiting = nil, tid, len(jobs) == 0 && !idle; len(jobs) == 0 && idle {
+		f.jobs, f.tid, f.waiting = nil, tid, len(jobs) == 0 && !idle
+		if len(jobs) == 0 && idle {
 			end() // with the lock, because the next follower may begin at once
 			f.running, f.notes = false, nil
 			f.mu.Unlock()
@@ -259,7 +262,8 @@ func setSignalFlag(s unix.Signal, flag uintptr, on bool) {
 	if _, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(s), 0, uintptr(unsafe.Pointer(&action)), signalSetBytes, 0, 0); errno != 0 {
 		return
 	}
-	if action.flags &^= flag; on {
+	action.flags &^= flag
+	if on {
 		action.flags |= flag
 	}
 	_, _, _ = unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(s), uintptr(unsafe.Pointer(&action)), 0, signalSetBytes, 0, 0)
@@ -324,7 +328,8 @@ func (f *follower) attachAll(p *Party, pids []int) (failed error) {
 			}
 			for _, tid := range procfs.Threads(pid) {
 				isNew, err := f.attach(tid, processes[pid])
-				if found = found || isNew; failed == nil {
+				found = found || isNew
+				if failed == nil {
 					failed = err
 				}
 			}
@@ -407,7 +412,8 @@ func (f *follower) letGo(selects func(*followedProcess) bool) {
 		if t.process == nil || !selects(t.process) {
 			continue
 		}
-		if t.process = nil; t.lending == notLent && unix.PtraceInterrupt(tid) != nil {
+		t.process = nil
+		if t.lending == notLent && unix.PtraceInterrupt(tid) != nil {
 			delete(f.threads, tid)
 		}
 	}

@@ -38,7 +38,8 @@ func setDebugRegisters(tid int, addresses []uint64) bool {
 	}
 	var enabled uint64
 	for i, address := range addresses {
-		if enabled |= 1 << (2 * i); !set(i, address) {
+		enabled |= 1 << (2 * i)
+		if !set(i, address) {
 			return false
 		}
 	}

@@ -44,7 +44,8 @@ func (f *follower) runsFree(t *followedThread) bool {
 			p.breakpoints = &breakpoints{addresses: addresses}
 		}
 	}
-	if t.setBreakpoints(p.breakpoints); t.breakpoints == nil {
+	t.setBreakpoints(p.breakpoints)
+	if t.breakpoints == nil {
 		t.awaits = anyCall
 	}
 	return t.breakpoints != nil
@@ -59,7 +60,8 @@ func (t *followedThread) setBreakpoints(wanted *breakpoints) {
 	if t.breakpoints == wanted {
 		return
 	}
-	if t.breakpoints = wanted; wanted == nil || !setDebugRegisters(t.tid, wanted.addresses) {
+	t.breakpoints = wanted
+	if wanted == nil || !setDebugRegisters(t.tid, wanted.addresses) {
 		t.breakpoints = nil
 		setDebugRegisters(t.tid, nil)
 	}
@@ -72,7 +74,8 @@ func (t *followedThread) observeExec() {
 	if p == nil {
 		return
 	}
-	if p.breakpoints, p.examined = nil, p.party.mayUseBreakpoints(); p.examined {
+	p.breakpoints, p.examined = nil, p.party.mayUseBreakpoints()
+	if p.examined {
 		if entry, found := procfs.EntryPoint(t.tid); found && runsNativeCode(t.tid) {
 			p.breakpoints = &breakpoints{addresses: []uint64{entry}, isEntry: true}
 		}
@@ -83,7 +86,10 @@ func (t *followedThread) observeExec() {
 func (t *followedThread) observeBreakpoint() {
 	if !t.breakpoints.isEntry {
 		t.awaits = markedCall
-	} else if t.setBreakpoints(nil); t.process != nil {
+		return
+	}
+	t.setBreakpoints(nil)
+	if t.process != nil {
 		t.process.breakpoints, t.process.examined = nil, false
 	}
 }

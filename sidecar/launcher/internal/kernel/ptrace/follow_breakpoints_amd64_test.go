@@ -79,7 +79,8 @@ func TestProgramInGoStopsOnlyAtItsOwnFunctionForTheMarkedCall(t *testing.T) {
 	for range 3 {
 		before := a.stops()
 		must(a.pipe.WriteString("."))
-		if a.mustPrint("true"); a.stops()-before >= calls {
+		a.mustPrint("true")
+		if a.stops()-before >= calls {
 			t.Errorf("%d stops for %d other calls", a.stops()-before, calls)
 		}
 	}

@@ -112,7 +112,8 @@ func (f *follower) observeCall(t *followedThread) (rests bool) {
 	case errno != 0 || info.arch != nativeArch:
 		t.inCall = false
 	case info.op == unix.PTRACE_SYSCALL_INFO_ENTRY:
-		if t.call, t.args, t.inCall, t.cutShort = info.value, info.args, true, false; t.process != nil {
+		t.call, t.args, t.inCall, t.cutShort = info.value, info.args, true, false
+		if t.process != nil {
 			f.enter(t)
 		}
 	case info.op == unix.PTRACE_SYSCALL_INFO_EXIT && t.inCall:
@@ -148,7 +149,8 @@ func (f *follower) leave(t *followedThread, result int64) {
 		t.isMarked = false
 		n := f.takeNote(t.tid)
 		t.changeRegisters(func(r *unix.PtraceRegs) {
-			if *sixthArgument(r) = t.args[5]; result == restartIfAsked && !t.mayHaveBlocked(n) {
+			*sixthArgument(r) = t.args[5]
+			if result == restartIfAsked && !t.mayHaveBlocked(n) {
 				setResult(r, restartAlways) // a signal came while it waited for the launcher
 			}
 		})

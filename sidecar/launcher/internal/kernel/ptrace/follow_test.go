@@ -107,7 +107,8 @@ func TestCallsAreMarkedOnlyWhileTheAppIsFollowed(t *testing.T) {
 	}
 	party := a.follow(Always, unix.SYS_GETSID)
 	for range 20 {
-		if a.inject(); !isMarked(".") {
+		a.inject()
+		if !isMarked(".") {
 			t.Fatal("a call is not marked after the app was lent")
 		}
 	}
@@ -116,7 +117,8 @@ func TestCallsAreMarkedOnlyWhileTheAppIsFollowed(t *testing.T) {
 		a.mustPrint("true")
 	}
 	party.LetGo()
-	if a.awaitUntraced(); isMarked(".") {
+	a.awaitUntraced()
+	if isMarked(".") {
 		t.Error("a call is marked after the app was let go")
 	}
 }
@@ -185,11 +187,13 @@ func TestSignalWaitsForAMainThreadThatIsStoppedAlone(t *testing.T) {
 		must(0, main.awaitSeized())
 		none, all := uint64(0), allSignals
 		must(0, main.signalMask(unix.PTRACE_SETSIGMASK, &all))
-		if Signal(a.pid, unix.SIGUSR1); isPending("SigPnd:") {
+		Signal(a.pid, unix.SIGUSR1)
+		if isPending("SigPnd:") {
 			t.Error("a signal waits for a main thread that blocks it")
 		}
 		must(0, main.signalMask(unix.PTRACE_SETSIGMASK, &none))
-		if Signal(a.pid, unix.SIGUSR1); !isPending("SigPnd:") {
+		Signal(a.pid, unix.SIGUSR1)
+		if !isPending("SigPnd:") {
 			t.Error("the signal goes to another thread")
 		}
 	})

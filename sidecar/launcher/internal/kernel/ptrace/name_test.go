@@ -44,7 +44,8 @@ func TestSetNameWorksOnSleepingAndRunningProcess(t *testing.T) {
 			t.Errorf("the name is %q (%v)", name, err)
 		}
 		_ = c.Process.Signal(syscall.SIGUSR1)
-		if _ = c.Wait(); c.ProcessState.ExitCode() != 7 {
+		_ = c.Wait()
+		if c.ProcessState.ExitCode() != 7 {
 			t.Errorf("%s: %v", command, c.ProcessState)
 		}
 	}

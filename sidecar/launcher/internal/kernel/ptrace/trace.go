@@ -128,7 +128,8 @@ func (t *Thread) prepare(instruction uint64) error {
 		t.signalMask(unix.PTRACE_GETSIGMASK, &t.blocked),
 	)
 	all := allSignals
-	if t.prepared = err == nil; t.prepared {
+	t.prepared = err == nil
+	if t.prepared {
 		err = t.signalMask(unix.PTRACE_SETSIGMASK, &all)
 	}
 	if err == nil {

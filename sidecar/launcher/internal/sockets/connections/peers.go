@@ -58,11 +58,13 @@ func (p *Peers) Connects(now time.Time, read func() netip.AddrPort) {
 	if p.second != now.Unix() {
 		p.second, p.reads = now.Unix(), 0
 	}
-	if p.reads++; p.reads > maxReadsASecond {
+	p.reads++
+	if p.reads > maxReadsASecond {
 		return
 	}
 	if to := read(); to.IsValid() && to.Port() != portOfDNS {
-		if p.seen.Connects++; p.addLocked(to) {
+		p.seen.Connects++
+		if p.addLocked(to) {
 			p.countAt = time.Time{}
 		}
 	}
@@ -113,7 +115,8 @@ func (p *Peers) Count(find func() Server) {
 	for _, c := range open {
 		p.addLocked(c.Remote)
 	}
-	if p.seen.Kept = max(p.seen.Kept, len(open)); err != nil {
+	p.seen.Kept = max(p.seen.Kept, len(open))
+	if err != nil {
 		p.seen.Kept = max(p.seen.Kept, min(len(p.seen.Ports), 1))
 	}
 	p.countAt = began.Add(max(minCountPause, countPauseRatio*time.Since(began)))

@@ -64,7 +64,8 @@ func TestConnectionThatTheServiceClosesFirstCounts(t *testing.T) {
 	port := uint16(listener.Addr().(*net.TCPAddr).Port)
 	for range 600 { // the kernel reports it a moment later
 		peers.countAt = time.Time{}
-		if peers.Count(func() Server { return Server{} }); slices.Contains(peers.Seen().Ports, port) {
+		peers.Count(func() Server { return Server{} })
+		if slices.Contains(peers.Seen().Ports, port) {
 			return
 		}
 		time.Sleep(50 * time.Millisecond)

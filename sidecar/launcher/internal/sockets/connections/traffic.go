@@ -50,7 +50,8 @@ func (m *TrafficMeter) Measure(endpoints Endpoints, find func() Server) (t Traff
 			continue
 		}
 		more := int(received - before.segments)
-		if t.All += more; before.own {
+		t.All += more
+		if before.own {
 			t.Own += more
 		}
 	}

@@ -188,7 +188,8 @@ func (p *Pair) advance() {
 		if err == nil {
 			err = watch(unix.EPOLL_CTL_ADD, p.client) // it is writable, so an event follows
 		}
-		if p.connected = err == nil; !p.connected {
+		p.connected = err == nil
+		if !p.connected {
 			p.fail(err)
 		} else if p.unmark != nil {
 			p.unmark()
@@ -218,7 +219,8 @@ func (p *Pair) close() {
 	if p.closed {
 		return
 	}
-	if p.closed = true; p.connected { // epoll would go on to report a socket that the server has got
+	p.closed = true
+	if p.connected { // epoll would go on to report a socket that the server has got
 		_ = unix.EpollCtl(poller.epoll, unix.EPOLL_CTL_DEL, p.client, nil)
 	}
 	poller.Lock()

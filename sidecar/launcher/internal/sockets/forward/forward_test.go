@@ -118,7 +118,8 @@ func TestWaitsForRoomInServerQueue(t *testing.T) {
 	client, live, pairs := acceptOrphan(t)
 	for full := false; !full; { // the kernel drops a handshake when the queue is full
 		another, err := net.DialTimeout("tcp", live.Addr().String(), 200*time.Millisecond)
-		if full = err != nil; !full {
+		full = err != nil
+		if !full {
 			defer another.Close()
 		}
 	}

@@ -45,7 +45,8 @@ func (p *Pair) Pause() (resume func()) {
 	return func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.paused = false; p.connected && !p.closed {
+		p.paused = false
+		if p.connected && !p.closed {
 			_ = watch(unix.EPOLL_CTL_MOD, p.client)
 		}
 	}

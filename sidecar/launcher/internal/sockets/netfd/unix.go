@@ -50,7 +50,8 @@ func AcceptUnix(listener *os.File) (*os.File, error) {
 		fd, _, err = unix.Accept4(int(listenerFD), unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
 		return !errors.Is(err, unix.EAGAIN)
 	})
-	if err = errors.Join(waitErr, err); err != nil {
+	err = errors.Join(waitErr, err)
+	if err != nil {
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), "peer"), nil
@@ -66,7 +67,8 @@ func AcceptWaiting(listener *os.File) (*os.File, error) {
 	failed := raw.Control(func(listenerFD uintptr) {
 		fd, _, err = unix.Accept4(int(listenerFD), unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK)
 	})
-	if err = errors.Join(failed, err); err != nil {
+	err = errors.Join(failed, err)
+	if err != nil {
 		return nil, err
 	}
 	return os.NewFile(uintptr(fd), "peer"), nil

@@ -203,7 +203,8 @@ func TestSlotGetsSignalOwnerAndResetClearsAsync(t *testing.T) {
 	setAsync(app, unix.O_ASYNC)
 	SetWhereDifferent(slot, app)
 	var has owner
-	if ownerCall(slot, unix.F_GETOWN_EX, &has); has != (owner{id: int32(unix.Gettid())}) || of(slot, unix.F_GETSIG) != int(unix.SIGUSR2) || of(slot, unix.F_GETFL)&unix.O_ASYNC == 0 {
+	ownerCall(slot, unix.F_GETOWN_EX, &has)
+	if has != (owner{id: int32(unix.Gettid())}) || of(slot, unix.F_GETSIG) != int(unix.SIGUSR2) || of(slot, unix.F_GETFL)&unix.O_ASYNC == 0 {
 		t.Errorf("owner %v, signal %d, flags %#x", has, of(slot, unix.F_GETSIG), of(slot, unix.F_GETFL))
 	}
 	if err := Reset(slot, sockaddr.Address{Kind: sockaddr.UDP, IP: netip.IPv4Unspecified()}); err != nil || of(slot, unix.F_GETFL)&unix.O_ASYNC != 0 {

@@ -25,7 +25,8 @@ func (c Callers) has(other Callers) bool { return c&other == other }
 
 // Include reports what the code of ProgramWithCallers decides for a connection.
 func (c Callers) Include(source, destination netip.Addr) bool {
-	switch source, destination = source.Unmap(), destination.Unmap(); {
+	source, destination = source.Unmap(), destination.Unmap()
+	switch {
 	case !source.IsValid():
 		return false
 	case source != destination:

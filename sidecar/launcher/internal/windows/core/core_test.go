@@ -37,7 +37,8 @@ func (p *fakeProcess) Status() protocol.ProcessGeneration {
 func (p *fakeProcess) Stop(string) error {
 	p.system.mu.Lock()
 	defer p.system.mu.Unlock()
-	if p.stoppedAt = time.Now(); p.system.old == p || p.system.current == p {
+	p.stoppedAt = time.Now()
+	if p.system.old == p || p.system.current == p {
 		p.system.t.Errorf("%s is stopped while it gets connections", p.version.Revision)
 	}
 	if p.connections == 0 {
@@ -71,7 +72,8 @@ func (s *fakeSystem) Start(v Version) (Process, error) {
 func (s *fakeSystem) Steer(old, current Process, weight int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.old, s.current, s.weight = old, current, weight; old != nil && old.(*fakeProcess).version.Revision != s.committed {
+	s.old, s.current, s.weight = old, current, weight
+	if old != nil && old.(*fakeProcess).version.Revision != s.committed {
 		s.t.Errorf("%s serves, and %s is committed", old.(*fakeProcess).version.Revision, s.committed)
 	}
 }
@@ -258,7 +260,8 @@ func TestRandomHistoriesEndWithTheCommittedVersionServing(t *testing.T) {
 				t.Fatalf("seed %d: %d processes run", seed, len(running))
 			}
 			running[0].listen()
-			if synctest.Wait(); w.old != running[0] || w.weight != 0 {
+			synctest.Wait()
+			if w.old != running[0] || w.weight != 0 {
 				t.Errorf("seed %d: the process that runs gets no connections", seed)
 			}
 		})

@@ -110,7 +110,8 @@ func (l *Launcher) steerLocked() {
 	var old, current Process
 	weight := 0
 	stateByWeight := func(g *generation, without protocol.ProcessState) Process {
-		if g.state = without; l.weightLocked(g) > 0 {
+		g.state = without
+		if l.weightLocked(g) > 0 {
 			g.state = protocol.ProcessServing
 		}
 		return g.process

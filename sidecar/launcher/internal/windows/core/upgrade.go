@@ -79,7 +79,8 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	u := &upgrade{autoPromote: c.AutoPromote, UpgradeStatus: protocol.UpgradeStatus{
 		ID: c.Upgrade, State: protocol.UpgradeStarting, Revision: v.Revision, ReadyTimeoutSeconds: handoff.Ready.Seconds(),
 	}}
-	if l.upgrade = u; l.serving != nil {
+	l.upgrade = u
+	if l.serving != nil {
 		u.Replaces = l.serving.number
 	}
 	if err != nil {

@@ -88,7 +88,10 @@ func (l *relayer) Begin(func(uint32) bool) {
 			if app, err := l.dial(port); err == nil {
 				_ = app.Close()
 				port++
-			} else if time.Sleep(retryPause); isClosed(l.closed) {
+				continue
+			}
+			time.Sleep(retryPause)
+			if isClosed(l.closed) {
 				return
 			}
 		}
@@ -112,7 +115,8 @@ func (l *relayer) give(c client) bool {
 	l.dialing[c.port].Add(1)
 	go func() {
 		app, err := l.dial(c.port)
-		if l.dialing[c.port].Add(-1); err != nil {
+		l.dialing[c.port].Add(-1)
+		if err != nil {
 			l.router.routeAgain(c, l)
 			return
 		}
@@ -170,7 +174,8 @@ func copyAll(to io.Writer, from io.Reader) (readErr, writeErr error) {
 	defer buffers.Put(buffer)
 	for readErr == nil && writeErr == nil {
 		var n int
-		if n, readErr = from.Read(buffer[:]); n > 0 {
+		n, readErr = from.Read(buffer[:])
+		if n > 0 {
 			_, writeErr = to.Write(buffer[:n])
 		}
 	}

@@ -143,7 +143,8 @@ func (r *Router) candidates(c client) [2]Receiver {
 
 // selectsNew returns true for weight of each 100 calls, evenly spread.
 func selectsNew(credit *int, weight int) bool {
-	if *credit += weight; *credit < 100 {
+	*credit += weight
+	if *credit < 100 {
 		return false
 	}
 	*credit -= 100

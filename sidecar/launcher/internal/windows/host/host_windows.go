@@ -76,14 +76,16 @@ func Run(ctx context.Context, c config.Config, args []string, started func()) (c
 		case r := <-h.replace:
 			r.done <- h.replaceWith(ctx, r.command)
 		case l := <-h.exits:
-			if delete(h.all, l); l != h.current.Load() {
+			delete(h.all, l)
+			if l != h.current.Load() {
 				h.prune()
 				continue
 			}
 			if code := l.process.Code; code>>16 == launcher.ExitAppEnded>>16 {
 				return int(code & 0xffff), nil
 			}
-			if failures++; time.Since(l.startedAt) > earlyExit {
+			failures++
+			if time.Since(l.startedAt) > earlyExit {
 				failures = 1
 			}
 			logging.Event("the launcher has crashed", "exit", child.ExitText(l.process.Code), "failures", failures)

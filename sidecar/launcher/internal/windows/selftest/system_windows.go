@@ -43,7 +43,8 @@ func providers() (string, error) {
 	var names, layered []string
 	for _, p := range found[:n] {
 		name := windows.UTF16ToString(p.ProtocolName[:])
-		if names = append(names, name); p.ProtocolChain.ChainLen != 1 || p.ServiceFlags1&windows.XP1_IFS_HANDLES == 0 {
+		names = append(names, name)
+		if p.ProtocolChain.ChainLen != 1 || p.ServiceFlags1&windows.XP1_IFS_HANDLES == 0 {
 			layered = append(layered, name)
 		}
 	}

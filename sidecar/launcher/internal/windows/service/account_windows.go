@@ -40,7 +40,8 @@ func findAccount(text, service string) (a account, err error) {
 		a.name = known[0]
 		a.sid, err = windows.StringToSid(known[1])
 	default:
-		if a.name = text; !strings.ContainsAny(text, `\@`) {
+		a.name = text
+		if !strings.ContainsAny(text, `\@`) {
 			a.name = `.\` + text
 		}
 		a.sid, _, _, err = windows.LookupSID("", strings.TrimPrefix(text, `.\`))

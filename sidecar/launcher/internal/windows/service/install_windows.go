@@ -140,7 +140,8 @@ func handOver(root string, a account) error {
 	}
 	owner, _, ownerErr := descriptor.Owner()
 	list, _, err := descriptor.DACL()
-	if err = errors.Join(err, ownerErr); err != nil {
+	err = errors.Join(err, ownerErr)
+	if err != nil {
 		return err
 	}
 	const parts = windows.OWNER_SECURITY_INFORMATION | windows.DACL_SECURITY_INFORMATION | windows.PROTECTED_DACL_SECURITY_INFORMATION

@@ -43,7 +43,8 @@ func (s settings) save(name string, reader account) error {
 	text, textErr := json.Marshal(s)
 	path, pathErr := windows.UTF16PtrFromString(settingsKey(name))
 	descriptor, err := reader.descriptor(settingsAccess)
-	if err = errors.Join(err, textErr, pathErr); err != nil {
+	err = errors.Join(err, textErr, pathErr)
+	if err != nil {
 		return err
 	}
 	attributes := windows.SecurityAttributes{Length: uint32(unsafe.Sizeof(windows.SecurityAttributes{})), SecurityDescriptor: descriptor}
