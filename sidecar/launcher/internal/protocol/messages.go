@@ -21,7 +21,7 @@ const (
 	maxText     = 4096 // bytes of a peer's text that appears in the status
 )
 
-// The timeout of the command "wait".
+// The timeout of the command "wait" has this default and this limit.
 const (
 	defaultWait = 20 * time.Second
 	maxWait     = time.Minute

@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The range of real-time signals, as users and container runtimes name them. The C libraries reserve the kernel's first
+// This is the range of real-time signals, as users and container runtimes name them. The C libraries reserve the kernel's first
 // two, so SIGRTMIN is 34; see signal(7).
 const (
 	realTimeMin = unix.Signal(34)

@@ -113,7 +113,7 @@ func watch(locks []procfs.LockedFile, pidFiles []PIDFile) *Watch {
 	return w
 }
 
-// A process that has replaced a pid file was not stopped by it.
+// replaced has the events of a pid file that is replaced. A process that has done that was not stopped by it.
 const replaced = unix.IN_MODIFY | unix.IN_DELETE_SELF | unix.IN_MOVE_SELF
 
 // End closes the watch, and returns what the new process met, or "". The watch may be nil.

@@ -17,7 +17,7 @@ import (
 	"hotupgrade.io/launcher/internal/sockets/sockopt"
 )
 
-// How long a connect waits for room in the queue of its server.
+// A connect waits this long for room in the queue of its server.
 const (
 	blockingConnectTimeout    = 5 * time.Second
 	nonblockingConnectTimeout = 100 * time.Millisecond

@@ -27,7 +27,7 @@ type channel struct {
 	expected []int       // the launcher's copies of the sockets that may be at the descriptor that is being replaced
 }
 
-// The layout of the memory: a struct msghdr, and what it points to.
+// The memory has a struct msghdr, and what that points to, at these offsets.
 const (
 	vectorAt, contentAt, nameAt, controlAt = 64, 80, 96, 224
 	memoryBytes                            = 4096

@@ -32,8 +32,8 @@ type swap struct {
 	postpone func()
 }
 
-// A held socket is one that a stopped process has at exactly one descriptor.
-type held struct {
+// A heldSocket is a socket that a stopped process has at exactly one descriptor.
+type heldSocket struct {
 	swap
 	fd         int
 	registered []procfs.Registration
@@ -60,7 +60,7 @@ func whileStopped(pid int, work func(ptrace.Caller) error) (err error) {
 // with all of its epoll registrations. If even undoing fails, the connection is shut down. before was read just before the
 // stop. endOf returns when to postpone the remaining swaps, given the start of the first one.
 func exchange(process ptrace.Caller, pid int, before procfs.FirstRead, swaps []swap, endOf func(first time.Time) time.Time) error {
-	sockets, err := findHeld(before, swaps)
+	sockets, err := findHeldSockets(before, swaps)
 	if err != nil || len(sockets) == 0 {
 		return err
 	}
@@ -92,8 +92,8 @@ func exchange(process ptrace.Caller, pid int, before procfs.FirstRead, swaps []s
 	return err
 }
 
-// findHeld returns those of the sockets that can be replaced.
-func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error) {
+// findHeldSockets returns those of the sockets that can be replaced.
+func findHeldSockets(before procfs.FirstRead, swaps []swap) (sockets []heldSocket, err error) {
 	table, sets, err := before.Reread()
 	if err != nil {
 		return nil, err
@@ -103,7 +103,7 @@ func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error)
 			registered, all := sets.Registrations(fds[0], s.inode)
 			// An operation of an io_uring would continue on the old socket. A server that polls the socket uses none.
 			if all && (len(table.Rings) == 0 || len(registered) > 0) {
-				sockets = append(sockets, held{s, fds[0], registered})
+				sockets = append(sockets, heldSocket{s, fds[0], registered})
 			}
 		}
 	}
@@ -111,7 +111,7 @@ func findHeld(before procfs.FirstRead, swaps []swap) (sockets []held, err error)
 }
 
 // swap replaces some sockets, of which the launcher has the copies. The process gets all replacements with one call.
-func (c *channel) swap(sockets []held, copies []int) error {
+func (c *channel) swap(sockets []heldSocket, copies []int) error {
 	if c.process.Ran() {
 		return errRan
 	}
@@ -144,7 +144,7 @@ func (c *channel) swap(sockets []held, copies []int) error {
 
 // replace puts a socket at the descriptor of s, with its registrations. intact is false if an error could not be undone.
 // used reports whether the app may have read or written since the replacement was chosen.
-func (c *channel) replace(s held, current, replacement int, used func() bool) (intact bool, err error) {
+func (c *channel) replace(s heldSocket, current, replacement int, used func() bool) (intact bool, err error) {
 	_, closeOnExec := procfs.DescriptorFlags(uint32(c.pid), s.fd)
 	c.expected = []int{current, replacement}
 	// A registration belongs to the socket. It would stay for as long as the launcher holds that.

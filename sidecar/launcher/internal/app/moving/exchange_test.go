@@ -277,7 +277,7 @@ func TestFileThatTheAppOpensDuringALateCallIsLeftAlone(t *testing.T) {
 		err = whileStopped(a.pid, func(process ptrace.Caller) error {
 			f.Caller = process
 			defer func() { found, _ = procfs.SocketInode(uint32(a.pid), 3) }()
-			return replaceOne(f, a.pid, held{fd: 3}, socket, nil)
+			return replaceOne(f, a.pid, heldSocket{fd: 3}, socket, nil)
 		})
 		if err != ptrace.ErrNotNow {
 			break

@@ -16,7 +16,7 @@ const (
 	flagEndStream, flagEndHeaders = 0x01, 0x04
 )
 
-// The types of frames.
+// These are the types of frames.
 const (
 	frameData = iota
 	frameHeaders

@@ -27,8 +27,8 @@ const (
 var (
 	// ErrNotNow means that nothing has changed, and that a later try may succeed.
 	ErrNotNow = ptrace.ErrNotNow
-	// ErrNotHeld means that the app has closed a listener.
-	ErrNotHeld = errors.New("no process has the listener any more")
+	// ErrListenerClosed means that the app has closed a listener.
+	ErrListenerClosed = errors.New("no process has the listener any more")
 )
 
 // CheckListeners returns why ReplaceListeners would fail for the listeners with these inodes. It stops no process.
@@ -62,7 +62,7 @@ func replaceListeners(list func() []procfs.Stat, sockets map[uint64]int) error {
 	defer func() { netfd.CloseAll(slices.Collect(maps.Values(originals))) }()
 	err := replaceInAll(stopped, sockets, originals)
 	if err == nil && len(originals) < len(sockets) {
-		err = ErrNotHeld
+		err = ErrListenerClosed
 	}
 	if err == nil {
 		err = checkNoneHolds(list(), inodes)
@@ -135,7 +135,7 @@ func exits(pid int) bool {
 }
 
 // listenersIn returns each descriptor at which the process has one of the listeners.
-func listenersIn(pid int, inodes []uint64) (found []held, err error) {
+func listenersIn(pid int, inodes []uint64) (found []heldSocket, err error) {
 	for range 3 { // a running process may close an epoll set meanwhile
 		if found, err = readListeners(pid, inodes); err == nil {
 			return found, nil
@@ -147,7 +147,7 @@ func listenersIn(pid int, inodes []uint64) (found []held, err error) {
 	return nil, fmt.Errorf("cannot replace the listeners of process %d (%s): %w", pid, procfs.Name(pid), err)
 }
 
-func readListeners(pid int, inodes []uint64) (found []held, err error) {
+func readListeners(pid int, inodes []uint64) (found []heldSocket, err error) {
 	table, err := procfs.DescriptorsOf(pid)
 	if err != nil {
 		return nil, fmt.Errorf("it may not be inspected, as after a change of its user without an exec: %w", err)
@@ -168,11 +168,11 @@ func readListeners(pid int, inodes []uint64) (found []held, err error) {
 	for _, inode := range inodes {
 		for _, fd := range table.Sockets[inode] {
 			registered, _ := sets.Registrations(fd, inode)
-			found = append(found, held{swap{inode: inode}, fd, registered})
+			found = append(found, heldSocket{swap{inode: inode}, fd, registered})
 		}
 	}
 	// An operation of an io_uring would continue on the old socket. A server that polls its listeners uses none.
-	polls := slices.ContainsFunc(found, func(s held) bool { return len(s.registered) > 0 })
+	polls := slices.ContainsFunc(found, func(s heldSocket) bool { return len(s.registered) > 0 })
 	if !polls && slices.ContainsFunc(table.Rings, func(ring int) bool { return procfs.RingMayUseSockets(pid, ring) }) {
 		return nil, errors.New("it may accept through io_uring")
 	}
@@ -194,7 +194,7 @@ func replaceInAll(stopped map[int]*ptrace.Process, sockets, originals map[uint64
 	return nil
 }
 
-func replaceOne(process ptrace.Caller, pid int, s held, socket int, originals map[uint64]int) error {
+func replaceOne(process ptrace.Caller, pid int, s heldSocket, socket int, originals map[uint64]int) error {
 	c, err := openChannel(process, pid)
 	if err != nil {
 		return err

@@ -20,11 +20,11 @@ type relay struct {
 	toServer, toClient direction
 	reset              bool // one side has reset the connection
 
-	usedAt    time.Time // when it was last used, before it was taken
-	settledAt time.Time // when its outcome was noticed
-	returnAt  time.Time // when to give it back
-	tries     int       // to give it back
-	heldAt    time.Time // when the app was last seen to have the stand-in
+	usedAt        time.Time // when it was last used, before it was taken
+	settledAt     time.Time // when its outcome was noticed
+	returnAt      time.Time // when to give it back
+	tries         int       // to give it back
+	standInSeenAt time.Time // when the app was last seen to have the stand-in
 }
 
 type direction struct {

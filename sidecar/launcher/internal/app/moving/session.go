@@ -205,9 +205,9 @@ func (s *session) expectsRequest(now time.Time) bool {
 	return s.pauses > 0 && length > s.lastPause*2/3 && length < s.lastPause+quietTime
 }
 
-func (s *session) release() (held []byte) {
-	held, s.toClient = s.toClient, nil
-	return held
+func (s *session) release() (heldBytes []byte) {
+	heldBytes, s.toClient = s.toClient, nil
+	return heldBytes
 }
 
 // inUse reports whether a response is due, or the next request may be near. A running stream may never end, and does not count.

@@ -207,11 +207,11 @@ func (r *round) returnSome(now time.Time) bool {
 			holders = holdersIn(r.target().PIDs)
 		}
 		at := holders[c.standIn]
-		if len(at) > 0 || c.heldAt.IsZero() {
-			c.heldAt = now
+		if len(at) > 0 || c.standInSeenAt.IsZero() {
+			c.standInSeenAt = now
 		}
 		switch {
-		case len(at) == 0 && (c.toClient.closed || now.Sub(c.heldAt) > orphanTime): // the app has closed it, and the client has not
+		case len(at) == 0 && (c.toClient.closed || now.Sub(c.standInSeenAt) > orphanTime): // the app has closed it, and the client has not
 			c.prepareClose()
 			r.remove(c)
 			continue

@@ -52,11 +52,11 @@ func TestOnlyReadOnlyCommandsAreRetriedAfterDisconnect(t *testing.T) {
 }
 
 func TestSelectUpgrade(t *testing.T) {
-	held := func(id string, generation int, state protocol.UpgradeState) protocol.UpgradeStatus {
+	heldUpgrade := func(id string, generation int, state protocol.UpgradeState) protocol.UpgradeStatus {
 		return protocol.UpgradeStatus{ID: id, Generation: generation, State: state}
 	}
-	refused := held("refused", 0, protocol.UpgradeRolledBack)
-	one, two := held("one", 2, protocol.UpgradeShifted), held("two", 3, protocol.UpgradeListening)
+	refused := heldUpgrade("refused", 0, protocol.UpgradeRolledBack)
+	one, two := heldUpgrade("one", 2, protocol.UpgradeShifted), heldUpgrade("two", 3, protocol.UpgradeListening)
 	for _, c := range []struct {
 		beside     []protocol.UpgradeStatus
 		last       protocol.UpgradeStatus

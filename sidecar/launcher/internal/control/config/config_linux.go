@@ -207,7 +207,7 @@ func (c Config) checkMode() error {
 // Readiness says how the launcher learns that the app is ready. The zero value is the mode's default.
 type Readiness string
 
-// The values of --ready.
+// These are the values of --ready.
 const (
 	ReadyNotify Readiness = "notify"
 	ReadyProbe  Readiness = "probe"

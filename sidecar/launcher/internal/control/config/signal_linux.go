@@ -9,7 +9,7 @@ import (
 	"hotupgrade.io/launcher/internal/app/succession"
 )
 
-// The values of --main-pid.
+// These are the values of --main-pid.
 const (
 	mainIsChild   = "child" // of the old main process
 	mainByNotify  = "notify"

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// In the store's root.
+// These files are in the store's root.
 const (
 	fileName     = "gap.json"      // api/hotupgrade_api/stop_first.py defines it
 	startName    = "start.json"    // the same

@@ -3,7 +3,7 @@ package launcher
 import "testing"
 
 func TestWeightOfAnExitedProcessIsWithdrawnIfAnotherHasWeight(t *testing.T) {
-	m := withHeld(t, 1)
+	m := withHeldUpgrades(t, 1)
 	m.setWeight(t, "1", 50)
 	exited, last := m.generation(1), m.generation(2)
 	m.l.mu.Lock()

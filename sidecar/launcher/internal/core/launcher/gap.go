@@ -296,7 +296,7 @@ func (l *Launcher) handOverWaitingLocked(g *process.Generation, last bool) (wait
 	if len(sockets) > 0 {
 		err = l.replaceListeners(func() []procfs.Stat { return l.processesOfLocked(g, l.generations.List()) }, sockets)
 	}
-	if errors.Is(err, moving.ErrNotNow) && !last || errors.Is(err, moving.ErrNotHeld) && g != l.generations.Serving {
+	if errors.Is(err, moving.ErrNotNow) && !last || errors.Is(err, moving.ErrListenerClosed) && g != l.generations.Serving {
 		return 0, false, err
 	}
 	if err != nil {

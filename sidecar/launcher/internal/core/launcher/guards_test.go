@@ -8,7 +8,7 @@ import (
 )
 
 func TestUpgradeWithTheLeastWeightIsRolledBackFirstAtTheMemoryLimit(t *testing.T) {
-	m := withHeld(t, 2)
+	m := withHeldUpgrades(t, 2)
 	m.setWeight(t, "2", 30)
 	light, heavy := m.l.upgrades.withID("1"), m.l.upgrades.withID("2")
 	m.l.handleFullMemory(heavy, "full", 1<<30)
@@ -37,7 +37,7 @@ func TestClientsOfAProcessThatDumpsCoreMoveAtOnce(t *testing.T) {
 		{"the old one", 10, 1, 2, protocol.UpgradeShifted},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			m := withHeld(t, 1)
+			m := withHeldUpgrades(t, 1)
 			m.setWeight(t, "1", c.weight)
 			crashed, other := m.generation(c.crashed), m.generation(c.other)
 			m.l.handleCoreDump(crashed)

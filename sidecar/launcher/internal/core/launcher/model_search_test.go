@@ -188,7 +188,7 @@ func TestEveryInterleavingOfTwoUpgradesAndACrashKeepsTheInvariants(t *testing.T)
 			t.Parallel()
 			w := inTurn
 			if strings.HasPrefix(name, "held") {
-				w = heldTogether
+				w = holdingUpgrades
 			}
 			searchOneLauncher(t, after, w, nil).wantNoViolation(t)
 		})

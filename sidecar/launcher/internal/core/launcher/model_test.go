@@ -47,19 +47,19 @@ const (
 
 // A model is one run of the model. It is also the launcher's clock.
 type model struct {
-	l         *Launcher
-	address   sockaddr.Address
-	timers    map[string]func()
-	program   []unix.SockFilter // the last one that the launcher attached
-	dry       bool              // the kernel does not get the programs
-	starts    int
-	crashes   int
-	held      bool      // upgrades are held, so two may be active
-	first     bool      // upgrades stop first
-	daemon    bool      // a process has left its process generation, and outlives it
-	overlap   error     // a process was started too early
-	lateTimer error     // an obsolete timer has changed the state
-	breakRule breakRule // nil: none
+	l             *Launcher
+	address       sockaddr.Address
+	timers        map[string]func()
+	program       []unix.SockFilter // the last one that the launcher attached
+	dry           bool              // the kernel does not get the programs
+	starts        int
+	crashes       int
+	holdsUpgrades bool      // upgrades are held, so two may be active
+	first         bool      // upgrades stop first
+	daemon        bool      // a process has left its process generation, and outlives it
+	overlap       error     // a process was started too early
+	lateTimer     error     // an obsolete timer has changed the state
+	breakRule     breakRule // nil: none
 }
 
 // A breakRule runs after each event, and simulates a bug in the launcher, or limits the search.
@@ -70,13 +70,13 @@ type way int
 
 const (
 	inTurn way = iota
-	heldTogether
+	holdingUpgrades
 	stoppingFirst
 )
 
 func newModel(a sockaddr.Address, w way, broken breakRule) *model {
 	m := idleModel(a, config.Config{OnExit: config.RestartAlways})
-	m.held, m.first, m.breakRule = w == heldTogether, w == stoppingFirst, broken
+	m.holdsUpgrades, m.first, m.breakRule = w == holdingUpgrades, w == stoppingFirst, broken
 	must(m.l.StartServing(m.l.container.Own))
 	return m
 }
@@ -247,7 +247,7 @@ func (m *model) events() map[string]func() {
 }
 
 func (m *model) startCommand(id string) protocol.Command {
-	return protocol.Command{Command: "start", Upgrade: id, Hold: m.held, StopFirst: m.first, Pause: m.first, IgnoreMemory: true}
+	return protocol.Command{Command: "start", Upgrade: id, Hold: m.holdsUpgrades, StopFirst: m.first, Pause: m.first, IgnoreMemory: true}
 }
 
 func (m *model) addEventsOf(g *process.Generation, events map[string]func()) {

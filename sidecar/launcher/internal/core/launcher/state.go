@@ -171,7 +171,7 @@ func (s processesState) restoreLocked(table *process.Table) (all upgrades, err e
 		}
 		u := &upgrade{
 			Upgrade: mode.Upgrade{State: saved.State, Used: saved.Used}, id: saved.ID, spec: saved.Spec.Restore(),
-			beganAt: saved.BeganAt, flippedAt: saved.FlippedAt, autoPromote: saved.AutoPromote, held: saved.Held, oomKills: saved.OOMKills,
+			beganAt: saved.BeganAt, flippedAt: saved.FlippedAt, autoPromote: saved.AutoPromote, heldBeforeFlip: saved.Held, oomKills: saved.OOMKills,
 			reason: saved.Reason, message: saved.Message, listenMS: saved.ListenMS, flipMS: saved.FlipMS, rollbackMS: saved.RollbackMS,
 		}
 		if u.Old, err = table.NumberedLocked(saved.Old); err == nil {
@@ -188,7 +188,7 @@ func (s processesState) restoreLocked(table *process.Table) (all upgrades, err e
 func (u *upgrade) save() *upgradeState {
 	return &upgradeState{
 		ID: u.id, State: u.State, Old: numberOf(u.Old), New: numberOf(u.New), Spec: u.spec.Save(), BeganAt: u.beganAt, FlippedAt: u.flippedAt,
-		AutoPromote: u.autoPromote, Held: u.held, Used: u.Used, OOMKills: u.oomKills,
+		AutoPromote: u.autoPromote, Held: u.heldBeforeFlip, Used: u.Used, OOMKills: u.oomKills,
 		Reason: u.reason, Message: u.message, ListenMS: u.listenMS, FlipMS: u.flipMS, RollbackMS: u.rollbackMS,
 	}
 }

@@ -75,7 +75,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 				"signalled gap", // prevent a reexec
 		},
 		reflect.TypeFor[upgrade](): {
-			"Upgrade id spec autoPromote held oomKills beganAt flippedAt reason message listenMS flipMS rollbackMS",
+			"Upgrade id spec autoPromote heldBeforeFlip oomKills beganAt flippedAt reason message listenMS flipMS rollbackMS",
 			"first " + // prevents a reexec until the upgrade has ended
 				"files conflict " + // without them a failed version is rejected
 				"keepsMargin " + // matters only briefly
@@ -110,7 +110,7 @@ func TestEveryFieldIsSavedOrKnownNotToBe(t *testing.T) {
 		},
 		reflect.TypeFor[sdnotify.Session]():       {"Socket Store Watchdog Ready Status ReloadingUntil ExtendedUntil", ""},
 		reflect.TypeFor[sdnotify.WatchdogTimer](): {"Interval KillAt due", "Expired timer"},
-		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open proxyUsers heldBack hangups closed queues paths"},
+		reflect.TypeFor[listeners.Set]():          {"groups", "Config index retry shared spares tables parked waitLimit admitted open proxyUsers heldCallers hangups closed queues paths"},
 		reflect.TypeFor[listeners.Owner](): {
 			"Number PID State Weight StartedAt ListenedAt ReadyTimeout FlowsEnded Remote", "ephemeral untrappedAt called",
 		},

@@ -65,7 +65,7 @@ func mustRestore(t *testing.T, c config.Config, saved savedstate.State) *Launche
 // duringUpgrade returns a launcher with a shifted upgrade and a rolled back one. It runs no process.
 func duringUpgrade(t *testing.T) *Launcher {
 	t.Helper()
-	m := withHeld(t, 1)
+	m := withHeldUpgrades(t, 1)
 	m.setWeight(t, "1", 10)
 	m.l.mu.Lock()
 	defer m.l.mu.Unlock()
@@ -74,7 +74,7 @@ func duringUpgrade(t *testing.T) *Launcher {
 	old.Drain = process.Drain{Handoff: protocol.DefaultHandoff, BeganAt: time.Unix(5, 0), EmptyAt: time.Unix(6, 0)}
 	old.Status, old.Reaped = unix.WaitStatus(unix.SIGKILL), true
 	u.spec.Program = &protocol.Program{File: "/f"}
-	m.l.upgrades = upgrades{{Upgrade: mode.Upgrade{State: protocol.UpgradeRolledBack, Old: old}, id: "t", held: true}, u}
+	m.l.upgrades = upgrades{{Upgrade: mode.Upgrade{State: protocol.UpgradeRolledBack, Old: old}, id: "t", heldBeforeFlip: true}, u}
 	logging.Flush() // pending lines are part of the state
 	return m.l
 }
@@ -228,7 +228,7 @@ func TestStateOfAnotherVersionIsRefused(t *testing.T) {
 }
 
 func TestSocketsOfEveryKindSurviveARoundTrip(t *testing.T) {
-	m := withHeld(t, 1)
+	m := withHeldUpgrades(t, 1)
 	udp := freeAddress(t)
 	udp.Kind = sockaddr.UDP
 	for _, a := range []sockaddr.Address{

@@ -169,7 +169,7 @@ func (l *Launcher) flipFirstLocked(u *upgrade, c protocol.Command, last bool) (*
 			return refused, nil
 		}
 		if !l.gap.worker && !l.sockets.ListensLocked(&u.New.Owner) {
-			return nil, moving.ErrNotHeld
+			return nil, moving.ErrListenerClosed
 		}
 		if err := l.releaseLocked(u.New, last); err != nil {
 			return nil, err

@@ -18,15 +18,15 @@ type upgrade struct {
 
 	first *stopFirst // nil: both processes run side by side
 
-	id          string
-	spec        program.Spec
-	autoPromote bool  // at the end of the rollback window
-	held        bool  // other held upgrades may run beside it
-	keepsMargin bool  // of memory, while the new process starts
-	oomKills    int64 // of the container, at the start
-	beganAt     time.Time
-	flippedAt   time.Time
-	stopTimer   func() // of the ready timeout or the rollback window; nil if there is none
+	id             string
+	spec           program.Spec
+	autoPromote    bool  // at the end of the rollback window
+	heldBeforeFlip bool  // the upgrade waits for commands, and other held upgrades may run beside it
+	keepsMargin    bool  // of memory, while the new process starts
+	oomKills       int64 // of the container, at the start
+	beganAt        time.Time
+	flippedAt      time.Time
+	stopTimer      func() // of the ready timeout or the rollback window; nil if there is none
 
 	files    *appfiles.Watch // until the new process generation gets users
 	conflict string          // see protocol.UpgradeStatus

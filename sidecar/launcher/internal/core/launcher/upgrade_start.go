@@ -73,9 +73,9 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	}
 	var err error
 	spec.Configured, err = serving.Configure(c.Configuration)
-	u := upgrade{id: c.Upgrade, spec: spec, autoPromote: c.AutoPromote, held: c.Hold, beganAt: time.Now()}
+	u := upgrade{id: c.Upgrade, spec: spec, autoPromote: c.AutoPromote, heldBeforeFlip: c.Hold, beganAt: time.Now()}
 	if c.StopFirst {
-		u.held, u.first = false, &stopFirst{paused: c.Pause, hook: c.PreStop, open: c.OpenPorts}
+		u.heldBeforeFlip, u.first = false, &stopFirst{paused: c.Pause, hook: c.PreStop, open: c.OpenPorts}
 		if err == nil {
 			refused, err = l.startStopFirst(c, &u)
 		}
@@ -138,7 +138,7 @@ func (l *Launcher) checkStartLocked(c protocol.Command) *protocol.LauncherError 
 func (l *Launcher) checkOthersLocked(c protocol.Command) *protocol.LauncherError {
 	for _, u := range l.upgrades.active() {
 		advice := ""
-		if c.Hold && !c.StopFirst && u.held && l.mode.Steers() {
+		if c.Hold && !c.StopFirst && u.heldBeforeFlip && l.mode.Steers() {
 			if u.State != protocol.UpgradeFlipped {
 				continue
 			}

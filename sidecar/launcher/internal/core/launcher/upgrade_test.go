@@ -12,11 +12,11 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// withHeld returns a model with the given number of held upgrades. Their process generations listen, and have no weight.
-func withHeld(t *testing.T, upgrades int) *model {
+// withHeldUpgrades returns a model with the given number of held upgrades. Their process generations listen, and have no weight.
+func withHeldUpgrades(t *testing.T, upgrades int) *model {
 	t.Helper()
 	discardLog(t)
-	m := newModel(freeAddress(t), heldTogether, nil)
+	m := newModel(freeAddress(t), holdingUpgrades, nil)
 	t.Cleanup(m.close)
 	m.do("process 1 binds and listens")
 	for i := range upgrades {
@@ -64,7 +64,7 @@ func (s slowHash) ResolveNew(spec program.Spec) (program.Executable, error) {
 }
 
 func TestStartIsRefusedIfAHeldUpgradeFlipsWhileTheFileIsHashed(t *testing.T) {
-	m := withHeld(t, 1)
+	m := withHeldUpgrades(t, 1)
 	m.l.mode = slowHash{m.l.mode, func() { m.setWeight(t, "1", 100) }}
 	if refused := m.l.start(protocol.Command{Command: "start", Upgrade: "late", Hold: true}); refused == nil || refused.Code != protocol.CodeBusy {
 		t.Errorf("got %v, want %s: its old process generation could still be rolled back", refused, protocol.CodeBusy)
@@ -72,7 +72,7 @@ func TestStartIsRefusedIfAHeldUpgradeFlipsWhileTheFileIsHashed(t *testing.T) {
 }
 
 func TestHeldUpgradeIsPromotedAfterAnotherHasFlippedAndTheOldProcessHasExited(t *testing.T) {
-	m := withHeld(t, 2)
+	m := withHeldUpgrades(t, 2)
 	m.setWeight(t, "1", 100)
 	m.kill(m.generation(1))
 	if refused := m.l.changeUpgrade(protocol.Command{Command: "promote", Upgrade: "2"}); refused != nil {
@@ -84,7 +84,7 @@ func TestHeldUpgradeIsPromotedAfterAnotherHasFlippedAndTheOldProcessHasExited(t 
 }
 
 func TestRollbackOfAHeldUpgradeDoesNotEndABackoff(t *testing.T) {
-	m := withHeld(t, 2)
+	m := withHeldUpgrades(t, 2)
 	m.setWeight(t, "1", 30)
 	m.kill(m.generation(1))
 	m.l.changeUpgrade(protocol.Command{Command: "rollback", Upgrade: "2"})
@@ -95,7 +95,7 @@ func TestRollbackOfAHeldUpgradeDoesNotEndABackoff(t *testing.T) {
 
 // A restarted process generation has no weight if held upgrades have all of it.
 func TestServingProcessWithoutWeightIsTheOnlyMemberOnANewPort(t *testing.T) {
-	m := withHeld(t, 0)
+	m := withHeldUpgrades(t, 0)
 	g := m.l.generations.Serving
 	g.Weight, g.State = 0, protocol.ProcessStarting
 	m.address = freeAddress(t)

@@ -66,9 +66,9 @@ func (set *Set) freeClosedLocked(owner *Owner, g *group) {
 	if !slices.ContainsFunc(g.slots, func(s *slot) bool { return s.owner == owner && !s.place.Has(s.inode) }) {
 		return // the usual case; reading all descriptors for each of many workers would be slow
 	}
-	held, complete := procfs.SocketsOf(set.Owners.PossibleHoldersLocked(owner, procfs.Processes()))
+	heldSockets, complete := procfs.SocketsOf(set.Owners.PossibleHoldersLocked(owner, procfs.Processes()))
 	for _, s := range g.slots {
-		if s.owner == owner && complete && !held[s.inode] {
+		if s.owner == owner && complete && !heldSockets[s.inode] {
 			s.free()
 			s.closedAt = time.Now()
 		}

@@ -154,7 +154,7 @@ func (set *Set) forwardCallersLocked(g *group, accepted []*forward.Pair, own ste
 		case isOwn(p.Ends()):
 			p.Mark(netfd.Mark{TOS: steer.ProbeTOS, TTL: steer.ProbeTTL(to.owner.Number)})
 		default:
-			set.heldBack = append(set.heldBack, p)
+			set.heldCallers = append(set.heldCallers, p)
 			continue
 		}
 		callers, to.owner.called = append(callers, p), true
@@ -162,10 +162,10 @@ func (set *Set) forwardCallersLocked(g *group, accepted []*forward.Pair, own ste
 	go forward.Start(callers)
 }
 
-func (set *Set) forwardHeldBackLocked() {
-	if len(set.heldBack) > 0 {
-		go forward.Start(set.heldBack)
-		set.heldBack = nil
+func (set *Set) forwardHeldCallersLocked() {
+	if len(set.heldCallers) > 0 {
+		go forward.Start(set.heldCallers)
+		set.heldCallers = nil
 	}
 }
 

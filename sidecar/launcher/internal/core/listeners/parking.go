@@ -296,7 +296,7 @@ func (set *Set) UnparkLocked(owner *Owner, replaced bool) {
 	}
 	set.queues.checkOftenLocked()
 	set.UpdateLocked()
-	set.forwardHeldBackLocked()
+	set.forwardHeldCallersLocked()
 }
 
 // replaceLocked records that the parking slot p has taken the place of the listener s.
@@ -329,7 +329,7 @@ func (set *Set) DropParkingLocked() {
 		}
 	}
 	set.UpdateLocked()
-	set.forwardHeldBackLocked()
+	set.forwardHeldCallersLocked()
 }
 
 // OwesReleaseLocked reports whether the owner has begun to listen where clients have waited on after the release.

@@ -53,9 +53,9 @@ func (set *Set) otherListenersLocked(agent []uint16) ([]sockdiag.Socket, error) 
 	if err != nil || !slices.ContainsFunc(others, isNotOfMesh) {
 		return others, err
 	}
-	held, _ := procfs.SocketsOf(procfs.Family(procfs.Processes(), procfs.Self))
+	heldSockets, _ := procfs.SocketsOf(procfs.Family(procfs.Processes(), procfs.Self))
 	still := sockdiag.Listening() // the app may have closed one meanwhile
-	return slices.DeleteFunc(others, func(s sockdiag.Socket) bool { return held[s.Inode] || !still[s.Inode].IsValid() }), nil
+	return slices.DeleteFunc(others, func(s sockdiag.Socket) bool { return heldSockets[s.Inode] || !still[s.Inode].IsValid() }), nil
 }
 
 func isNotOfMesh(listener sockdiag.Socket) bool {

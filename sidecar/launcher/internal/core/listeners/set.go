@@ -42,8 +42,8 @@ type Set struct {
 	admitted  steer.Callers // who need not
 	open      []uint16      // the ports on which callers from outside need not
 
-	proxyUsers []uint32        // of a mesh's listeners; they stay known while the proxy restarts
-	heldBack   []*forward.Pair // accepted among the pod's own callers, but not known to be one; they wait for the release
+	proxyUsers  []uint32        // of a mesh's listeners; they stay known while the proxy restarts
+	heldCallers []*forward.Pair // accepted among the pod's own callers, but not known to be one; they wait for the release
 
 	hangups netfd.Watcher // reports listeners that the app has shut down
 	closed  closedWatcher

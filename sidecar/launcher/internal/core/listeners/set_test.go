@@ -15,15 +15,15 @@ import (
 
 func TestCloseLeavesSocketsToApp(t *testing.T) {
 	g := tcpGroup(t, "127.0.0.1", 100, 0) // the second owner is dark
-	var held []int                        // the app's copies
+	var heldSockets []int                 // the app's copies
 	for _, s := range g.slots {
 		fd, err := unix.Dup(s.fd)
 		if err != nil {
 			t.Fatal(err)
 		}
-		held = append(held, fd)
+		heldSockets = append(heldSockets, fd)
 	}
-	defer unix.Close(held[1])
+	defer unix.Close(heldSockets[1])
 	set := newTestSet(t, g)
 	for range 2 { // a second call changes nothing
 		set.CloseLocked([]*Owner{g.slots[1].owner})
@@ -31,10 +31,10 @@ func TestCloseLeavesSocketsToApp(t *testing.T) {
 	for range 20 {
 		connectFrom(t, "127.0.0.1:0", g.address.String())
 	}
-	if serving, dark := QueueLength(held[0]), QueueLength(held[1]); serving != 20 || dark != 0 {
+	if serving, dark := QueueLength(heldSockets[0]), QueueLength(heldSockets[1]); serving != 20 || dark != 0 {
 		t.Errorf("serving owner has %d queued clients and dark owner %d, want 20 and 0", serving, dark)
 	}
-	if err := unix.Close(held[0]); err != nil {
+	if err := unix.Close(heldSockets[0]); err != nil {
 		t.Fatal(err)
 	}
 	if connection, err := net.Dial("tcp", g.address.String()); !errors.Is(err, unix.ECONNREFUSED) {

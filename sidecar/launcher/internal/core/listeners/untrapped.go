@@ -13,12 +13,12 @@ import (
 
 // FindUntrapped returns an address on which the owner's processes listen without the launcher having seen the calls.
 func (set *Set) FindUntrapped(owner *Owner, pids []int) (address sockaddr.Address, found bool) {
-	held, _ := procfs.SocketsOf(pids)
+	heldSockets, _ := procfs.SocketsOf(pids)
 	servers := allServers()
 	set.Lock.Lock()
 	defer set.Lock.Unlock()
 	for inode, a := range servers {
-		if held[inode] && set.isUntrappedLocked(owner, inode, a) {
+		if heldSockets[inode] && set.isUntrappedLocked(owner, inode, a) {
 			return a, true
 		}
 	}

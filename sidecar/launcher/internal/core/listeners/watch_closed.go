@@ -68,9 +68,9 @@ func (w *closedWatcher) run() {
 // owner's processes. That may take long, so it does not hold the lock meanwhile.
 func (w *closedWatcher) check(now time.Time) (pause time.Duration, slots int) {
 	var buffer [usualSlots]heldSlot
-	held, pause := w.appendHeld(buffer[:0], now)
+	heldSlots, pause := w.appendHeldSlots(buffer[:0], now)
 	var moved map[*Owner][]heldSlot
-	for _, s := range held {
+	for _, s := range heldSlots {
 		if s.missing || !s.place.Has(s.inode) {
 			if moved == nil {
 				moved = map[*Owner][]heldSlot{}
@@ -87,11 +87,11 @@ func (w *closedWatcher) check(now time.Time) (pause time.Duration, slots int) {
 			pause = min(pause, missingTimeout)
 		}
 	}
-	return pause, len(held)
+	return pause, len(heldSlots)
 }
 
-// appendHeld appends the slots to check. An inherited socket is checked only when clients wait on it.
-func (w *closedWatcher) appendHeld(held []heldSlot, now time.Time) (_ []heldSlot, pause time.Duration) {
+// appendHeldSlots appends the slots to check. An inherited socket is checked only when clients wait on it.
+func (w *closedWatcher) appendHeldSlots(heldSlots []heldSlot, now time.Time) (_ []heldSlot, pause time.Duration) {
 	w.set.Lock.Lock()
 	defer w.set.Lock.Unlock()
 	reloading, changed := now.Before(w.reloadUntil), false
@@ -103,7 +103,7 @@ func (w *closedWatcher) appendHeld(held []heldSlot, now time.Time) (_ []heldSlot
 			if s.owner.State == protocol.ProcessDraining && g.hasOtherUser() {
 				continue // it gets no clients, and a new slot would need a spare
 			}
-			held = append(held, heldSlot{s, s.owner, s.owner.PID, s.place, !s.missingSince.IsZero()})
+			heldSlots = append(heldSlots, heldSlot{s, s.owner, s.owner.PID, s.place, !s.missingSince.IsZero()})
 			if s.replaced && !reloading { // the app has kept it
 				s.replaced, changed = false, true
 			}
@@ -116,7 +116,7 @@ func (w *closedWatcher) appendHeld(held []heldSlot, now time.Time) (_ []heldSlot
 	if reloading {
 		pause = reloadInterval
 	}
-	return held, pause * time.Duration(1+len(held)/manySlots)
+	return heldSlots, pause * time.Duration(1+len(heldSlots)/manySlots)
 }
 
 // update records the holders, and closes each slot that has had none for missingTimeout. It reports whether to check again

@@ -117,9 +117,9 @@ func (*signalMode) ShareLocked(g *process.Generation) int {
 
 // ListenersLocked returns no mark, because the process generations share their sockets.
 func (*signalMode) ListenersLocked(g *process.Generation, s process.Snapshot) (sockets []protocol.SocketStatus, _ *protocol.ProbeMark) {
-	held, _ := procfs.SocketsOf(g.PIDsIn(s.Processes))
+	heldSockets, _ := procfs.SocketsOf(g.PIDsIn(s.Processes))
 	for inode, address := range sockdiag.Listening() {
-		if held[inode] {
+		if heldSockets[inode] {
 			sockets = append(sockets, protocol.SocketStatus{Address: address.String()})
 		}
 	}

@@ -196,13 +196,13 @@ func (m *signalMode) hasTakenOverLocked(h *handOver, now succession.Snapshot) bo
 	case p.Leaves() && !h.from.Alive():
 		return true
 	}
-	held, _ := procfs.SocketsOf(h.to.PIDsIn(now.Table))
+	heldSockets, _ := procfs.SocketsOf(h.to.PIDsIn(now.Table))
 	if m.Profile.Leaves() {
-		heldByOld, _ := procfs.SocketsOf(h.from.PIDsIn(now.Table))
-		return succession.HandedOver(sockdiag.Listening(), held, heldByOld)
+		socketsOfOld, _ := procfs.SocketsOf(h.from.PIDsIn(now.Table))
+		return succession.HandedOver(sockdiag.Listening(), heldSockets, socketsOfOld)
 	}
 	for inode := range sockdiag.Listening() {
-		if held[inode] {
+		if heldSockets[inode] {
 			return true
 		}
 	}

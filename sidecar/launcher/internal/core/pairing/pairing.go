@@ -7,6 +7,7 @@
 // giver carries out.
 //
 // An app that must stop first does not move. The twin's launcher only keeps its parking sockets while its container restarts.
+// That is in this package, because it has the same commands "give" and "start", the same link and the same lock on the store.
 //
 //	pairing.go   the type Pair: its part, and who starts the app
 //	move.go      the beginning of a move, its messages, its timeout, and its end
@@ -69,6 +70,8 @@ type Core struct {
 	ExitIfDone      func()
 	// Abort ends the launcher at once, and with it the container.
 	Abort func()
+
+	// The others are only for an app that stops first while a keeper has its sockets; see kept.go.
 
 	// CheckKeep returns the reason why the sockets cannot be kept now, or nil.
 	CheckKeep func() *protocol.LauncherError

@@ -69,8 +69,8 @@ func HolderOf(sockets []uint64, candidates []procfs.Stat) (holder procfs.Stat, f
 }
 
 func holdsAny(pid int, sockets []uint64) (holds, complete bool) {
-	held, complete := procfs.SocketsOf([]int{pid})
-	return slices.ContainsFunc(sockets, func(inode uint64) bool { return held[inode] }), complete
+	heldSockets, complete := procfs.SocketsOf([]int{pid})
+	return slices.ContainsFunc(sockets, func(inode uint64) bool { return heldSockets[inode] }), complete
 }
 
 // AwaitMainProcess waits while the serving main process has exited, and it is not known yet whether it left a daemon.

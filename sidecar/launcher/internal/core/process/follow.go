@@ -26,7 +26,8 @@ type following struct {
 	attached <-chan error // nil once it was waited for
 }
 
-// At each change of the phase, the processes are followed again that were let go because they were busy.
+// A followPhase is what decides how a process generation is followed. At each change of it, the processes are followed again
+// that were let go because they were busy.
 type followPhase struct {
 	effort    ptrace.Effort // 0: it is not followed
 	weight    int

@@ -195,11 +195,11 @@ func (l leftover) needsSignal(mainHandled bool, since time.Duration) bool {
 
 // inspect treats a process that cannot be inspected as a server.
 func (w *leftoverWatcher) inspect(pid int) leftover {
-	held, complete := procfs.SocketsOf([]int{pid})
+	heldSockets, complete := procfs.SocketsOf([]int{pid})
 	layout := procfs.LayoutOf(pid)
 	l := leftover{isUrgent: w.isUrgent, listens: !complete, isFork: layout != procfs.Layout{} && w.layouts[layout]}
 	for _, inode := range slices.AppendSeq(slices.Clone(w.clients.Listeners), maps.Keys(sockdiag.Listening())) {
-		l.listens = l.listens || held[inode]
+		l.listens = l.listens || heldSockets[inode]
 	}
 	if w.trackers[pid] == nil {
 		own := w.clients

@@ -30,7 +30,7 @@ const (
 	answerYes      = "yes"
 )
 
-// The descriptors of a process that runs CheckCommand.
+// A process that runs CheckCommand has these descriptors.
 const (
 	checkStateFD   = 3
 	checkAnswerFD  = 4

@@ -9,7 +9,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// The reasons of an audit line, besides those for which the launcher rolls back. Where the agent of a pod has the same
+// An audit line has these reasons, besides those for which the launcher rolls back. Where the agent of a pod has the same
 // failure, it has the same name. docs/hosts.md explains them.
 const (
 	reasonAudit         = "AuditFailed"

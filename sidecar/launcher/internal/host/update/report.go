@@ -15,7 +15,7 @@ import (
 	"hotupgrade.io/launcher/internal/host/store"
 )
 
-// The results of a run.
+// A run has one of these results.
 const (
 	resultUpdated   = "updated"
 	resultUnchanged = "unchanged"

@@ -12,7 +12,7 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// See api/hotupgrade_api/store_records.py.
+// api/hotupgrade_api/store_records.py defines these names.
 const (
 	memorySuffix = "-memory" // of the store's path
 	valuesSuffix = ".values"

@@ -41,7 +41,7 @@ func Variables(env []string) (brought, staying map[string]string) {
 	return brought, staying
 }
 
-// isOfService reports whether the kubelet has set the variable. An image may have an X_SERVICE_HOST of its own, but the
+// isServiceVariable reports whether the kubelet has set the variable. An image may have an X_SERVICE_HOST of its own, but the
 // kubelet's is an IP address, and comes with an X_PORT that repeats it.
 func isServiceVariable(name string, all map[string]string) bool {
 	for at := range len(name) {

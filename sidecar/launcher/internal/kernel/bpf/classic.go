@@ -2,7 +2,7 @@ package bpf
 
 import "golang.org/x/sys/unix"
 
-// Opcodes and offsets of classic BPF, from linux/filter.h and bpf_common.h. NetOff is SKF_NET_OFF. The kernel has
+// These opcodes and offsets of classic BPF are from linux/filter.h and bpf_common.h. NetOff is SKF_NET_OFF. The kernel has
 // already pulled the TCP header when the program runs (reuseport_select_sock), so programs read relative to the network
 // header.
 const (

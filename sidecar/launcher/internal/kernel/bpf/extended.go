@@ -25,7 +25,7 @@ type Instruction struct {
 	value  int32
 }
 
-// Opcodes of extended BPF. Those that have a method of Extended are not exported.
+// These are opcodes of extended BPF. Those that have a method of Extended are not exported.
 const (
 	Add       = unix.BPF_ALU64 | unix.BPF_ADD | unix.BPF_K
 	Multiply  = unix.BPF_ALU64 | unix.BPF_MUL | unix.BPF_K
@@ -46,7 +46,7 @@ const (
 	callHelper = unix.BPF_JMP | unix.BPF_CALL
 )
 
-// Helper functions of the kernel that a program can call; see bpf-helpers(7).
+// A program can call these helper functions of the kernel; see bpf-helpers(7).
 const (
 	HelperLookup = 1
 	HelperUpdate = 2

@@ -156,7 +156,7 @@ func memoryOf(pids []int, names ...string) []int64 {
 	return sums
 }
 
-// Indexes of fields in proc_pid_stat(5), relative to the state, which is field 3.
+// These indexes of fields in proc_pid_stat(5) are relative to the state, which is field 3.
 const (
 	statGroup      = 5 - 3
 	statForeground = 8 - 3

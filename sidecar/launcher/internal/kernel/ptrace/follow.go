@@ -251,7 +251,7 @@ func (f *follower) begin() (end func()) {
 	}
 }
 
-// Flags of sigaction(2).
+// These are flags of sigaction(2).
 const (
 	saNoChildStop = 0x1
 	saRestart     = 0x10000000

@@ -12,7 +12,7 @@ import (
 // Programs rely on that: Python runs handlers only in its main thread, and a signal to another one does not end its wait. But
 // the kernel passes over a thread that has stopped for its tracer. So the follower sends such a signal on to the main thread.
 
-// Values of si_code; see sigaction(2).
+// These are values of si_code; see sigaction(2).
 const (
 	sentByKill   = 0
 	sentByKernel = 0x80

@@ -15,7 +15,7 @@ import (
 
 const callStop = unix.SIGTRAP | 0x80 // see PTRACE_O_TRACESYSGOOD
 
-// Results that make the kernel repeat a call, and that the app never sees; see linux/errno.h.
+// These results make the kernel repeat a call, and the app never sees them; see linux/errno.h.
 const (
 	restartIfAsked        = -512 // ERESTARTSYS: EINTR after a handler without SA_RESTART
 	restartAlways         = -513 // ERESTARTNOINTR
@@ -236,8 +236,8 @@ func (f *follower) takeNote(tid int) note {
 
 const nextCallWithin = 64 // calls; for the effort NextCall
 
-// The effort WhileCheap. An idle runtime makes some hundred calls a second, and a request that calls another server fewer than
-// freeCalls.
+// These limits are for the effort WhileCheap.
+// An idle runtime makes some hundred calls a second, and a request that calls another server fewer than freeCalls.
 const (
 	freeCalls     = 500  // of a process, from its start and after each call that mattered
 	budgetCalls   = 5000 // of a Party at once
@@ -260,7 +260,8 @@ func (b *budget) take(now time.Time) bool {
 	return true
 }
 
-// The effort Sparing. A database that loads or saves its files makes millions of calls, while its clients wait.
+// These limits are for the effort Sparing.
+// A database that loads or saves its files makes millions of calls, while its clients wait.
 const (
 	bulkCalls   = 5000 // before the first rest
 	sampleCalls = 16   // between two rests

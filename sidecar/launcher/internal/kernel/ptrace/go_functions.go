@@ -12,7 +12,7 @@ import (
 // A program in Go makes its system calls without a C library, and often has no symbols. But its runtime has a table of all
 // functions. This file reads that table from a process, in the format of Go 1.18 and later; see runtime/symtab.go.
 
-// The positions of some fields of the runtime's struct moduledata, in words. A slice has an address, a length and a capacity.
+// These are the positions of some fields of the runtime's struct moduledata, in words. A slice has an address, a length and a capacity.
 const (
 	moduleHeader, moduleNames, moduleRecords, moduleFunctions, moduleFirstAddress = 0, 1, 13, 16, 20
 	moduleWords                                                                   = 21

@@ -17,7 +17,7 @@ import (
 // So the thread first enters its own call, which shows the number that the kernel has chosen. That call is not executed. At
 // the release the thread enters it again, before its signals are unblocked.
 
-// Register sets; see linux/elf.h.
+// These register sets are from linux/elf.h.
 const (
 	callNumberSet = 0x404 // NT_ARM_SYSTEM_CALL
 	vectorSet     = 0x405 // NT_ARM_SVE

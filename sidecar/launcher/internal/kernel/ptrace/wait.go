@@ -108,7 +108,7 @@ func (t *Thread) waitWith(options int) (unix.WaitStatus, error) {
 
 const statusOffset = 24 // of si_status, which has the signal and the event of a stop
 
-// Values of si_code; see waitid(2).
+// These are values of si_code; see waitid(2).
 const (
 	cldExited = 1
 	cldKilled = 2

@@ -74,26 +74,26 @@ type Server struct {
 	Sockets   map[uint64]bool // the inodes that it holds, if its processes are in another container
 }
 
-func (s Server) held() map[uint64]bool {
+func (s Server) heldSockets() map[uint64]bool {
 	if s.Sockets != nil {
 		return s.Sockets
 	}
-	held, _ := procfs.SocketsOf(s.PIDs)
-	return held
+	heldSockets, _ := procfs.SocketsOf(s.PIDs)
+	return heldSockets
 }
 
 // Count returns the number of accepted, established connections of each server. It returns zeros if the kernel refuses.
 func Count(servers []Server) []int {
-	counts, held, all := make([]int, len(servers)), make([]map[uint64]bool, len(servers)), Endpoints{}
+	counts, heldSockets, all := make([]int, len(servers)), make([]map[uint64]bool, len(servers)), Endpoints{}
 	for i, s := range servers {
 		maps.Copy(all, s.Endpoints)
 		if len(servers) > 1 { // a single server has all connections
-			held[i] = s.held()
+			heldSockets[i] = s.heldSockets()
 		}
 	}
 	_ = all.each(func(inode uint64, at Endpoint) {
 		for i, s := range servers {
-			if inode != 0 && s.Endpoints[at] && (len(servers) == 1 || held[i][inode]) {
+			if inode != 0 && s.Endpoints[at] && (len(servers) == 1 || heldSockets[i][inode]) {
 				counts[i]++
 			}
 		}

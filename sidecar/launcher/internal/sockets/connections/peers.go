@@ -170,9 +170,9 @@ func (s Server) outgoing() (own, foreign []sockdiag.Connection, err error) {
 	if len(open) == 0 { // the descriptors of a server without any need not be read
 		return nil, nil, err
 	}
-	held := s.held()
+	heldSockets := s.heldSockets()
 	for _, c := range open {
-		if held[c.Inode] {
+		if heldSockets[c.Inode] {
 			own = append(own, c)
 		} else {
 			foreign = append(foreign, c)

@@ -32,11 +32,11 @@ type Tracker struct {
 
 // HasClients reports whether the processes have a client. It returns true if they cannot be inspected.
 func (t *Tracker) HasClients(pids []int, now time.Time) bool {
-	held, endpoints, complete := t.candidates(pids)
+	heldSockets, endpoints, complete := t.candidates(pids)
 	if !complete {
 		return true
 	}
-	if len(held) == 0 {
+	if len(heldSockets) == 0 {
 		return false
 	}
 	if t.nextQuery.IsZero() {
@@ -45,13 +45,13 @@ func (t *Tracker) HasClients(pids []int, now time.Time) bool {
 			t.nextQuery = now.Add(firstQueryDelay)
 		}
 	}
-	if now.Before(t.nextQuery) && (t.pause == 0 || slices.ContainsFunc(t.known, func(inode uint64) bool { return held[inode] })) {
+	if now.Before(t.nextQuery) && (t.pause == 0 || slices.ContainsFunc(t.known, func(inode uint64) bool { return heldSockets[inode] })) {
 		return true
 	}
 	t.pause = min(max(2*t.pause, minQueryPause), maxQueryPause)
 	t.nextQuery, t.known = now.Add(t.pause), nil
 	err := endpoints.each(func(inode uint64, at Endpoint) {
-		if endpoints[at] && held[inode] {
+		if endpoints[at] && heldSockets[inode] {
 			t.known = append(t.known, inode)
 		}
 	})
@@ -60,9 +60,9 @@ func (t *Tracker) HasClients(pids []int, now time.Time) bool {
 
 // Count returns the number of connections that the processes have now.
 func (t *Tracker) Count(pids []int) (n int) {
-	held, endpoints, _ := t.candidates(pids)
+	heldSockets, endpoints, _ := t.candidates(pids)
 	_ = endpoints.each(func(inode uint64, at Endpoint) {
-		if endpoints[at] && held[inode] {
+		if endpoints[at] && heldSockets[inode] {
 			n++
 		}
 	})
@@ -71,9 +71,9 @@ func (t *Tracker) Count(pids []int) (n int) {
 
 // candidates returns the sockets of the processes that may be connections, and the endpoints of their families. A master
 // keeps Unix sockets to its workers, and those alone must not cause a query for TCP.
-func (t *Tracker) candidates(pids []int) (held map[uint64]bool, endpoints Endpoints, complete bool) {
+func (t *Tracker) candidates(pids []int) (heldSockets map[uint64]bool, endpoints Endpoints, complete bool) {
 	endpoints = Endpoints{}
-	held, complete = procfs.SocketsWith(pids, func(inode uint64, name string) bool {
+	heldSockets, complete = procfs.SocketsWith(pids, func(inode uint64, name string) bool {
 		p, found := sockaddr.Protocols[name]
 		unknown := name == ""
 		if slices.Contains(t.Listeners, inode) || !unknown && (!found || p.Kind.Datagrams() || !t.Endpoints.HasFamily(p.Family)) {
@@ -86,5 +86,5 @@ func (t *Tracker) candidates(pids []int) (held map[uint64]bool, endpoints Endpoi
 		}
 		return true
 	})
-	return held, endpoints, complete
+	return heldSockets, endpoints, complete
 }

@@ -35,15 +35,15 @@ func (m *TrafficMeter) Measure(endpoints Endpoints, find func() Server) (t Traff
 			})
 		}
 	}
-	var held map[uint64]bool
+	var heldSockets map[uint64]bool
 	known, looked := make(map[uint64]counted, len(segments)), false
 	for inode, received := range segments {
 		before, found := m.known[inode]
 		if !found {
 			if !looked {
-				held, looked = find().held(), true
+				heldSockets, looked = find().heldSockets(), true
 			}
-			before.own = held[inode]
+			before.own = heldSockets[inode]
 		}
 		known[inode] = counted{received, before.own}
 		if m.known == nil {

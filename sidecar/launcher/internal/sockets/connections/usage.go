@@ -38,7 +38,7 @@ type UsageMeter struct {
 
 // Measure counts the connections. If the kernel refuses, the old process is taken to have a user, so that nothing is proven.
 func (m *UsageMeter) Measure(c Comparison, now time.Time) (u Usage) {
-	ofOld, ofNew := c.Old.held(), c.New.held()
+	ofOld, ofNew := c.Old.heldSockets(), c.New.heldSockets()
 	seen, staying, streams := map[uint64]time.Time{}, map[Endpoint]int{}, map[Endpoint]int{}
 	isKept := func(inode uint64) bool {
 		first, known := m.firstSeen[inode]

@@ -25,10 +25,10 @@ type Activity struct {
 
 // ActivityOf returns the times. It has none if the kernel refuses.
 func ActivityOf(s Server, now time.Time) (a Activity) {
-	held, listening := s.held(), Listening()
+	heldSockets, listening := s.heldSockets(), Listening()
 	_ = sockdiag.EachConnection(func(c sockdiag.Connection) {
 		switch {
-		case !held[c.Inode]:
+		case !heldSockets[c.Inode]:
 		case s.Endpoints.hasPort(c.Local.Port()):
 			a.User = latest(a.User, now.Add(-c.Idle()))
 			a.Request = latest(a.Request, now.Add(-max(c.Sent, c.Received))) // a stream has only one direction

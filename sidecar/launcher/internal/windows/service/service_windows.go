@@ -14,7 +14,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/cli"
 )
 
-// The hidden verbs that the service manager calls. Installed services have them in their configuration, so they must not change.
+// The service manager calls these hidden verbs. Installed services have them in their configuration, so they must not change.
 const (
 	runVerb     = "run-under-manager" // NAME
 	recoverVerb = "recover"           // NAME FAILURES
