@@ -41,7 +41,7 @@ func (u ProbeURL) connect(g protocol.ProcessGeneration, socket protocol.SocketSt
 	if u.unix != "" {
 		connection, err := netfd.DialUnix(socket.ProbePath, probeTimeout)
 		if err != nil {
-			return nil, fmt.Errorf("cannot probe: %w", err)
+			return nil, err
 		}
 		return connection, nil
 	}
@@ -54,7 +54,7 @@ func (u ProbeURL) connect(g protocol.ProcessGeneration, socket protocol.SocketSt
 	}
 	connection, err := netfd.Connect(sockaddr.Address{IP: u.to.Addr(), Port: u.to.Port()}, mark, probeTimeout)
 	if err != nil {
-		return nil, fmt.Errorf("cannot probe %v: %w", u.to, err)
+		return nil, fmt.Errorf("cannot connect to %v: %w", u.to, err)
 	}
 	return connection, nil
 }

@@ -35,7 +35,7 @@ func isSameSocket(string, string) bool { return false }
 func (u ProbeURL) connect(_ protocol.ProcessGeneration, socket protocol.SocketStatus) (Connection, error) {
 	connection, err := net.DialTimeout("tcp", socket.ProbePath, probeTimeout)
 	if err != nil {
-		return nil, fmt.Errorf("cannot probe %v: %w", u.to, err)
+		return nil, fmt.Errorf("cannot connect to %v: %w", u.to, err)
 	}
 	return connection, nil
 }

@@ -1,12 +1,10 @@
 package client
 
 import (
-	"bufio"
 	"fmt"
 	"io"
 	"net/netip"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -15,8 +13,6 @@ import (
 
 const (
 	probeTimeout = 2 * time.Second
-	userAgent    = "User-Agent: hotupgrade\r\n"
-	maxHeadBytes = 1 << 20
 	probePause   = 20 * time.Millisecond
 )
 
@@ -86,13 +82,21 @@ type Connection interface {
 	SetDeadline(time.Time) error
 }
 
-// Connect connects to the process generation with the given number, whatever its weight is.
-func (u ProbeURL) Connect(s *protocol.LauncherStatus, number int) (Connection, error) {
-	g, socket, err := u.socketOf(s, number)
-	if err != nil {
-		return nil, err
+// Get asks the process generation with the given number, whatever its weight is. It follows a redirect only to a port of that
+// process generation, because the answer of another process says nothing about it.
+func (u ProbeURL) Get(s *protocol.LauncherStatus, number int, timeout time.Duration, bodyBytes int64) (Response, error) {
+	connect := func(to ProbeURL) (Connection, error) {
+		g, socket, err := to.socketOf(s, number)
+		if err != nil {
+			return nil, err
+		}
+		return to.connect(g, socket)
 	}
-	return u.connect(g, socket)
+	listens := func(to ProbeURL) bool {
+		_, _, err := to.socketOf(s, number)
+		return err == nil
+	}
+	return request{connect: connect, mayFollow: listens, timeout: timeout, bodyBytes: bodyBytes}.send(u)
 }
 
 // Host returns the value of the header Host.
@@ -101,21 +105,26 @@ func (u ProbeURL) Host() string { return u.host }
 // Path returns the path with its query.
 func (u ProbeURL) Path() string { return u.path }
 
-// probe sends one request to the process generation with the given number.
+// probe returns nil if the process generation with the given number is healthy.
 func (u ProbeURL) probe(s *protocol.LauncherStatus, number int) error {
-	connection, err := u.Connect(s, number)
-	if err != nil {
-		return err
+	response, err := u.Get(s, number, probeTimeout, KubeletBodyBytes)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot probe %s%s: %w", u.host, u.path, err)
+	case response.IsHealthy():
+		return nil
+	case response.redirectedTo != "":
+		return fmt.Errorf("%s%s answered %.512q after a redirect to %.200s", u.host, u.path, response.statusLine, response.redirectedTo)
 	}
-	return u.get(connection, probeTimeout, userAgent)
+	return fmt.Errorf("%s%s answered %.512q", u.host, u.path, response.statusLine)
 }
 
 // socketOf returns the process generation and its socket that a connection to the address reaches. An exact match takes
 // precedence over a wildcard.
 func (u ProbeURL) socketOf(s *protocol.LauncherStatus, number int) (g protocol.ProcessGeneration, found protocol.SocketStatus, err error) {
-	err = fmt.Errorf("cannot probe: the new process does not listen on port %d", u.to.Port())
+	err = fmt.Errorf("the new process does not listen on port %d", u.to.Port())
 	if u.unix != "" {
-		err = fmt.Errorf("cannot probe: the new process does not listen on unix:%s", u.unix)
+		err = fmt.Errorf("the new process does not listen on unix:%s", u.unix)
 	}
 	at := slices.IndexFunc(s.Generations, func(g protocol.ProcessGeneration) bool { return g.Number == number })
 	if at < 0 {
@@ -142,29 +151,4 @@ func (u ProbeURL) socketOf(s *protocol.LauncherStatus, number int) (g protocol.P
 		}
 	}
 	return g, found, err
-}
-
-// get sends one request (RFC 9112) and closes the connection. A status from 200 to 399 is healthy, as for the kubelet's
-// httpGet. Each of the headers ends with CRLF.
-func (u ProbeURL) get(connection Connection, timeout time.Duration, headers string) error {
-	defer connection.Close()
-	_ = connection.SetDeadline(time.Now().Add(timeout))
-	if _, err := fmt.Fprintf(connection, "GET %s HTTP/1.1\r\nHost: %s\r\n%sConnection: close\r\n\r\n", u.path, u.host, headers); err != nil {
-		return fmt.Errorf("cannot probe: %w", err)
-	}
-	for answer := bufio.NewScanner(io.LimitReader(connection, maxHeadBytes)); answer.Scan(); {
-		fields := strings.Fields(answer.Text())
-		if len(fields) < 2 {
-			break
-		}
-		switch code, _ := strconv.Atoi(fields[1]); {
-		case code >= 200 && code <= 399:
-			return nil
-		case code/100 != 1 || code == 101:
-			return fmt.Errorf("%s%s answered %.512q", u.host, u.path, strings.TrimSpace(answer.Text()))
-		}
-		for answer.Scan() && answer.Text() != "" { // the fields of an interim response, such as 103 Early Hints
-		}
-	}
-	return fmt.Errorf("cannot probe %s%s: no HTTP answer", u.host, u.path)
 }

@@ -2,7 +2,6 @@ package client
 
 import (
 	"net/netip"
-	"strings"
 	"time"
 
 	"hotupgrade.io/launcher/internal/protocol"
@@ -36,21 +35,20 @@ func (p ReadinessProbe) Passes(s *protocol.LauncherStatus) bool {
 	return false
 }
 
-func (p ReadinessProbe) answers(connection Connection, at netip.AddrPort) bool {
+// answers sends the request on a connection that is open already. Each redirect gets a new one.
+func (p ReadinessProbe) answers(open Connection, at netip.AddrPort) bool {
 	if p.Path == "" {
-		_ = connection.Close()
+		_ = open.Close()
 		return true
 	}
-	u, agent, others := ProbeURL{host: at.String(), path: p.Path}, userAgent, ""
-	for _, header := range p.Headers {
-		switch name, value, _ := strings.Cut(header, ": "); strings.ToLower(name) {
-		case "host":
-			u.host = value
-		case "user-agent":
-			agent = header + "\r\n"
-		default:
-			others += header + "\r\n"
+	connect := func(u ProbeURL) (Connection, error) {
+		if first := open; first != nil {
+			open = nil
+			return first, nil
 		}
+		return netfd.Connect(sockaddr.Address{IP: u.to.Addr(), Port: u.to.Port()}, nil, p.Timeout)
 	}
-	return u.get(connection, p.Timeout, agent+others) == nil
+	r := request{connect: connect, mayFollow: func(ProbeURL) bool { return true }, headers: p.Headers, timeout: p.Timeout, bodyBytes: KubeletBodyBytes}
+	response, err := r.send(ProbeURL{host: at.String(), to: at, path: p.Path})
+	return err == nil && response.IsHealthy()
 }

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"hotupgrade.io/launcher/internal/control/probetest"
 )
 
 func send(t *testing.T, server *httptest.Server, text string) error {
@@ -18,32 +20,20 @@ func send(t *testing.T, server *httptest.Server, text string) error {
 	return probe.Send(server.Listener.Addr().String())
 }
 
-func TestStatusAndRedirectsCountAsForTheKubelet(t *testing.T) {
-	paths := http.NewServeMux()
-	paths.HandleFunc("/good", func(http.ResponseWriter, *http.Request) {})
-	paths.Handle("/to-good", http.RedirectHandler("/good", http.StatusFound))
-	paths.Handle("/to-missing", http.RedirectHandler("/missing", http.StatusFound))
-	paths.Handle("/elsewhere", http.RedirectHandler("http://other.invalid/", http.StatusFound))
-	paths.Handle("/loop", http.RedirectHandler("/loop", http.StatusFound))
-	server := httptest.NewServer(paths)
-	defer server.Close()
-	for path, passes := range map[string]bool{"good": true, "/to-good": true, "/elsewhere": true, "/missing": false, "/to-missing": false, "/loop": false} {
-		if err := send(t, server, `{"httpGet": {"path": "`+path+`"}}`); (err == nil) != passes {
-			t.Errorf("%s: %v", path, err)
-		}
-	}
+func TestHTTPProbeAgreesWithTheKubelet(t *testing.T) {
+	probetest.Run(t, Probe{HTTPGet: &httpGet{Path: "/"}}.Send)
 }
 
 func TestHTTPSAcceptsAnyCertificateAndSendsTheHeaders(t *testing.T) {
 	server := httptest.NewTLSServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		got := []string{r.Host, r.URL.RawQuery, strings.Join(r.Header["X-A"], "+"), r.UserAgent(), r.Header.Get("Accept")}
-		if want := "shop full=1 1+2 kube-probe/hotupgrade */*"; strings.Join(got, " ") != want {
+		got := []string{r.Host, r.RequestURI, strings.Join(r.Header["X-A"], "+"), r.UserAgent(), r.Header.Get("Accept")}
+		if want := "shop /health?full=1 1+2 kube-probe/hotupgrade */*"; strings.Join(got, " ") != want {
 			t.Errorf("got %q, want %s", got, want)
 		}
 	}))
 	defer server.Close()
 	headers := `[{"name": "host", "value": "shop"}, {"name": "X-A", "value": "1"}, {"name": "x-a", "value": "2"}]`
-	if err := send(t, server, `{"httpGet": {"scheme": "HTTPS", "path": "/?full=1", "httpHeaders": `+headers+`}}`); err != nil {
+	if err := send(t, server, `{"httpGet": {"scheme": "HTTPS", "path": "health?full=1", "httpHeaders": `+headers+`}}`); err != nil {
 		t.Error(err)
 	}
 }

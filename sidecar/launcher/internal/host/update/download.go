@@ -81,7 +81,7 @@ func (d *download) Close() {
 }
 
 func (d *download) request() error {
-	response, err := get(d.ctx, d.url, d.send, keepsProtection)
+	response, err := get(d.ctx, d.url, d.send)
 	if err != nil {
 		return err
 	}

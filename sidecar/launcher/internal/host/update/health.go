@@ -1,15 +1,10 @@
 package update
 
 import (
-	"bufio"
-	"bytes"
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"net/http"
 	"os"
 	"slices"
 	"strings"
@@ -50,60 +45,18 @@ func (h *health) addExpectation(text string) error {
 
 // probe asks one process generation, whatever its weight is. It returns nil if that is healthy.
 func (h health) probe(s *protocol.LauncherStatus, generation int) error {
-	deadline := time.Now().Add(h.timeout)
-	code, body, err := h.ask(func() (client.Connection, error) { return h.url.Connect(s, generation) }, deadline)
+	bodyBytes := int64(client.KubeletBodyBytes)
+	if len(h.expected) > 0 {
+		bodyBytes = maxAnswer
+	}
+	response, err := h.url.Get(s, generation, h.timeout, bodyBytes)
 	switch {
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return fmt.Errorf("gave no answer within %v", h.timeout)
 	case err != nil:
 		return err
 	}
-	return evaluate(h.expected, code, body)
-}
-
-// ask returns the status and the body, after redirects to the same address.
-func (h health) ask(connect func() (client.Connection, error), deadline time.Time) (int, []byte, error) {
-	u, err := parseURL("--probe", "http://"+h.url.Host()+h.url.Path())
-	if err != nil {
-		return 0, nil, err
-	}
-	response, err := get(context.Background(), u, func(request *http.Request) (*http.Response, error) {
-		connection, err := connect()
-		if err != nil {
-			return nil, err
-		}
-		defer connection.Close()
-		_ = connection.SetDeadline(deadline)
-		return h.exchange(connection, request)
-	}, isSameOrigin)
-	if err != nil {
-		return 0, nil, err
-	}
-	body, err := io.ReadAll(response.Body)
-	return response.StatusCode, body, err
-}
-
-// exchange returns a response whose body is in memory. It reads the body only if something is expected of it.
-func (h health) exchange(connection io.ReadWriter, request *http.Request) (*http.Response, error) {
-	request.Close = true
-	if err := request.Write(connection); err != nil {
-		return nil, err
-	}
-	for answer := bufio.NewReader(io.LimitReader(connection, maxAnswer)); ; {
-		response, err := http.ReadResponse(answer, request)
-		if err != nil {
-			return nil, err
-		}
-		if response.StatusCode < http.StatusOK { // such as 103 Early Hints
-			continue
-		}
-		var body []byte
-		if len(h.expected) > 0 {
-			body, err = io.ReadAll(response.Body)
-		}
-		response.Body = io.NopCloser(bytes.NewReader(body))
-		return response, err
-	}
+	return evaluate(h.expected, response.Code, response.Body)
 }
 
 // evaluate returns nil if the answer is healthy: a status from 200 to 399, and the expected values in its JSON.

@@ -2,13 +2,15 @@ package update
 
 import (
 	"fmt"
-	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"hotupgrade.io/launcher/internal/control/client"
+	"hotupgrade.io/launcher/internal/control/probetest"
+	"hotupgrade.io/launcher/internal/protocol"
 )
 
 func TestEvaluate(t *testing.T) {
@@ -35,24 +37,32 @@ func TestEvaluate(t *testing.T) {
 	}
 }
 
-func TestProbeFollowsRedirectsOnlyToTheSameAddress(t *testing.T) {
+func probeAt(address string, expected map[string]string) (err error) {
+	h := health{timeout: time.Minute, expected: expected}
+	if h.url, err = client.ParseProbe("http://" + address); err != nil {
+		return err
+	}
+	g := protocol.ProcessGeneration{Number: 2, Sockets: []protocol.SocketStatus{{Address: address, ProbePath: address}}}
+	return h.probe(&protocol.LauncherStatus{Generations: []protocol.ProcessGeneration{g}}, g.Number)
+}
+
+func TestProbeAgreesWithTheKubelet(t *testing.T) {
+	probetest.Run(t, func(address string) error { return probeAt(address, nil) })
+}
+
+func TestProbeReadsALongBodyAfterARedirect(t *testing.T) {
 	mux := http.NewServeMux()
-	mux.Handle("/health", redirectTo("/health/"))
-	mux.Handle("/login", redirectTo("http://127.0.0.1:1/"))
-	mux.HandleFunc("/health/", func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(http.StatusEarlyHints)
-		fmt.Fprint(w, "UP")
+	mux.Handle("/", redirectTo("/health"))
+	mux.HandleFunc("/health", func(w http.ResponseWriter, _ *http.Request) {
+		for range 10 { // each becomes a chunk
+			fmt.Fprint(w, strings.Repeat(" ", client.KubeletBodyBytes))
+		}
+		fmt.Fprint(w, `{"status": "UP"}`)
 	})
 	server := httptest.NewServer(mux)
 	defer server.Close()
-	connect := func() (client.Connection, error) { return net.Dial("tcp", server.Listener.Addr().String()) }
-	for path, want := range map[string]string{"/health": "200 UP <nil>", "/login": "302  <nil>"} {
-		h := health{expected: map[string]string{"status": "UP"}}
-		h.url, _ = client.ParseProbe(server.URL + path)
-		code, body, err := h.ask(connect, time.Now().Add(time.Minute))
-		if got := fmt.Sprintf("%d %s %v", code, body, err); got != want {
-			t.Errorf("%s: got %q, want %q", path, got, want)
-		}
+	if err := probeAt(server.Listener.Addr().String(), map[string]string{"status": "UP"}); err != nil {
+		t.Error(err)
 	}
 }
 

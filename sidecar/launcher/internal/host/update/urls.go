@@ -41,9 +41,9 @@ func isSameOrigin(a, b *url.URL) bool {
 	return a.Scheme == b.Scheme && strings.EqualFold(a.Host, b.Host)
 }
 
-// get sends a GET request, and follows the redirects that mayFollow allows. An http.Client would put whole URLs into its
+// get sends a GET request, and follows the redirects that keep its protection. An http.Client would put whole URLs into its
 // errors and into the header Referer.
-func get(ctx context.Context, u *url.URL, send func(*http.Request) (*http.Response, error), mayFollow func(from, to *url.URL) bool) (*http.Response, error) {
+func get(ctx context.Context, u *url.URL, send func(*http.Request) (*http.Response, error)) (*http.Response, error) {
 	for range maxRequests {
 		request := &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{"User-Agent": {"hotupgrade"}, "Accept": {"*/*"}}}
 		response, err := send(request.WithContext(ctx))
@@ -51,7 +51,7 @@ func get(ctx context.Context, u *url.URL, send func(*http.Request) (*http.Respon
 			return response, err
 		}
 		next, err := response.Location()
-		if err == nil && !mayFollow(u, next) {
+		if err == nil && !keepsProtection(u, next) {
 			return response, nil
 		}
 		_ = response.Body.Close()
