@@ -10,12 +10,15 @@ import msgspec
 from hotupgrade_api.resource import Artifact, Autoscaling, AutoscalingMode
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
-from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
+from hotupgrade_operator.features.autoscalers.holding import (
+    AutoscalerView,
+    observed,
+    with_held_autoscalers,
+)
 from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
     HorizontalPodAutoscaler,
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED, ScaledObject
-from hotupgrade_operator.features.autoscalers.view import AutoscalerView, observed
 from hotupgrade_operator.release.model.actions import Action, HoldAutoscaler, ReleaseAutoscaler
 from hotupgrade_operator.release.model.second_process import has_two_processes
 from hotupgrade_operator.release.rollout.plan import Plan

@@ -27,8 +27,8 @@ from hotupgrade_operator.objects.kube.limit_range import (
     ranges_of,
     with_defaults,
 )
+from hotupgrade_operator.objects.kube.pod_resources import COMPUTE
 from hotupgrade_operator.objects.kube.pod_template import Template
-from hotupgrade_operator.objects.kube.qos import COMPUTE
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources, Amounts
 

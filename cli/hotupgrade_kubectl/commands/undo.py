@@ -8,7 +8,7 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
-from hotupgrade_operator.objects.kube.app_container import app_container
+from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.rollout import stable_versions
 from hotupgrade_operator.release.rollout.stable_versions import StableVersion

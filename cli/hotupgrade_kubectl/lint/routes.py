@@ -17,7 +17,7 @@ from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
 from hotupgrade_operator.features.routes.istio import patches as istio_patches
 from hotupgrade_operator.features.routes.istio.types import GROUP as ISTIO_GROUP
 from hotupgrade_operator.features.routes.istio.types import VirtualService
-from hotupgrade_operator.features.routes.route_errors import RouteMismatch
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch
 
 AT: Path = ("spec", "trafficRouting")
 

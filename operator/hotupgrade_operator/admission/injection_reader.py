@@ -27,8 +27,7 @@ from hotupgrade_operator.admission.injection.twin_container import (
     TwinSupport,
     Version,
 )
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.limit_range import Range

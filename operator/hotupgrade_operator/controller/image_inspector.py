@@ -8,7 +8,7 @@ import msgspec
 from hotupgrade_api import clock
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache

@@ -9,7 +9,7 @@ from hotupgrade_api import clock
 from hotupgrade_api.injection_status import InjectionCheck
 from hotupgrade_operator.admission.injection.inject import is_injected
 from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_inject

@@ -10,7 +10,7 @@ from typing import Protocol
 
 from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.runtime import metrics

@@ -14,9 +14,8 @@ from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.clients.api.call import api_call
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.api.configuration import load_configuration, retrying_client
-from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache

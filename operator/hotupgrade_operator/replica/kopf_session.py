@@ -15,8 +15,7 @@ import kopf
 from kubernetes.aio import client
 from yarl import URL
 
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.objects.kube.resource import (
     ALL_NAMESPACES,
     NAMESPACES,

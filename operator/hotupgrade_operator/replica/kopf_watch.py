@@ -14,11 +14,11 @@ import msgspec
 from hotupgrade_api.resource import GROUP, LABEL_HELD
 from hotupgrade_operator.clients.api.call import (
     AnswerTooLarge,
+    ApiError,
     api_call,
     decode_answer,
     read_answer,
 )
-from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.api.list_watch import (
     FIRST_PAUSE_SECONDS,
     Page,

@@ -19,8 +19,8 @@ from kubernetes.aio import client
 
 from hotupgrade_api import clock
 from hotupgrade_operator.admission.webhook import Webhook
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.configuration import load_configuration, retrying_client
-from hotupgrade_operator.clients.api.error import ApiError
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation, UnusableSecret
 from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster

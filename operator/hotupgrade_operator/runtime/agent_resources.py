@@ -2,7 +2,7 @@
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.wire import Wire
-from hotupgrade_operator.objects.kube.qos import COMPUTE
+from hotupgrade_operator.objects.kube.pod_resources import COMPUTE
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 
 MIN_MEMORY_BYTES = 64 << 20

@@ -17,8 +17,7 @@ from hotupgrade_operator.admission.admission_review import (
 )
 from hotupgrade_operator.admission.holds import held_controllers, watched_set
 from hotupgrade_operator.admission.holds.held_controllers import held_status
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.labels import node_name
 from hotupgrade_operator.objects.kube.resource import Object

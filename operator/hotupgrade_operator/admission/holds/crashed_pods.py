@@ -15,8 +15,7 @@ from collections.abc import Collection, Iterable
 import msgspec
 
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod

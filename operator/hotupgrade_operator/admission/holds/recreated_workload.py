@@ -13,7 +13,7 @@ from aiohttp import web
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED, LABEL_NAME, WorkloadRef
 from hotupgrade_operator.admission.admission_review import Name, allowed, changes, read_request
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.labels import LabelSelector, is_value
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, other_workload

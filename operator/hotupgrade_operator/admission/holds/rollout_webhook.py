@@ -17,11 +17,11 @@ from hotupgrade_operator.admission.admission_review import (
 )
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
 from hotupgrade_operator.admission.holds.crashed_pods import delete_before_undo
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
-from hotupgrade_operator.objects.kube.app_container import app_container
 from hotupgrade_operator.objects.kube.field_names import changed_fields
+from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.hold import is_labelled
 from hotupgrade_operator.objects.workload import Workload

@@ -13,8 +13,14 @@ import msgspec
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY
 from hotupgrade_operator.objects.kube import limit_range
 from hotupgrade_operator.objects.kube.limit_range import Range
-from hotupgrade_operator.objects.kube.pod_resources import is_guaranteed, pod_request
-from hotupgrade_operator.objects.kube.qos import COMPUTE, QosClass, qos_class, resource_names
+from hotupgrade_operator.objects.kube.pod_resources import (
+    COMPUTE,
+    QosClass,
+    is_guaranteed,
+    pod_request,
+    qos_class,
+    resource_names,
+)
 from hotupgrade_operator.objects.kube.quantity import (
     add_quantities,
     format_quantity,

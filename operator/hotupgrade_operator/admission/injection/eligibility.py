@@ -7,8 +7,8 @@ import msgspec
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.objects.kube import ownership
-from hotupgrade_operator.objects.kube.app_container import app_container
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner
+from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object
 
 OS_LABEL = "kubernetes.io/os"

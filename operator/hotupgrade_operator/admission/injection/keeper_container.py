@@ -11,7 +11,12 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_operator.admission.injection.launcher_command import APP_ENV, END, RUN
 from hotupgrade_operator.admission.injection.twin_resources import TwinResources
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
-from hotupgrade_operator.objects.kube.qos import COMPUTE, QosClass, qos_class, resource_names
+from hotupgrade_operator.objects.kube.pod_resources import (
+    COMPUTE,
+    QosClass,
+    qos_class,
+    resource_names,
+)
 from hotupgrade_operator.objects.kube.resource import Object
 
 POLICY, ALWAYS = "imagePullPolicy", "Always"

@@ -9,8 +9,13 @@ from dataclasses import dataclass
 
 from hotupgrade_operator.admission.injection.container_resources import memory_of, reserved_memory
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources, sum_of_containers
-from hotupgrade_operator.objects.kube.pod_resources import has_own_limits, is_guaranteed
-from hotupgrade_operator.objects.kube.qos import COMPUTE, QosClass, qos_class
+from hotupgrade_operator.objects.kube.pod_resources import (
+    COMPUTE,
+    QosClass,
+    has_own_limits,
+    is_guaranteed,
+    qos_class,
+)
 from hotupgrade_operator.objects.kube.quantity import format_quantity, parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object
 

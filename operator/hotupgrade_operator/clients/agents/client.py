@@ -25,7 +25,7 @@ from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
 from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviewer, read_status
 from hotupgrade_operator.clients.agents.connection import Answer
 from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.runtime.memory import DEFAULT_LIMIT_BYTES
 
 SECONDS = 10.0

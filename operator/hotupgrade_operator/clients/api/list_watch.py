@@ -7,8 +7,7 @@ from typing import Generic, Protocol, TypeVar
 
 import msgspec
 
-from hotupgrade_operator.clients.api.call import AnswerTooLarge, decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import AnswerTooLarge, ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectList
 from hotupgrade_operator.clients.api.watch import WatchExpired, WatchTimeout, events, readable
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource

@@ -12,8 +12,7 @@ import aiohttp
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import api_call, decode_answer, read_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer, read_answer
 from hotupgrade_operator.objects.kube.managed_fields import MANAGER, giving_up
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 from hotupgrade_operator.objects.pod import Pod

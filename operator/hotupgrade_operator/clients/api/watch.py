@@ -9,8 +9,13 @@ from typing import Any, TypeVar
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.clients.api.call import CALL_SECONDS, decode_answer
-from hotupgrade_operator.clients.api.error import ApiError, api_errors, refusal
+from hotupgrade_operator.clients.api.call import (
+    CALL_SECONDS,
+    ApiError,
+    api_errors,
+    decode_answer,
+    refusal,
+)
 from hotupgrade_operator.clients.api.object_client import ObjectList
 
 log = logging.getLogger("hotupgrade.operator")

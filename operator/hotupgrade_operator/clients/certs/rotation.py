@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from datetime import datetime
 
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.certs.certificates import Identity, renew
 from hotupgrade_operator.clients.certs.store import CertificateStore, Secret
 from hotupgrade_operator.runtime import metrics

@@ -8,8 +8,7 @@ from typing import Any
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.list_watch import ListWatch
 from hotupgrade_operator.clients.api.object_client import JSON_PATCH, ObjectClient, ObjectList
 from hotupgrade_operator.objects.kube.resource import ObjectName, Resource

@@ -5,8 +5,7 @@ from dataclasses import replace
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import CLAIMS

@@ -7,8 +7,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import api_call, decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.dry_run import DryRun
 from hotupgrade_operator.objects.kube.quota import Quota

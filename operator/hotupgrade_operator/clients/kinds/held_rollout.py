@@ -8,8 +8,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.clients.api.call import api_call, decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.kinds.revision_writers import ReplicaSetWriter, RevisionLabelWriter
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads

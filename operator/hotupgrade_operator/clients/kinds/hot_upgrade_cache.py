@@ -7,8 +7,7 @@ from kubernetes.aio import client
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.wire import whole
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers

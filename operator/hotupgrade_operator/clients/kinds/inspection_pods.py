@@ -4,8 +4,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, PODS, Object, workloads
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS

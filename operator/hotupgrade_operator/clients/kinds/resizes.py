@@ -4,8 +4,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api import clock
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient, read_pod
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS

@@ -7,8 +7,7 @@ from collections.abc import Collection
 
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import PODS, Object, Resource, workloads
 from hotupgrade_operator.objects.records.hold import brought_templates

@@ -13,7 +13,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
 from hotupgrade_operator.runtime.tasks import SharedCalls

@@ -4,8 +4,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.stop_first import ServicePorts
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import SERVICES
 from hotupgrade_operator.objects.kube.service_ports import Service, service_ports

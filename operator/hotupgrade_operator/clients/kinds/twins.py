@@ -6,8 +6,12 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import MOST_REFUSALS, REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.call import (
+    MOST_REFUSALS,
+    REFUSED_SECONDS,
+    ApiError,
+    decode_answer,
+)
 from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS

@@ -7,7 +7,7 @@ from functools import partial
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.error import api_errors
+from hotupgrade_operator.clients.api.call import api_errors
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Watching, workloads

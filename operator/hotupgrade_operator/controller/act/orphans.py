@@ -18,7 +18,7 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.clients.kinds.resizes import Resizes
 from hotupgrade_operator.clients.kinds.twins import Twins

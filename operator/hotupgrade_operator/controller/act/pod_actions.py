@@ -18,7 +18,7 @@ from hotupgrade_operator.admission.injection.file_containers import (
 )
 from hotupgrade_operator.admission.injection.inspection_pod import check_pod
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache

@@ -5,7 +5,7 @@ Each would be a violation in the policy's reports, and in the cluster's audit lo
 
 from dataclasses import dataclass
 
-from hotupgrade_operator.clients.api.error import MOST_REFUSALS, REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.call import MOST_REFUSALS, REFUSED_SECONDS, ApiError
 from hotupgrade_operator.clients.expiring import Expiring
 
 DOUBT_SECONDS = 5.0  # a policy may compare the request with an object that it knows too late

@@ -5,7 +5,7 @@ import logging
 from collections.abc import Mapping
 
 from hotupgrade_api import clock
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act.refusals import Refusals

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.agent_watcher import AgentWatcher
 from hotupgrade_operator.controller.observe.last_statuses import LastStatus, LastStatuses

@@ -8,7 +8,7 @@ import asyncio
 import logging
 
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.last_statuses import LastStatus, LastStatuses
 from hotupgrade_operator.objects.kube.resource import Subscriber

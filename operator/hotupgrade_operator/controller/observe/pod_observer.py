@@ -12,7 +12,7 @@ import msgspec
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.observe.agent_poller import NOT_CALLED, AgentPoller, Answer
 from hotupgrade_operator.objects.kube.pod_status import is_node_lost, ready_since, unready_since

@@ -6,8 +6,7 @@ from typing import TypeVar
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.kinds.disruption_budgets import BUDGETS

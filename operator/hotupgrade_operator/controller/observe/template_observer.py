@@ -4,7 +4,7 @@ from collections.abc import Collection
 
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, unheld_fields
 from hotupgrade_operator.admission.injection.inject import without_injection
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.selection_reader import SelectionReader

@@ -11,7 +11,7 @@ from kubernetes.aio import client
 from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import API_VERSION, GROUP, TEMPLATE_PLURAL
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import Resource

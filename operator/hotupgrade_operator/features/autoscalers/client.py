@@ -8,8 +8,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.clients.api.call import api_call, decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.api.watch import readable

@@ -4,9 +4,11 @@ Two processes use more CPU and memory than one. An autoscaler would take that fo
 """
 
 from collections.abc import Iterator
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
-from hotupgrade_api.resource import AutoscalingMode
+from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
+from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for
+from hotupgrade_operator.features.autoscalers.misreadings import Misreading
 from hotupgrade_operator.release.model.actions import (
     AutoscalerAction,
     HoldAutoscaler,
@@ -23,6 +25,42 @@ SETTLE_SECONDS = 60.0
 # Then the controller remembers its recommendations for the default of kube-controller-manager's
 # --horizontal-pod-autoscaler-downscale-stabilization.
 FORGOTTEN_SECONDS = SETTLE_SECONDS + 300.0
+
+
+@dataclass(frozen=True)
+class ObservedAutoscaler:
+    """It scales the workload, or is held for the HotUpgrade. See `observed`."""
+
+    autoscaler: Autoscaler
+    scales: bool  # the workload
+    held: bool  # for this HotUpgrade
+    may_hold: bool  # it scales, and is not held for another HotUpgrade
+    error: str = ""  # why the last patch failed
+    retry_later: bool = False  # that was just now
+
+
+@dataclass(frozen=True)
+class AutoscalerView:
+    found: tuple[ObservedAutoscaler, ...] = ()
+    problem: str = ""  # why they cannot be read
+    quiet_seconds: float = 0.0  # since a pod had two processes
+    held: bool = False  # whether one is held for this HotUpgrade
+    misread: tuple[Misreading, ...] = ()  # also if the operator may hold none
+
+
+NO_AUTOSCALERS = AutoscalerView()
+
+
+def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> ObservedAutoscaler:
+    """ref: the HotUpgrade's workload."""
+    holder = held_for(autoscaler)
+    is_free = not holder and not autoscaler.is_paused
+    return ObservedAutoscaler(
+        autoscaler,
+        scales=autoscaler.target.is_workload(ref),
+        held=holder == hot_upgrade,
+        may_hold=autoscaler.is_resumed if holder == hot_upgrade else is_free,
+    )
 
 
 def with_held_autoscalers(wanted: Wanted, plan: Plan) -> Plan:

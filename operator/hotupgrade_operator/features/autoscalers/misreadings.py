@@ -16,8 +16,7 @@ from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     Metric,
     ResourceAutoscaler,
 )
-from hotupgrade_operator.objects.kube.pod_resources import pod_request
-from hotupgrade_operator.objects.kube.qos import COMPUTE
+from hotupgrade_operator.objects.kube.pod_resources import COMPUTE, pod_request
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object
 

@@ -4,9 +4,9 @@ import asyncio
 from dataclasses import replace
 
 from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.autoscalers.client import Autoscalers
-from hotupgrade_operator.features.autoscalers.view import (
+from hotupgrade_operator.features.autoscalers.holding import (
     NO_AUTOSCALERS,
     AutoscalerView,
     ObservedAutoscaler,

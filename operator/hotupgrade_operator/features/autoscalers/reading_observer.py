@@ -4,7 +4,7 @@ import logging
 from dataclasses import dataclass
 
 from hotupgrade_operator.admission.injection.inject import without_injection
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.autoscalers.misreadings import (

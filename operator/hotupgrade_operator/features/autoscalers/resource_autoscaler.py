@@ -18,7 +18,7 @@ from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import ScaledObject
 from hotupgrade_operator.objects.kube.json_patch import Operation
-from hotupgrade_operator.objects.kube.qos import COMPUTE
+from hotupgrade_operator.objects.kube.pod_resources import COMPUTE
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import ObjectName, Resource
 from hotupgrade_operator.objects.records.enlargement import MEBIBYTE

@@ -7,8 +7,7 @@ from typing import Any
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import decode_answer
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.features.network_policies.connections import (

@@ -15,8 +15,7 @@ from kubernetes.aio import client
 from hotupgrade_api.agent_messages import ReachRequest
 from hotupgrade_api.artifact_host import reached_first
 from hotupgrade_api.resource import NetworkPolicyMode
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies import blocked_paths
 from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient

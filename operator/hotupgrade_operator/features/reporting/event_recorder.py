@@ -8,8 +8,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND
-from hotupgrade_operator.clients.api.call import api_call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.hot_upgrade import Event
 from hotupgrade_operator.objects.kube.resource import EVENTS

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.upgrade_record import FailureLog
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
 from hotupgrade_operator.features.reporting.failure_log import (
     BEFORE,

@@ -7,7 +7,7 @@ from collections.abc import Hashable, Mapping
 from kubernetes.aio import client
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.routes import original_weights, weights
 from hotupgrade_operator.features.routes.gateway.provider import GatewayProvider
 from hotupgrade_operator.features.routes.gateway.types import ROUTES

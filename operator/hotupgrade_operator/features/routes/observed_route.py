@@ -64,3 +64,15 @@ class TrafficView:
 
 
 NO_TRAFFIC = TrafficView()
+
+
+class RouteMismatch(Exception):
+    """The route object lacks what the spec needs; the message says what it has."""
+
+
+def not_found(what: str) -> str:
+    return f"cannot find {what}: must exist in the HotUpgrade's namespace"
+
+
+def listed(names: Sequence[str]) -> str:
+    return ", ".join(repr(name) for name in names) or "none"

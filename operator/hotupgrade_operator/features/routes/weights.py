@@ -12,8 +12,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE, ObservedRoute
-from hotupgrade_operator.features.routes.route_errors import not_found
+from hotupgrade_operator.features.routes.observed_route import (
+    CANARY,
+    STABLE,
+    ObservedRoute,
+    not_found,
+)
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 

@@ -1,15 +1,65 @@
-"""What the API server adds to the `spec.resources` of a pod that has some (KEP-2837).
+"""The resources of a whole pod, and its QoS class.
 
-Since Kubernetes 1.37, it does that after the webhooks, and so counts the containers that they have
-added: DefaultPodLevelResources in its pkg/api/pod/util.go.
+https://kubernetes.io/docs/concepts/workloads/pods/pod-qos/. If the pod has `spec.resources`
+(KEP-2837), only those count. Since Kubernetes 1.37, the API server adds their defaults after the
+webhooks, and so counts the containers that these have added: DefaultPodLevelResources in its
+pkg/api/pod/util.go.
 """
 
 from decimal import Decimal
+from enum import StrEnum
+from typing import Any
 
 from hotupgrade_operator.objects.kube.limit_range import sum_of_containers
-from hotupgrade_operator.objects.kube.qos import COMPUTE
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object
+
+COMPUTE = ("cpu", "memory")
+
+
+class QosClass(StrEnum):
+    GUARANTEED = "Guaranteed"
+    BURSTABLE = "Burstable"
+    BEST_EFFORT = "BestEffort"
+
+
+def qos_class(spec: Object) -> QosClass:
+    """spec: of the pod. A missing request is equal to the limit, as for the API server."""
+    parts = [spec["resources"]] if spec.get("resources") else _of_containers(spec)
+    if not any(_amounts(part) for part in parts):
+        return QosClass.BEST_EFFORT
+    return QosClass.GUARANTEED if all(map(_is_fixed, parts)) else QosClass.BURSTABLE
+
+
+def resource_names(spec: Object, kind: str) -> set[str]:
+    """The resources that any container of the pod has `requests` or `limits` for (kind)."""
+    return {name for part in _of_containers(spec) for name in part.get(kind) or {}}
+
+
+def _of_containers(spec: Object) -> list[Object]:
+    containers = [*spec["containers"], *(spec.get("initContainers") or [])]
+    return [container.get("resources") or {} for container in containers]
+
+
+def _amounts(resources: Object) -> dict[tuple[str, str], Any]:
+    """The amounts of cpu and memory that are not 0."""
+    return {
+        (kind, name): value
+        for kind in ("requests", "limits")
+        for name, value in (resources.get(kind) or {}).items()
+        if name in COMPUTE and parse_quantity(value) > 0
+    }
+
+
+def _is_fixed(resources: Object) -> bool:
+    amounts = _amounts(resources)
+    for name in COMPUTE:
+        limit = amounts.get(("limits", name))
+        if limit is None:
+            return False
+        if parse_quantity(amounts.get(("requests", name), limit)) != parse_quantity(limit):
+            return False
+    return True
 
 
 def pod_request(spec: Object, name: str) -> Decimal:

@@ -4,10 +4,12 @@ A field has a default if the API server accepts an object without it. `lint` giv
 code only these fields, so add a field here when the webhook begins to read it.
 """
 
+from collections.abc import Sequence
+
 import msgspec
 
 from hotupgrade_api.pod_layout import TERMINATION_LOG
-from hotupgrade_operator.objects.kube.app_container import app_container
+from hotupgrade_operator.objects.kube import service_mesh
 from hotupgrade_operator.objects.kube.env_expansion import Environment, Variable
 
 POD_SPEC = "spec.template.spec"
@@ -268,3 +270,16 @@ class WorkloadSpec(_Fields, frozen=True):
     def writable_mounts(self, container: Container) -> list[tuple[Mount, VolumeSource]]:
         """Those without `readOnly`."""
         return [(m, s) for m, s in self.mounts(container) if not (m.read_only or s.read_only)]
+
+
+def app_container(names: Sequence[str], wanted: str) -> str:
+    """The name of the container that is upgraded; empty if `wanted` must be set, or names none.
+    Nothing else decides that. A running pod keeps the answer in InjectionRecord.container.
+
+    names: of the pod's containers. wanted: spec.container of the HotUpgrade; may be empty if there
+    is one container besides the proxies of service meshes.
+    """
+    if wanted:
+        return wanted if wanted in names else ""
+    candidates = [name for name in names if name not in service_mesh.PROXIES]
+    return candidates[0] if len(candidates) == 1 else ""

@@ -25,7 +25,7 @@ from hotupgrade_api.resource import (
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.stop_first import StopProgress
 from hotupgrade_operator.features.analysis.metric_status import Measurement
-from hotupgrade_operator.features.autoscalers.view import NO_AUTOSCALERS, AutoscalerView
+from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS, AutoscalerView
 from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
 from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.objects.kube import managed_fields

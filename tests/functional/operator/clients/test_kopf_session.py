@@ -35,7 +35,7 @@ from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.api import call
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import FIRST_PAUSE_SECONDS
 from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, workloads
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf

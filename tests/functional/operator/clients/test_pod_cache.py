@@ -14,7 +14,7 @@ from kubernetes.aio import client
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import (
     FIRST_PAUSE_SECONDS,
     MAX_PAUSE_SECONDS,

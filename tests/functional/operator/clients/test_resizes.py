@@ -12,7 +12,7 @@ import pytest
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.object_store import merge
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.resizes import Resizes
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.enlargement import ANNOTATION

@@ -13,7 +13,7 @@ from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, workloads
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf

@@ -9,11 +9,11 @@ import pytest
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.autoscalers.autoscaler import name_of
 from hotupgrade_operator.features.autoscalers.client import Autoscalers
+from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS
 from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver
-from hotupgrade_operator.features.autoscalers.view import NO_AUTOSCALERS
 from hotupgrade_operator.release.model.observation import Observation
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf
 from tests.functional.operator.operator_parts import Trouble, embedded_api, until

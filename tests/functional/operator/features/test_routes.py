@@ -9,7 +9,7 @@ import pytest
 from kubernetes.aio import client
 
 from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRouting
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION

@@ -18,8 +18,8 @@ from hotupgrade_operator.features.routes.gateway.types import (
     OriginalWeights,
     Rule,
 )
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed
 from hotupgrade_operator.features.routes.original_weights import set_weight
-from hotupgrade_operator.features.routes.route_errors import RouteMismatch, listed
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 
 LEAST_SUM = 100  # of both weights beside other backends: less cannot express every percentage

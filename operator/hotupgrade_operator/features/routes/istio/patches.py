@@ -15,9 +15,8 @@ from hotupgrade_operator.features.routes.istio.types import (
     OriginalWeights,
     VirtualService,
 )
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE, RouteMismatch, listed
 from hotupgrade_operator.features.routes.original_weights import set_weight
-from hotupgrade_operator.features.routes.route_errors import RouteMismatch, listed
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 
 

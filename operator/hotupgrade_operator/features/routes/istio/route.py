@@ -14,7 +14,7 @@ from hotupgrade_operator.features.routes.istio.types import (
     Subset,
     VirtualService,
 )
-from hotupgrade_operator.features.routes.route_errors import RouteMismatch, not_found
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, not_found
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 
 LABEL_KEY = LABEL_REVISION.replace("/", "~1")

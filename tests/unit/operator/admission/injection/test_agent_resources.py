@@ -11,8 +11,7 @@ from hotupgrade_api.resource import Artifact
 from hotupgrade_operator.admission.injection.inject import inject, inject_again
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.objects.kube.limit_range import Range
-from hotupgrade_operator.objects.kube.pod_resources import is_guaranteed
-from hotupgrade_operator.objects.kube.qos import QosClass, qos_class
+from hotupgrade_operator.objects.kube.pod_resources import QosClass, is_guaranteed, qos_class
 from hotupgrade_operator.runtime import agent_resources
 from hotupgrade_operator.runtime.agent_resources import AgentResources
 from tests.worlds.admitted_pods import Pod, pod, record, what

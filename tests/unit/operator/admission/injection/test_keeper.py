@@ -7,7 +7,7 @@ import pytest
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.artifact import Artifact, OciScope, OciSource, Source
 from hotupgrade_operator.admission.injection.inject import inject, inject_again, without_injection
-from hotupgrade_operator.objects.kube.qos import qos_class
+from hotupgrade_operator.objects.kube.pod_resources import qos_class
 from tests.worlds.admitted_pods import RUN, by_name, init_names, pod, record, what, without_empty
 
 IMAGE = Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE)))

@@ -20,7 +20,7 @@ from hotupgrade_operator.admission.injection.inject import (
 )
 from hotupgrade_operator.admission.injection.twin_container import APP_ARMOR, has_first_image
 from hotupgrade_operator.objects.kube.limit_range import Range
-from hotupgrade_operator.objects.kube.qos import qos_class
+from hotupgrade_operator.objects.kube.pod_resources import qos_class
 from tests.worlds.admitted_pods import RUN, by_name, pod, record, what
 
 IMAGE = Artifact(source=Source(oci=OciSource(scope=OciScope.IMAGE)))

@@ -5,7 +5,7 @@ import msgspec
 import pytest
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.error import (
+from hotupgrade_operator.clients.api.call import (
     MAX_MESSAGE_CHARACTERS,
     ApiError,
     api_errors,

@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.controller.act.refusals import Refusals
 
 POLICY = ApiError("ValidatingAdmissionPolicy 'a' with binding 'a' denied request: no", 422)

@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
-from hotupgrade_operator.clients.api.error import ApiError
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.controller.observe.agent_poller import MAX_CONCURRENT
 from tests.worlds.polled_agents import (
     LAUNCHER,

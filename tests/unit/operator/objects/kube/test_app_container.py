@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_operator.objects.kube.app_container import app_container
+from hotupgrade_operator.objects.kube.pod_template import app_container
 
 
 @pytest.mark.parametrize(
