@@ -11,6 +11,7 @@ from hotupgrade_api.resource import Analysis, Metric, Step
 from hotupgrade_api.resource_status import MetricPhase
 from hotupgrade_operator.features.analysis.evaluation import STABLE, UPDATE
 from hotupgrade_operator.features.analysis.queries import VARIABLES
+from hotupgrade_operator.features.analysis.validation import analysis_problem
 from hotupgrade_operator.release.validation.spec import spec_problem
 from tests.unit.kubectl.linted import of_text
 from tests.worlds.world import GOOD, spec
@@ -26,7 +27,8 @@ def test_the_example_is_accepted() -> None:
     steps = msgspec.convert(example["strategy"]["steps"], list[Step])
     whole = spec(GOOD, analysis=analysis)
     strategy = msgspec.structs.replace(whole.strategy, steps=steps)
-    assert spec_problem(msgspec.structs.replace(whole, strategy=strategy)) == ""
+    whole = msgspec.structs.replace(whole, strategy=strategy)
+    assert spec_problem(whole) == analysis_problem(whole) == ""
 
 
 def test_the_template_is_accepted() -> None:

@@ -17,6 +17,7 @@ from hotupgrade_api.resource import (
 from hotupgrade_api.resource_status import Condition, MetricPhase
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
+from hotupgrade_operator.features.analysis.measurements import due_queries
 from hotupgrade_operator.features.analysis.metric_status import Measurement
 from hotupgrade_operator.features.analysis.queries import MetricQuery
 from hotupgrade_operator.release.model.actions import Action
@@ -59,15 +60,19 @@ class Watched:
         """The status alone goes from one second to the next, as with a killed operator."""
         for _ in range(seconds):
             made = self.world.reconcile()
-            self.asked += made.queries
+            queries = self.due(made)
+            self.asked += queries
             self.actions += made.actions
             evaluation = Evaluation(self.outcome, "0.5", "it was 0.5")
             measurements = tuple(
                 Measurement(q.metric.name, q.started_at, self.world.now, evaluation)
-                for q in made.queries
+                for q in queries
             )
-            self.world.seen = replace(self.world.seen, measurements=measurements)
+            self.world.observe(measurements=measurements)
             self.world.now += timedelta(seconds=1)
+
+    def due(self, made) -> tuple[MetricQuery, ...]:
+        return due_queries(self.world.planned, made, self.world.now)
 
     def request(self, verb: str) -> None:
         self.world.seen = replace(self.world.seen, request=f"{verb}/{self.world.now.timestamp()}")

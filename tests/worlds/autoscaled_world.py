@@ -1,7 +1,7 @@
 """A simulated cluster whose workload has autoscalers. It patches them as the API server does."""
 
 import copy
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any
 
@@ -13,7 +13,6 @@ from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
 from hotupgrade_operator.features.autoscalers.holding import (
     AutoscalerView,
     observed,
-    with_held_autoscalers,
 )
 from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
     HorizontalPodAutoscaler,
@@ -103,15 +102,13 @@ class AutoscaledWorld(World):
         found = tuple(each for each in found if each.scales or each.held)
         quiet = (self.now - self.busy_at).total_seconds()
         view = AutoscalerView(found, "", quiet, any(each.held for each in found))
-        self.seen = replace(self.seen, autoscalers=view)
-        return with_held_autoscalers(self.wanted, super().decide())
+        self.observe(autoscalers=view)
+        return super().decide()
 
     def carry_out(self, action: Action) -> None:
         match action:
-            case HoldAutoscaler(autoscaler):
-                self._patch(autoscaler, autoscaler.hold(self.seen.name))
-            case ReleaseAutoscaler(autoscaler, patch):
-                self._patch(autoscaler, patch)
+            case HoldAutoscaler() | ReleaseAutoscaler():
+                self._patch(action.kind, action.name, action.patch)
             case _:
                 super().carry_out(action)
 
@@ -124,12 +121,11 @@ class AutoscaledWorld(World):
         """Whether each autoscaler scales."""
         return [scales(each) for each in self.autoscalers]
 
-    def _patch(self, autoscaler: Autoscaler, patch: Object) -> None:
+    def _patch(self, kind: str, name: str, patch: Object) -> None:
         self.patches += 1
         self.autoscalers = [
             patched(each, patch)
-            if (each["kind"], each["metadata"]["name"])
-            == (autoscaler.kind, autoscaler.metadata.name)
+            if (each["kind"], each["metadata"]["name"]) == (kind, name)
             else each
             for each in self.autoscalers
         ]

@@ -13,9 +13,9 @@ from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRout
 from hotupgrade_operator.features.routes.gateway.patches import TrackServices
 from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
 from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
 from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from tests.worlds.routed_world import Object, RoutedWorld, upgrading
 
 TRACKS = {STABLE: "web-stable", CANARY: "web-canary"}

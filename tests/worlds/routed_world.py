@@ -2,7 +2,7 @@
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from typing import Any
 
 from hotupgrade_api.resource import (
@@ -10,13 +10,9 @@ from hotupgrade_api.resource import (
     Strategy,
 )
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.features.routes.observed_route import (
-    CANARY,
-    STABLE,
-    ObservedRoute,
-    TrafficView,
-)
+from hotupgrade_operator.features.routes.observed_route import ObservedRoute, TrafficView
 from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from tests.worlds.image_world import ImageWorld
 from tests.worlds.world import GOOD, World, spec, world
 
@@ -91,7 +87,7 @@ class RoutedWorld(ABC):
         ours = (routed,) if asked or self.has_annotation() else ()
         settled = (p.name for p in self.world.seen.pods if self.settled)
         view = TrafficView(routed if asked else None, ours, frozenset(settled))
-        self.world.seen = replace(self.world.seen, traffic=view)
+        self.world.observe(routes=view)
 
     def until(self, check: Callable[[], bool]) -> None:
         for _ in range(100):

@@ -1,6 +1,6 @@
 """Agents that carry out the commands of a plan. The upgrade to the bad artifact fails."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import msgspec
 
@@ -8,6 +8,9 @@ from hotupgrade_agent.upgrade import events
 from hotupgrade_agent.upgrade.refusal import is_new
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_operator.controller.act import agent_commands
+from hotupgrade_operator.features.analysis.templates import checked_analysis
+from hotupgrade_operator.features.plan import NO_VIEWS, Views
+from hotupgrade_operator.features.routes.observed_route import route_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.image_container import ImageContainer
 from hotupgrade_operator.release.model.actions import (
@@ -41,10 +44,14 @@ class SimulatedAgents(StoppingAgents):
     started: list[str] = field(default_factory=list)  # "<pod> <ID of its upgrade>"
     commands: dict = field(default_factory=dict)  # of each pod: its last start that stops first
     planned: Wanted | None = None  # what the last plan was made from
+    views: Views = NO_VIEWS
+    templates: dict = field(default_factory=dict)  # of an analysis
 
     @property
     def wanted(self) -> Wanted:
-        return find_wanted(self.seen, self.now)
+        analysis = checked_analysis(self.seen, self.templates)
+        route = route_of(self.seen, self.views.routes)
+        return find_wanted(replace(self.seen, analysis=analysis, route=route), self.now)
 
     def command(self, action: PodAction) -> None:
         """Raises Refused as an agent would."""

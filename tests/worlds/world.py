@@ -11,6 +11,8 @@ from hotupgrade_api.resource import Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.wire import whole
 from hotupgrade_demo.object_store import merge
+from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.actions import (
@@ -47,7 +49,8 @@ class World(SimulatedAgents, SimulatedWorkload):
     def decide(self) -> plan.Plan:
         """Makes a plan and writes the status, like an operator that ends before it acts."""
         wanted = self.planned = self.wanted
-        made = plan.make(wanted, self.now)
+        made = make_plan(wanted, self.now, self.views)
+        made = with_held_autoscalers(wanted, self.views.autoscalers, made)
         self.write(render(wanted, made, self.now))
         return made
 
@@ -140,6 +143,10 @@ class World(SimulatedAgents, SimulatedWorkload):
     def lose_status(self, **changes: object) -> None:
         """changes: of the observation, such as the UID of a HotUpgrade that was created again."""
         self.stored, self.seen = {}, replace(self.seen, status=HotUpgradeStatus(), **changes)
+
+    def observe(self, **views: object) -> None:
+        """views: what the features see from now on."""
+        self.views = replace(self.views, **views)
 
     def request(self, text: str) -> None:
         self.seen = replace(self.seen, request=text)

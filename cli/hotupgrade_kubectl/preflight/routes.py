@@ -23,9 +23,10 @@ from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
 from hotupgrade_operator.features.routes.istio import types as istio_types
 from hotupgrade_operator.features.routes.istio.route import IstioRoute
 from hotupgrade_operator.features.routes.istio.types import DestinationRule, VirtualService
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE, not_found
+from hotupgrade_operator.features.routes.observed_route import not_found
 from hotupgrade_operator.objects.kube.resource import SERVICES, Resource
 from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.status.preflight import route_finding
 
 T = TypeVar("T")

@@ -7,9 +7,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, TypeVar
 
+import msgspec
+
 from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
-from hotupgrade_api.resource import WorkloadRef
+from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
@@ -29,6 +31,7 @@ from hotupgrade_operator.admission.injection.twin_container import (
 )
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.features.analysis.validation import analysis_problem
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.objects.kube.ownership import workloads_of
@@ -41,8 +44,9 @@ from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.observation import UNREAD
-from hotupgrade_operator.release.validation.workload import APPS
-from hotupgrade_operator.release.wanted.spec_in_force import spec_for_new_pod
+from hotupgrade_operator.release.validation.spec import spec_problem
+from hotupgrade_operator.release.validation.workload import APPS, workload_problem
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 from hotupgrade_operator.runtime.settings import Settings
 from hotupgrade_operator.runtime.tasks import SharedCalls
 
@@ -210,3 +214,25 @@ class InjectionReader:
         except ApiError as error:
             log.warning("injects a pod of %s without the API server: %s", what[1], error)
             return None
+
+
+def spec_for_new_pod(
+    resource: HotUpgradeObject, status: HotUpgradeStatus, workload: Workload
+) -> HotUpgradeSpec:
+    """The spec to inject a new pod by. No reconcile may have validated the current one yet, so it
+    is validated here, as far as possible without the API server. workload: as the pod shows it.
+
+    Raises msgspec.DecodeError if it cannot be read, and no spec was accepted before.
+    """
+    before = accepted_spec(status)
+    try:
+        spec = resource.read_spec()
+    except msgspec.DecodeError:
+        if before is None:
+            raise
+        return before
+    if before and (
+        spec_problem(spec) or analysis_problem(spec) or workload_problem(spec, workload)
+    ):
+        return before
+    return spec

@@ -7,17 +7,21 @@ read again every few minutes.
 import asyncio
 import random
 from dataclasses import dataclass, replace
+from datetime import datetime
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.controller.observe.observer import Observer
+from hotupgrade_operator.features.analysis.measurements import due_queries
+from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
+from hotupgrade_operator.features.plan import Views, make_plan
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.model.agent_activity import is_idle
-from hotupgrade_operator.release.model.condition import ConditionType, NetworkCondition, Reason
+from hotupgrade_operator.release.model.condition import ConditionType, Reason
+from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout import plan as planner
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.render import render
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -37,6 +41,7 @@ MISSING = (Reason.WORKLOAD_NOT_FOUND, Reason.ROUTE_NOT_FOUND)
 class _Idle:
     reconciles: int  # in a row that found nothing to do
     seen: Observation
+    views: Views
     network: NetworkCondition | None
     agents_are_idle: bool
     until: float  # of the event loop's clock; then a full reconcile is due
@@ -53,7 +58,7 @@ class IdleTracker:
         """The next reconcile is a full one."""
         self._idle.pop(key, None)
 
-    def record(self, wanted: Wanted, plan: Plan) -> None:
+    def record(self, wanted: Wanted, views: Views, plan: Plan) -> None:
         """Call it after a full reconcile that found nothing to do."""
         key, now = wanted.seen.key, asyncio.get_running_loop().time()
         reconciles = self._idle[key].reconciles + 1 if key in self._idle else 1
@@ -61,7 +66,7 @@ class IdleTracker:
         until = now + seconds * random.uniform(0.8, 1.2)  # noqa: S311  (no secret)
         retries = plan.overdue or plan.count(Standing.WAITING, Standing.FAILED)
         idle = not retries and all(_is_idle(pod) for pod in wanted.pods)
-        self._idle[key] = _Idle(reconciles, wanted.seen, plan.network, idle, until)
+        self._idle[key] = _Idle(reconciles, wanted.seen, views, plan.network, idle, until)
 
     def next_seconds(self, key: ObjectKey) -> float:
         """Until the next reconcile, if nothing changes."""
@@ -82,8 +87,9 @@ class IdleTracker:
             return False
         observed, now = await self._observer.observe_agents(idle.seen), clock.now()
         wanted = find_wanted(observed, now)
-        plan = replace(planner.make(wanted, now), network=idle.network)
-        return nothing_to_do(wanted.seen, plan, render(wanted, plan, now))
+        plan = replace(make_plan(wanted, now, idle.views), network=idle.network)
+        plan = with_held_autoscalers(wanted, idle.views.autoscalers, plan)
+        return nothing_to_do(wanted, plan, render(wanted, plan, now), now)
 
 
 def _is_idle(pod: PodObservation) -> bool:
@@ -107,11 +113,11 @@ def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> flo
     return max(FULL_SECONDS, hot_upgrades * FULL_SECONDS_EACH)
 
 
-def nothing_to_do(seen: Observation, plan: Plan, status: HotUpgradeStatus) -> bool:
+def nothing_to_do(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, now: datetime) -> bool:
     """status: the one to write."""
-    no_work = not plan.actions and not plan.queries and plan.route is None
-    no_work = no_work and not seen.autoscalers.held  # it is given back after a while
-    return no_work and not is_reconciling(status) and status == seen.status
+    no_work = not plan.actions and plan.route is None and not due_queries(wanted, plan, now)
+    no_work = no_work and not plan.autoscalers.held  # it is given back after a while
+    return no_work and not is_reconciling(status) and status == wanted.seen.status
 
 
 def waits_for_pods(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> bool:

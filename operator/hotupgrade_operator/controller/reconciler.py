@@ -15,9 +15,10 @@ from hotupgrade_operator.controller.idle import (
     waits_for_pods,
 )
 from hotupgrade_operator.controller.observe.observer import Observer
-from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.analysis.measurements import due_queries
 from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
-from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.controllers import Features
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.features.reporting.reporter import Reporter
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
@@ -27,7 +28,6 @@ from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.rollout import plan as planner
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.waves import first_wave_left
@@ -55,16 +55,15 @@ class Reconciler:
         cluster: Cluster,
         reporter: Reporter,
         observer: Observer,
-        network: NetworkPolicyController,
         executor: Executor,
-        queries: QueryRunner,
+        features: Features,
     ) -> None:
         self._cluster = cluster
         self._reporter = reporter
         self._observer = observer
-        self._network = network
+        self._network = features.network
         self._executor = executor
-        self._queries = queries
+        self._queries = features.queries
         self._idle = IdleTracker(observer)
         self._changing: set[ObjectKey] = set()
 
@@ -124,19 +123,19 @@ class Reconciler:
 
     async def _reconcile(self, resource: HotUpgradeObject) -> float:
         """Returns the seconds until the next reconcile."""
-        observed, addresses = await self._observer.observe(resource)
+        observed, views, addresses = await self._observer.observe(resource)
         now = clock.now()
         if is_second(observed):
             return await self._report_second(observed, resource.metadata.resource_version, now)
         wanted = await self._find_wanted(observed, now)
-        plan = await self._network.prepare(wanted, planner.make(wanted, now))
-        plan = with_held_autoscalers(wanted, plan)
+        plan = await self._network.prepare(wanted, make_plan(wanted, now, views))
+        plan = with_held_autoscalers(wanted, views.autoscalers, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
         if status != observed.status:  # `wanted.seen` also has what a lost status knew
             await self._write(wanted.seen, plan, status, resource.metadata.resource_version, now)
         self._reporter.written(wanted, status)
         _update_metrics(wanted, plan, status)
-        for query in plan.queries:
+        for query in due_queries(wanted, plan, now):
             self._queries.start(resource.key, query, now)
         watched = await self._act(wanted, plan, addresses)
         if self._observer.injection is not None:
@@ -151,8 +150,8 @@ class Reconciler:
             if command_is_due(wanted.seen.inspection_pods, now):
                 pause = min(pause, COMMAND_SECONDS + len(wanted.pods) * POD_SECONDS)
             return pause
-        if nothing_to_do(wanted.seen, plan, status):
-            self._idle.record(wanted, plan)
+        if nothing_to_do(wanted, plan, status, now):
+            self._idle.record(wanted, views, plan)
             return self._idle.next_seconds(resource.key)
         self._idle.reset(resource.key)
         if waits_for_pods(wanted, plan, status):

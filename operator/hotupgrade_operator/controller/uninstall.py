@@ -19,6 +19,7 @@ from hotupgrade_operator.clients.api.configuration import load_configuration, re
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.features.autoscalers.client import Autoscalers
 from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.resource import NAMESPACES
@@ -60,14 +61,14 @@ async def _find_blockers(settings: Settings) -> list[str]:
 async def blockers(api: client.ApiClient, settings: Settings, namespace: str) -> list[str]:
     """A line for each HotUpgrade or pod that still needs the operator, also for a HotUpgrade that
     was deleted. namespace: empty for all. Raises ApiError."""
-    cluster = Cluster(api, holds_autoscalers=settings.autoscaling)
+    cluster, autoscalers = Cluster(api), Autoscalers(api, enabled=settings.autoscaling)
     pods, routes = PodCache(api, [namespace]), RouteController(api, settings)
     watch = asyncio.create_task(pods.run())
     found = []
     try:
         hot_upgrades = await cluster.hot_upgrades.list(namespace)  # a watch would hide a refusal
         await pods.synced.wait()
-        held_autoscalers = await cluster.autoscalers.list_hot_upgrades(namespace)
+        held_autoscalers = await autoscalers.list_hot_upgrades(namespace)
         for key in sorted({*hot_upgrades, *held_autoscalers}):
             why = ""
             if resource := await cluster.hot_upgrades.read(key):

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 from kubernetes.aio import client
 
+from hotupgrade_operator.admission.injection.inject import without_injection
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.agents.token_review import TokenReviews
 from hotupgrade_operator.clients.certs.certificates import Identity, client_context
@@ -21,17 +22,14 @@ from hotupgrade_operator.controller.observe.selection_reader import SelectionRea
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
 from hotupgrade_operator.controller.queue import ReconcileQueue
 from hotupgrade_operator.controller.reconciler import Reconciler
-from hotupgrade_operator.features.analysis.measurer import Measurer
-from hotupgrade_operator.features.analysis.runner import QueryRunner
 from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
 from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
-from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
+from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
 from hotupgrade_operator.features.reporting.log_reader import LogReader
 from hotupgrade_operator.features.reporting.notifier import Notifier
 from hotupgrade_operator.features.reporting.reporter import Reporter
 from hotupgrade_operator.features.reporting.tracer import Tracer
-from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.objects.kube.resource import Watching
 from hotupgrade_operator.runtime.settings import Settings
 from hotupgrade_operator.runtime.tasks import run_until_one_ends
@@ -51,7 +49,6 @@ class Leader:
             api,
             watching,
             follows_images=settings.follow_images,
-            holds_autoscalers=settings.autoscaling,
             changes_images=settings.whole_images,
             resizes_pods=settings.resize_pods,
         )
@@ -59,24 +56,22 @@ class Leader:
         self._secrets = SecretReader(api, own=(settings.namespace, settings.secret_name))
         self._pods = pods = PodCache(api, settings.served_namespaces)
         self._agents = agents = Agents(TokenReviews(api), pods.count, settings.memory_limit_bytes)
-        measurer = Measurer(
-            self._secrets, settings.prometheus_allowed, settings.analysis_webhooks_allowed
+        features = Features(api, settings, agents, pods, self._secrets, watching)
+        self._queries = queries = features.queries
+        self.routes, self.network = features.routes, features.network
+        self.autoscalers = features.autoscalers
+        self._observer = observer = Observer(cluster, agents, pods, certificates, features)
+        self._resource_autoscalers = autoscalers = ResourceAutoscalers(
+            api, settings.served_namespaces
         )
-        self._queries = queries = QueryRunner(measurer)
-        self.routes = RouteController(api, settings)
-        self.network = NetworkPolicyController(api, agents, pods, settings, watching)
-        self._observer = observer = Observer(
-            cluster, agents, pods, certificates, queries, self.routes
-        )
-        self._autoscalers = autoscalers = ResourceAutoscalers(api, settings.served_namespaces)
-        observer.readings = ReadingObserver(cluster, pods, autoscalers)
+        observer.readings = ReadingObserver(cluster, pods, autoscalers, without_injection)
         if settings.follow_images:
             labels = settings.version_labels
             observer.edits = TemplateObserver(cluster, pods, SelectionReader(api), labels)
         if settings.inspect_images:
             observer.inspector = ImageInspector(cluster, pods, settings)
             observer.injection = InjectionChecker(cluster, pods, settings)
-        self._executor = Executor(cluster, agents, pods, certificates, self.routes)
+        self._executor = Executor(cluster, agents, pods, certificates, features)
         self._reporter = reporter = Reporter(
             EventRecorder(api),
             Notifier(self._secrets, Sender(settings.notifications_allowed)),
@@ -85,7 +80,7 @@ class Leader:
             if settings.tracing_endpoint
             else None,
         )
-        reconciler = Reconciler(cluster, reporter, observer, self.network, self._executor, queries)
+        reconciler = Reconciler(cluster, reporter, observer, self._executor, features)
         self.queue = queue = ReconcileQueue(reconciler, pods)
         pods.subscribe(queue.add_soon)
         autoscalers.subscribe(queue.add_namespace)
@@ -109,7 +104,7 @@ class Leader:
         self._certificates.subscribe(tell)
         try:
             await run_until_one_ends(
-                self._pods.run(), self._autoscalers.run(), self._observer.agents.run()
+                self._pods.run(), self._resource_autoscalers.run(), self._observer.agents.run()
             )
         finally:
             await self.queue.stop()

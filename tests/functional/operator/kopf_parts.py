@@ -11,6 +11,7 @@ from kubernetes.aio import client
 
 from hotupgrade_operator import handlers  # noqa: F401  (registers the handlers)
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.features.autoscalers.client import Autoscalers
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.replica.kopf_session import KopfSession
 from tests.functional.operator.operator_parts import settings
@@ -46,8 +47,8 @@ class Watched:
             api,
             self.session.watching,
             follows_images=self.settings.follow_images,
-            holds_autoscalers=self.settings.autoscaling,
         )
+        self.autoscalers = Autoscalers(api, enabled=self.settings.autoscaling)
         self.queue = Queue()
         vars(self).update(parts)
 

@@ -17,6 +17,7 @@ from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
 from hotupgrade_operator.clients.outbound.sender import Sender
 from hotupgrade_operator.features.analysis.measurer import Measurer
 from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
 from hotupgrade_operator.features.reporting.log_reader import LogReader
 from hotupgrade_operator.features.reporting.notifier import Notifier
@@ -123,6 +124,12 @@ def settings(**more: str) -> Settings:
     return Settings.from_environment(
         {f"HOTUPGRADE_OPERATOR_{name}": value for name, value in variables.items()}
     )
+
+
+def new_features(api: client.ApiClient, agents, pods) -> Features:
+    """An analysis may reach only 127.0.0.1."""
+    chosen = settings(PROMETHEUS_ALLOWED="127.0.0.1", ANALYSIS_WEBHOOKS_ALLOWED="127.0.0.1")
+    return Features(api, chosen, agents, pods, SecretReader(api, ("system", "hotupgrade-ca")))
 
 
 def new_reporter(api: client.ApiClient, collector: str = "") -> Reporter:

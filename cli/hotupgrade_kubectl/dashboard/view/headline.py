@@ -17,9 +17,9 @@ from hotupgrade_kubectl.dashboard.view.words import (
     since,
 )
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.features.analysis.metric_status import PAUSING
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model.condition import ConditionType, Reason
+from hotupgrade_operator.release.model.metric_results import PAUSING
 from hotupgrade_operator.release.model.revisions import entry
 
 PHASES: dict[str, Label] = {

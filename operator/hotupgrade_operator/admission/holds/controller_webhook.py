@@ -17,6 +17,7 @@ from hotupgrade_operator.admission.admission_review import (
 )
 from hotupgrade_operator.admission.holds import held_controllers, watched_set
 from hotupgrade_operator.admission.holds.held_controllers import held_status
+from hotupgrade_operator.admission.injection_reader import spec_for_new_pod
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.labels import node_name
@@ -25,7 +26,6 @@ from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, hold_record, r
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery
-from hotupgrade_operator.release.wanted.spec_in_force import spec_for_new_pod
 
 log = logging.getLogger("hotupgrade.operator")
 

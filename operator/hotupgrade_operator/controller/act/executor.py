@@ -15,7 +15,7 @@ from hotupgrade_operator.controller.act.workload_actions import (
     MAX_CONCURRENT_LABELS,
     WorkloadActions,
 )
-from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records.single_pod import is_detached
 from hotupgrade_operator.release.model.actions import (
@@ -43,15 +43,15 @@ class Executor:
         agents: Agents,
         pods: PodCache,
         certificates: CertificateRotation,
-        routes: RouteController,
+        features: Features,
     ) -> None:
         self._cluster = cluster
         self._agents = agents
         self._pods = pods
-        self._routes = routes
+        self._features = features
         self._pod_actions = PodActions(cluster, agents, pods, certificates)
         self._label_limit = asyncio.Semaphore(MAX_CONCURRENT_LABELS)
-        self._workload_actions = WorkloadActions(cluster, pods, routes, self._label_limit)
+        self._workload_actions = WorkloadActions(cluster, pods, features, self._label_limit)
         self._orphans = OrphanCleanup(cluster, agents, pods)
         self._publishing: dict[str, asyncio.Task[None]] = {}  # by the pod's UID
         self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the same
@@ -169,13 +169,13 @@ class Executor:
         """Restores the autoscalers, routes and pods of a deleted HotUpgrade. Returns whether
         something is still changing; None if everything is restored."""
         self._give_up_labels(self._pods.uids_of(namespace, name))
-        released = await self._cluster.autoscalers.release(namespace, name)
+        released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
             await self._cluster.held_rollouts[kind].release(namespace, workload)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):
                 await self._workload_actions.attach(pod.key, pod.metadata.uid, pod.metadata.labels)
-        if not await self._routes.restore(namespace, name):
+        if not await self._features.routes.restore(namespace, name):
             return True
         changing = await self._orphans.clean_up(namespace, name)
         return changing if released else bool(changing)

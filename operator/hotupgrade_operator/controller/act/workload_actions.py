@@ -9,8 +9,7 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act.refusals import Refusals
-from hotupgrade_operator.features.autoscalers.autoscaler import name_of
-from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records import single_pod
 from hotupgrade_operator.objects.records.hold import HoldState
@@ -21,7 +20,6 @@ from hotupgrade_operator.release.model.actions import (
     AutoscalerAction,
     HoldAutoscaler,
     MoveTraffic,
-    ReleaseAutoscaler,
     ReleaseWorkload,
     ReplaceMissed,
     ReplacePods,
@@ -31,7 +29,7 @@ from hotupgrade_operator.release.model.actions import (
     StoreVersion,
     WorkloadAction,
 )
-from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.tasks import for_each
@@ -52,12 +50,12 @@ DESCRIPTIONS = {
 
 class WorkloadActions:
     def __init__(
-        self, cluster: Cluster, pods: PodCache, routes: RouteController, labels: asyncio.Semaphore
+        self, cluster: Cluster, pods: PodCache, features: Features, labels: asyncio.Semaphore
     ) -> None:
         """labels: limits the writes of pod labels."""
         self._cluster = cluster
         self._pods = pods
-        self._routes = routes
+        self._features = features
         self._label_limit = labels
         self._refusals = Refusals()
 
@@ -116,9 +114,11 @@ class WorkloadActions:
             case ReportHold():
                 await held[ref.kind].report(seen.namespace, ref.name, action.image, action.hold)
             case MoveTraffic():
-                await self._routes.apply(seen.namespace, action.patch)
+                await self._features.routes.apply(seen.namespace, action.patch)
             case _:
-                await self._patch_autoscaler(action, seen)
+                log.info("audit: %s/%s: %s", *seen.key, _described(action))
+                autoscalers = self._features.autoscalers
+                await autoscalers.patch(seen.namespace, action.kind, action.name, action.patch)
 
     async def attach(self, key: ObjectKey, uid: str, labels: Mapping[str, str]) -> None:
         """Raises ApiError."""
@@ -203,17 +203,11 @@ class WorkloadActions:
             return False
         return True
 
-    async def _patch_autoscaler(self, action: AutoscalerAction, seen: Observation) -> None:
-        autoscaler = action.autoscaler
-        log.info("audit: %s/%s: %s", *seen.key, _described(action))
-        body = action.patch if isinstance(action, ReleaseAutoscaler) else autoscaler.hold(seen.name)
-        await self._cluster.autoscalers.patch(seen.namespace, autoscaler, body)
-
 
 def _described(action: WorkloadAction) -> str:
     if isinstance(action, MoveTraffic):
         return f"patch {action.patch.resource.plural} {action.patch.name}"
     if isinstance(action, AutoscalerAction):
         verb = "hold" if isinstance(action, HoldAutoscaler) else "release"
-        return f"{verb} {name_of(action.autoscaler)}"
+        return f"{verb} {action.kind} {action.name}"
     return DESCRIPTIONS[type(action)]

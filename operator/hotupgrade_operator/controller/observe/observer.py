@@ -20,11 +20,11 @@ from hotupgrade_operator.controller.observe.admission_observer import AdmissionO
 from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
 from hotupgrade_operator.controller.observe.pod_observer import PodObserver
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
-from hotupgrade_operator.features.analysis.runner import QueryRunner
-from hotupgrade_operator.features.analysis.templates import template_names
 from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver
 from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
-from hotupgrade_operator.features.routes.controller import RouteController
+from hotupgrade_operator.features.controllers import Features
+from hotupgrade_operator.features.plan import Views
+from hotupgrade_operator.features.routes.observed_route import route_of
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records.inspection import InspectionPod, Question, check_of
@@ -45,16 +45,14 @@ class Observer:
         agents: Agents,
         pods: PodCache,
         certificates: CertificateRotation,
-        queries: QueryRunner,
-        routes: RouteController,
+        features: Features,
     ) -> None:
         self._cluster = cluster
         self.agents = AgentPoller(agents, pods)
         self._pods = pods
         self._certificates = certificates
-        self._queries = queries
-        self._routes = routes
-        self._autoscalers = AutoscalerObserver(cluster.autoscalers)
+        self._features = features
+        self._autoscalers = AutoscalerObserver(features.autoscalers)
         self.inspector: ImageInspector | None = None  # set if the operator may create pods
         self.injection: InjectionChecker | None = None  # the same
         self.readings: ReadingObserver | None = None  # set if autoscalers are watched
@@ -68,8 +66,10 @@ class Observer:
         pods = self._pods.uids_of(namespace, name)
         return await self._cluster.hot_upgrades.read((namespace, name), pods)
 
-    async def observe(self, resource: HotUpgradeObject) -> tuple[Observation, dict[str, str]]:
-        """Returns also the address of each pod's agent, by the pod's name. Raises ApiError."""
+    async def observe(
+        self, resource: HotUpgradeObject
+    ) -> tuple[Observation, Views, dict[str, str]]:
+        """The last result has the address of each pod's agent, by its name. Raises ApiError."""
         meta, (namespace, name) = resource.metadata, resource.key
         status = resource.read_status()
         try:
@@ -88,19 +88,16 @@ class Observer:
             pods=self._observe_pods(resource.key, spec.workload_ref, workload),
             workload=workload,
             unreadable=unreadable,
-            templates=await self._cluster.templates.read(namespace, template_names(spec)),
             request=meta.annotations.request,
             authors=resource.authors,
-            measurements=self._queries.take((namespace, name)),
-            prometheus_allowed=self._queries.measurer.prometheus.allowed,
-            webhook_allowed=self._queries.measurer.webhooks.allowed,
             trust=self._trust_digest(),
             stored_images=ImageView.stored(resource, status, self.inspector is not None),
             can_follow=self._cluster.held_workloads.enabled,
             can_change_images=self._cluster.twins.enabled,
-            can_hold_autoscalers=self._cluster.autoscalers.enabled,
+            can_hold_autoscalers=self._features.autoscalers.enabled,
         )
-        traffic, pods = await self._routes.observe(seen), self._pod_observers[resource.key]
+        analysis = await self._features.check_analysis(seen)
+        traffic, pods = await self._features.routes.observe(seen), self._pod_observers[resource.key]
         inspections = await self.inspector.observe(seen) if self.inspector else ()
         admission = await self._admission.observe(seen)
         injection = await self.injection.observe(seen) if self.injection else None
@@ -110,8 +107,9 @@ class Observer:
         # The agents come late, because their answers are the first to be outdated.
         seen = replace(seen, pods=await pods.with_agents())
         autoscalers = replace(await self._autoscalers.observe(seen), misread=misread)
-        seen = replace(seen, traffic=traffic, autoscalers=autoscalers)
-        return with_pods(seen, inspections, clock.now()), pods.addresses()
+        seen = replace(seen, analysis=analysis, route=route_of(seen, traffic))
+        views = Views(traffic, autoscalers, self._features.queries.take(seen.key))
+        return with_pods(seen, inspections, clock.now()), views, pods.addresses()
 
     def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
         """The same observation with the answers that the operator has in memory."""

@@ -1,10 +1,8 @@
-"""Decides what is measured during an upgrade, and evaluates the results.
+"""Measures a new version, and counts the results in status.analysis, which the core reads.
 
-metric_kinds     what measures a metric
-queries          which measurements are due, and what each needs
-evaluation, cel  judge numbers by a metric's conditions
-webhook          the request to a webhook, and the verdict in its answer
-rank_test        judges samples of the new version by those of the stable one
-processes        judges the new process by the old one
-metric_status    counts the results in the status
+validation, templates  check spec.analysis; template_reader reads its templates
+measurements           which are due (queries), and how their results count (metric_status)
+runner, measurer       make them in the background, with prometheus or a webhook
+evaluation, cel        judge numbers by a metric's conditions; webhook judges an answer
+rank_test, processes   judge the new version by the stable one
 """

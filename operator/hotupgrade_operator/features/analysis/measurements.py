@@ -1,5 +1,6 @@
-"""Phase 3 of a plan: records the measurements of the analysis, and says which ones are due."""
+"""Records the measurements of the analysis in the status, and says which ones are due."""
 
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 
@@ -9,17 +10,20 @@ from hotupgrade_api.agent_messages import Progress
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.features.analysis import metric_status, queries
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
-from hotupgrade_operator.features.analysis.metric_kinds import gates, scraped
+from hotupgrade_operator.features.analysis.metric_status import Measurement
 from hotupgrade_operator.features.analysis.processes import PodSample
 from hotupgrade_operator.features.analysis.queries import MetricQuery, Upgrade, metric_query
 from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
-from hotupgrade_operator.features.routes import weights
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.release.model import metric_results, route_state
 from hotupgrade_operator.release.model.memory_headroom import live_processes
+from hotupgrade_operator.release.model.metric_results import gates, has_begun, scraped
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import SERVING, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Begun, Plan
 from hotupgrade_operator.release.rollout.pod_counts import has_flipped, weight_of
 
 UNPROVEN = Evaluation(
@@ -32,10 +36,11 @@ MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable o
 
 
 def record(
-    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+    wanted: Wanted, begun: Begun, measurements: Sequence[Measurement], now: datetime
 ) -> HotUpgradeStatus:
     """The analysis starts when the new revision can have users, or with a gate."""
-    if wanted.refusal is not None or status.going_back or not _has_begun(status, wanted):
+    status, standings = begun.status, begun.standings
+    if wanted.refusal is not None or status.going_back or not has_begun(status, wanted):
         return status
     spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
     serving = serving and not _awaits_route(wanted, status)
@@ -43,9 +48,9 @@ def record(
         return status
     if status.observed_generation != wanted.seen.generation:
         # An edit of the spec may fix what a metric waits for.
-        restarted = metric_status.restarted(status.analysis, now)
+        restarted = metric_results.restarted(status.analysis, now)
         status = msgspec.structs.replace(status, analysis=restarted)
-    of_old, measurements = scraped(spec), wanted.seen.measurements
+    of_old = scraped(spec)
     if _must_wait(standings):
         others = [each for each in measurements if each.metric not in of_old]
         updated = metric_status.updated(spec, status, others, now, serving)
@@ -68,26 +73,16 @@ def record(
     )
 
 
-def result(status: HotUpgradeStatus, wanted: Wanted) -> metric_status.Result:
-    """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
-    the one before."""
-    if not _has_begun(status, wanted):
-        return metric_status.NOTHING_MEASURED
-    return metric_status.result(status.analysis)
-
-
-def due(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
-) -> tuple[MetricQuery, ...]:
+def due_queries(wanted: Wanted, plan: Plan, now: datetime) -> tuple[MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
-    analysis = wanted.spec.analysis
-    if analysis is None or target.revision == status.stable_revision:
+    analysis, status, target = wanted.spec.analysis, plan.status, plan.target
+    if analysis is None or plan.goal is Goal.REFUSE or target.revision == status.stable_revision:
         return ()
-    waiting = scraped(wanted.spec) if _must_wait(standings) else set()
+    waiting = scraped(wanted.spec) if _must_wait(plan.standings) else set()
     metrics = [each for each in queries.due(wanted.spec, status, now) if each.name not in waiting]
     if not metrics:
         return ()
-    upgrade = measured(wanted.seen, status, target, standings, now)
+    upgrade = measured(wanted.seen, status, target, plan.standings, now)
     return tuple(metric_query(analysis, metric, status, upgrade) for metric in metrics)
 
 
@@ -118,8 +113,8 @@ def _awaits_route(wanted: Wanted, status: HotUpgradeStatus) -> bool:
     steps = wanted.spec.strategy.steps[status.current_step_index :]
     if wanted.spec.traffic_routing is None or not (steps and steps[0].set_weight):
         return False
-    weight = weights.canary_weight(wanted.seen)
-    return not (weight and weights.has_weight(wanted.seen, weight))
+    weight = route_state.canary_weight(wanted.seen)
+    return not (weight and route_state.has_weight(wanted.seen, weight))
 
 
 def _must_wait(standings: Standings) -> bool:
@@ -131,10 +126,6 @@ def _must_wait(standings: Standings) -> bool:
 def _held(standings: Standings) -> list[Progress]:
     agents = (pod.agent for pod, standing in standings if standing is Standing.HELD)
     return [agent.progress for agent in agents if agent and agent.progress]
-
-
-def _has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
-    return wanted.is_under_way(status) and status.update_revision == wanted.target.revision
 
 
 def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSample, ...]:

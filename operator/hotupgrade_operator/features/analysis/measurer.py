@@ -10,9 +10,9 @@ from hotupgrade_operator.clients.outbound.sender import Sender, SendError
 from hotupgrade_operator.clients.outbound.server_access import access_to
 from hotupgrade_operator.features.analysis import processes, prometheus, rank_test, webhook
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome, evaluate
-from hotupgrade_operator.features.analysis.metric_kinds import rank_test_of
 from hotupgrade_operator.features.analysis.prometheus import QueryError
 from hotupgrade_operator.features.analysis.queries import MetricQuery
+from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 

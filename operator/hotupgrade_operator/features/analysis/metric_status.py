@@ -16,24 +16,17 @@ from datetime import datetime
 
 import msgspec
 
+from hotupgrade_api.analysis import Analysis
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource import HotUpgradeSpec, Metric
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
-from hotupgrade_operator.features.analysis import metric_kinds
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
+from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model import metric_results
+from hotupgrade_operator.release.model.metric_results import provider_of, started
 
 MAX_CHARACTERS = 1024  # of a message, which may have the commands that grant a Secret
-# The phase of the whole analysis is the first of these that a metric has.
-WORST_FIRST = (
-    MetricPhase.FAILED,
-    MetricPhase.INCONCLUSIVE,
-    MetricPhase.ERROR,
-    MetricPhase.RUNNING,
-    MetricPhase.SUCCESSFUL,
-    MetricPhase.WAIVED,
-)
-PAUSING = (MetricPhase.INCONCLUSIVE, MetricPhase.ERROR)
 WAITS = "waits until the old processes have no connections in use: they may answer Prometheus"
 
 
@@ -46,17 +39,6 @@ class Measurement:
     started_at: str
     at: datetime  # the time that was queried
     evaluation: Evaluation
-
-
-@dataclass(frozen=True)
-class Result:
-    """Of the whole analysis."""
-
-    phase: MetricPhase
-    message: str = ""
-
-
-NOTHING_MEASURED = Result(MetricPhase.SUCCESSFUL)
 
 
 def updated(
@@ -72,7 +54,7 @@ def updated(
         return []
     before = {metric.name: metric for metric in status.analysis}
     by_metric = {(each.metric, each.started_at): each for each in measurements}
-    gates, of_step = metric_kinds.gates(spec), _of_current_step(spec, status)
+    gates, of_step = metric_results.gates(spec), _of_current_step(spec, status)
     begun = serving or bool(before.keys() - gates)
     after = []
     for metric in spec.analysis.metrics:
@@ -90,20 +72,15 @@ def updated(
         if measurement and format_time(measurement.at) < known.measured_at:
             measurement = None  # from before a wait
         known = _counted(metric, known, measurement) if measurement else known
-        success = metric_kinds.success_text(spec.analysis, metric)
+        success = success_text(spec.analysis, metric)
         after.append(msgspec.structs.replace(known, success=success, failure=metric.failure))
     return after
-
-
-def started(name: str, at: str) -> MetricStatus:
-    """A metric without measurements."""
-    return MetricStatus(name=name, started_at=at)
 
 
 def waiting(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
     """A measurement could be of an old process: each metric needs another good one."""
     # A comparison keeps its count, because no pod may be left to compare with.
-    metrics, scraped = spec.analysis.metrics if spec.analysis else (), metric_kinds.scraped(spec)
+    metrics, scraped = spec.analysis.metrics if spec.analysis else (), metric_results.scraped(spec)
     most = {m.name: m.count - (not m.compare_with) for m in metrics if m.name in scraped}
     return [
         msgspec.structs.replace(
@@ -121,7 +98,7 @@ def waiting(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[Metr
 
 def mixed(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
     """Both processes of a pod have users, and a scrape reaches either of them."""
-    scraped = metric_kinds.scraped(spec)
+    scraped = metric_results.scraped(spec)
     return [msgspec.structs.replace(s, mixed=s.name in scraped) for s in statuses]
 
 
@@ -133,44 +110,6 @@ def after_waiting(statuses: Sequence[MetricStatus], now: datetime) -> list[Metri
         else s
         for s in statuses
     ]
-
-
-def waived(statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
-    """A person promoted the upgrade: it goes on without the metrics that paused it."""
-    return [
-        msgspec.structs.replace(s, phase=MetricPhase.WAIVED) if s.phase in PAUSING else s
-        for s in statuses
-    ]
-
-
-def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:
-    """A person resumed the upgrade: the metrics that paused it start over."""
-    return [started(s.name, format_time(now)) if s.phase in PAUSING else s for s in statuses]
-
-
-def pausing(statuses: Sequence[MetricStatus]) -> set[str]:
-    """The names of the metrics that pause the upgrade."""
-    return {status.name for status in statuses if status.phase in PAUSING}
-
-
-def result(statuses: Sequence[MetricStatus]) -> Result:
-    """The worst phase of all metrics; Successful where there are none."""
-    worst = min(statuses, key=lambda status: WORST_FIRST.index(status.phase), default=None)
-    if worst is None or worst.phase is MetricPhase.WAIVED:
-        return NOTHING_MEASURED
-    counts = f"{worst.successful} good, {worst.failed} bad, {worst.inconclusive} inconclusive"
-    usual = "passed" if worst.phase is MetricPhase.SUCCESSFUL else "in progress"
-    return Result(worst.phase, f"{worst.name}: {worst.message or usual} ({counts})")
-
-
-def step_succeeded(names: Sequence[str], status: HotUpgradeStatus) -> bool:
-    """Whether each of these metrics became Successful since the current step began."""
-    good = {
-        metric.name
-        for metric in status.analysis
-        if metric.phase is MetricPhase.SUCCESSFUL and metric.started_at >= status.step_started_at
-    }
-    return good.issuperset(names)
 
 
 def _of_current_step(spec: HotUpgradeSpec, status: HotUpgradeStatus) -> list[str]:
@@ -216,3 +155,12 @@ def _phase(metric: Metric, counts: MetricStatus) -> MetricPhase:
     if counts.consecutive_errors >= metric.consecutive_error_limit:
         return MetricPhase.ERROR
     return MetricPhase.SUCCESSFUL if counts.successful >= metric.count else MetricPhase.RUNNING
+
+
+def success_text(analysis: Analysis, metric: Metric) -> str:
+    """For people: when a measurement is good."""
+    if process := provider_of(analysis, metric).process:
+        return f"at most {process.tolerance_percent} % more than the old process"
+    if test := rank_test_of(metric):
+        return f"at most {test.tolerance_percent} % {test.worse.lower()} than the stable version"
+    return metric.success

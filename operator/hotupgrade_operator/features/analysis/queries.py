@@ -11,10 +11,11 @@ from msgspec import structs
 
 from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
-from hotupgrade_operator.features.analysis.metric_kinds import gates, provider_of, rank_test_of
 from hotupgrade_operator.features.analysis.processes import PodSample
+from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.features.analysis.webhook import WebhookRequest, WebhookVersion
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, seconds_since
+from hotupgrade_operator.release.model.metric_results import gates, provider_of
 
 VARIABLES = ("namespace", "pods", "revision")
 VARIABLE = re.compile(r"\$\(([^()]*)\)")

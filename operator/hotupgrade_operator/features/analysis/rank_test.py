@@ -16,7 +16,7 @@ from collections.abc import Sequence
 from itertools import pairwise
 from statistics import NormalDist, fmean, median
 
-from hotupgrade_api.analysis import RankTest
+from hotupgrade_api.analysis import Metric, RankTest
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 
 SAMPLES = 20  # in one window
@@ -30,6 +30,11 @@ DURATION = re.compile(r"(\d+)(ms|[smhdwy])")
 SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400, "w": 604800, "y": 31536000}
 
 Series = Sequence[float]  # in the order of time
+
+
+def rank_test_of(metric: Metric) -> RankTest | None:
+    """None if conditions judge the metric."""
+    return (metric.rank_test or RankTest()) if metric.compare_with and not metric.success else None
 
 
 def longest_range(query: str) -> float:

@@ -11,17 +11,39 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.features.analysis.validation import (
     ANY_HOSTS,
     AnalysisHosts,
+    analysis_problem,
     metrics_problem,
     steps_problem,
 )
-from hotupgrade_operator.release.model.observation import Templates
+from hotupgrade_operator.release.model.features import CheckedAnalysis
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 
 ARGUMENT = re.compile(r"\$\(args\.([^()]*)\)")
 MAX_BYTES = 64 << 10  # of a template's metrics: status.acceptedSpec has a copy
+Templates = Mapping[str, AnalysisTemplateSpec | str]  # by name; or why it cannot be read
 
 
 def template_names(spec: HotUpgradeSpec) -> list[str]:
     return [each.name for each in spec.analysis.templates] if spec.analysis else []
+
+
+def checked_analysis(
+    seen: Observation, templates: Templates, hosts: AnalysisHosts = ANY_HOSTS
+) -> CheckedAnalysis:
+    problem = analysis_problem(seen.spec, hosts)
+    if problem or not template_names(seen.spec):
+        return CheckedAnalysis(problem=problem)
+    try:
+        spec = expanded(seen.spec, templates, hosts)
+    except TemplateError as error:
+        # A refusal would end the hold of a followed image, which would roll without an analysis.
+        status, before = seen.status, accepted_spec(seen.status)
+        upgrading = seen.workload.held or status.update_revision != status.stable_revision
+        if not (before and upgrading and status.accepted_generation == seen.generation):
+            return CheckedAnalysis(template_problem=str(error))
+        spec = replace(seen.spec, analysis=before.analysis)
+    return CheckedAnalysis(spec.analysis, analysis_problem(spec, hosts))
 
 
 def expanded(

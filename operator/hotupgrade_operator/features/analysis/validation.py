@@ -9,8 +9,9 @@ from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, 
 from hotupgrade_operator.features.analysis import cel, rank_test, webhook
 from hotupgrade_operator.features.analysis.cel import InvalidCondition, Kind
 from hotupgrade_operator.features.analysis.evaluation import variables
-from hotupgrade_operator.features.analysis.metric_kinds import gates, provider_of, rank_test_of
 from hotupgrade_operator.features.analysis.queries import VARIABLES, unknown_variables
+from hotupgrade_operator.features.analysis.rank_test import rank_test_of
+from hotupgrade_operator.release.model.metric_results import gates, provider_of
 from hotupgrade_operator.runtime.allowed_requests import (
     ANY,
     AllowedHosts,
@@ -30,7 +31,7 @@ class AnalysisHosts:
 ANY_HOSTS = AnalysisHosts()
 
 
-def analysis_problem(spec: HotUpgradeSpec, hosts: AnalysisHosts) -> str:
+def analysis_problem(spec: HotUpgradeSpec, hosts: AnalysisHosts = ANY_HOSTS) -> str:
     """If it has templates, the steps are checked only after their metrics were added."""
     analysis = spec.analysis
     if analysis is None:

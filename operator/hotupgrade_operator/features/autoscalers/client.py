@@ -78,16 +78,16 @@ class Autoscalers:
                 del self._failures[key]
         return tuple(found)
 
-    async def patch(self, namespace: str, autoscaler: Autoscaler, body: Object) -> None:
+    async def patch(self, namespace: str, kind: str, name: str, body: Object) -> None:
         """Raises ApiError, with a conflict if the object has changed since it was found."""
         try:
-            await self._patch(namespace, autoscaler, body)
+            await self._patch(namespace, kind, name, body)
         except ApiError as error:
             if not error.conflict:
                 failure = Failure(str(error), clock.monotonic() + RETRY_SECONDS)
-                self._failures[_key(namespace, autoscaler)] = failure
+                self._failures[namespace, kind, name] = failure
             raise
-        self._failures.pop(_key(namespace, autoscaler), None)
+        self._failures.pop((namespace, kind, name), None)
 
     async def release(self, namespace: str, hot_upgrade: str) -> bool:
         """Releases those that are held for a deleted HotUpgrade. Returns whether all are released;
@@ -98,7 +98,7 @@ class Autoscalers:
             for each in await self.find(namespace):
                 if held_for(each) == hot_upgrade:
                     log.info("audit: %s/%s: release %s", namespace, hot_upgrade, name_of(each))
-                    await self.patch(namespace, each, each.release())
+                    await self.patch(namespace, each.kind, each.metadata.name, each.release())
         except ApiError as error:
             log.warning("cannot release autoscalers of %s/%s: %s", namespace, hot_upgrade, error)
             return False
@@ -126,10 +126,8 @@ class Autoscalers:
         return (await decode_answer(raw, _Items)).items
 
     @api_call(CALL_SECONDS)
-    async def _patch(self, namespace: str, autoscaler: Autoscaler, body: Object) -> None:
-        await self._clients[autoscaler.kind].patch_for_owner(
-            namespace, autoscaler.metadata.name, body
-        )
+    async def _patch(self, namespace: str, kind: str, name: str, body: Object) -> None:
+        await self._clients[kind].patch_for_owner(namespace, name, body)
 
 
 def _key(namespace: str, autoscaler: Autoscaler) -> tuple[str, str, str]:

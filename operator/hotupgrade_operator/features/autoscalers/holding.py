@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
 from hotupgrade_api.resource import AutoscalingMode, WorkloadRef
-from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for
+from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler, held_for, name_of
 from hotupgrade_operator.features.autoscalers.misreadings import Misreading
 from hotupgrade_operator.release.model.actions import (
     AutoscalerAction,
@@ -16,6 +16,7 @@ from hotupgrade_operator.release.model.actions import (
     RollBack,
     StartUpgrade,
 )
+from hotupgrade_operator.release.model.features import AutoscalerReport
 from hotupgrade_operator.release.model.second_process import has_two_processes
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -63,18 +64,22 @@ def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> Obse
     )
 
 
-def with_held_autoscalers(wanted: Wanted, plan: Plan) -> Plan:
+def with_held_autoscalers(wanted: Wanted, view: AutoscalerView, plan: Plan) -> Plan:
     """Call it for the final plan: upgrades that have to wait need no hold. If pods are rolled back,
     the next plan patches the autoscalers."""
+    misread = tuple(f"{each.advice} {each.command}".rstrip() for each in view.misread)
+    report = AutoscalerReport(view.held, tuple(_problems(view, wanted.spec.workload_ref)), misread)
+    plan = replace(plan, autoscalers=report)
     if any(isinstance(action, RollBack) for action in plan.actions):
         return plan
     starts = any(isinstance(action, StartUpgrade) for action in plan.actions)
-    patches = tuple(_patches(wanted, starts or any(map(has_two_processes, wanted.pods))))
+    patches = tuple(_patches(wanted, view, starts or any(map(has_two_processes, wanted.pods))))
     return replace(plan, actions=(*patches, *plan.actions)) if patches else plan
 
 
-def _patches(wanted: Wanted, two_processes: bool) -> Iterator[AutoscalerAction]:
-    view = wanted.seen.autoscalers
+def _patches(
+    wanted: Wanted, view: AutoscalerView, two_processes: bool
+) -> Iterator[AutoscalerAction]:
     settled = not two_processes and view.quiet_seconds >= SETTLE_SECONDS
     forgotten = settled and view.quiet_seconds >= FORGOTTEN_SECONDS
     for each in view.found:
@@ -82,9 +87,24 @@ def _patches(wanted: Wanted, two_processes: bool) -> Iterator[AutoscalerAction]:
         if each.retry_later:
             continue
         found = each.autoscaler
+        kind, name = found.kind, found.metadata.name
         if each.held and (forgotten or not must_hold):
-            yield ReleaseAutoscaler(found, found.release())
+            yield ReleaseAutoscaler(kind, name, found.release())
         elif each.held and settled and not found.is_resumed:
-            yield ReleaseAutoscaler(found, found.resume() or found.release())
+            yield ReleaseAutoscaler(kind, name, found.resume() or found.release())
         elif must_hold and two_processes and each.may_hold:
-            yield HoldAutoscaler(found)
+            yield HoldAutoscaler(kind, name, found.hold(wanted.seen.name))
+
+
+def _problems(view: AutoscalerView, ref: WorkloadRef) -> Iterator[str]:
+    if view.problem:
+        yield f"{view.problem}; they are not held during upgrades"
+    elif not any(each.scales for each in view.found):
+        yield (
+            f"no HorizontalPodAutoscaler or ScaledObject scales {ref.kind} {ref.name}, so "
+            "spec.autoscaling.mode Hold has no effect"
+        )
+    for each in view.found:
+        if each.error:
+            what = "restored" if each.held else "held"
+            yield f"{name_of(each.autoscaler)} cannot be {what}: {each.error}"

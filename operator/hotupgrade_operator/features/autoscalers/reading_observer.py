@@ -1,9 +1,9 @@
 """Observes which autoscalers of a workload are misled by the added containers."""
 
 import logging
+from collections.abc import Callable
 from dataclasses import dataclass
 
-from hotupgrade_operator.admission.injection.inject import without_injection
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
@@ -14,7 +14,7 @@ from hotupgrade_operator.features.autoscalers.misreadings import (
     pod_size,
 )
 from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
-from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 
 log = logging.getLogger("hotupgrade.operator")
@@ -27,7 +27,15 @@ class _Measured:
 
 
 class ReadingObserver:
-    def __init__(self, cluster: Cluster, pods: PodCache, autoscalers: ResourceAutoscalers) -> None:
+    def __init__(
+        self,
+        cluster: Cluster,
+        pods: PodCache,
+        autoscalers: ResourceAutoscalers,
+        without_injection: Callable[[Object], Object],
+    ) -> None:
+        """without_injection: that of the webhook, which a feature may not import."""
+        self._without_injection = without_injection
         self._cluster = cluster
         self._pods = pods
         self._autoscalers = autoscalers
@@ -63,7 +71,7 @@ class ReadingObserver:
         if (known := self._measured.get(seen.key)) and known.occasion == occasion:
             return
         if whole := await self._cluster.read_whole_pod(pod):
-            plain = without_injection(whole)["spec"]
+            plain = self._without_injection(whole)["spec"]
             app = newest.record.container or plain["containers"][0]["name"]  # it may be lost
             size = pod_size(plain, whole["spec"], app, has_keeper=newest.record.stop_first)
             self._measured[seen.key] = _Measured(occasion, size)

@@ -12,7 +12,8 @@ from hotupgrade_api.resource import NetworkPolicyMode
 from hotupgrade_operator.features.network_policies.connections import Allowed, Decision, Decisions
 from hotupgrade_operator.features.network_policies.paths import NetworkView, Path
 from hotupgrade_operator.features.network_policies.types import Direction, Policy
-from hotupgrade_operator.release.model.condition import NetworkCondition, Reason
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.features import NetworkCondition
 
 # By the pod's name: why its agent cannot reach the artifact's host; empty if it can. A pod whose
 # agent did not try has no entry.

@@ -28,7 +28,8 @@ from hotupgrade_operator.objects.kube.labels import LabelSelector
 from hotupgrade_operator.objects.kube.resource import Watching, not_watching
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
-from hotupgrade_operator.release.model.condition import NetworkCondition, Reason
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import UNREAD
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal

@@ -27,7 +27,7 @@ def hot_upgrade_metrics(wanted: Wanted, plan: Plan, after: HotUpgradeStatus) -> 
         },
         step=after.current_step_index,
         analysis={phase.value: analysis[phase] for phase in MetricPhase},
-        misled_autoscalers=len(wanted.seen.autoscalers.misread),
+        misled_autoscalers=len(plan.autoscalers.misread),
         started_at=_unix(after.upgrade_started_at),
         progressed_at=_unix(after.progressed_at),
     )

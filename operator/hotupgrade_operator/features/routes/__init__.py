@@ -1,12 +1,11 @@
-"""Reads and patches the routes for which the package `traffic` decides. See controller.py.
+"""Shifts the weights of routes. controller.py reads and patches them, and weights.py decides.
 
-Every router with weights in HTTPRoutes works already. For one with a resource of its own, follow
-`git grep -il istio api operator cli charts`:
+Every router with weights in HTTPRoutes works already. To add one with a resource of its own:
 1. Add its types to hotupgrade_api/traffic_routing.py, and its field to the rule in crd_rules.py.
-2. Write a `RouteProvider` here, and its `ObservedRoute` in `traffic`, with original_weights.py.
-   Name it in controller.py, weights.py and handlers.py.
-3. Add its switch and propagation time to settings.py and the chart. Add its rights to rbac.yaml,
-   admission-routes.yaml and admission-authors.yaml.
-4. Check its routes in the plugin's `lint` and `preflight`. Simulate it in tests/worlds, and add its
-   annotation to surface/schemas.py and test_released_annotations.py in tests/contract.
+2. Add a folder like `istio`, with a `RouteProvider` (provider.py) and an `ObservedRoute`
+   (observed_route.py). Name it in controller.py and in `_route_name`. The core does not change.
+3. Add its switch and propagation time to runtime/settings.py and the chart. Add its rights to
+   rbac.yaml, admission-routes.yaml and admission-authors.yaml.
+4. Let the plugin check its routes, in for_plugin/routes.py. Simulate it in tests/worlds, and add
+   its annotation to surface/schemas.py and test_released_annotations.py in tests/contract.
 """

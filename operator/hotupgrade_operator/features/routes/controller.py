@@ -12,7 +12,12 @@ from hotupgrade_operator.features.routes import original_weights, weights
 from hotupgrade_operator.features.routes.gateway.provider import GatewayProvider
 from hotupgrade_operator.features.routes.gateway.types import ROUTES
 from hotupgrade_operator.features.routes.istio.provider import IstioProvider
-from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
+from hotupgrade_operator.features.routes.istio.types import VIRTUAL_SERVICES
+from hotupgrade_operator.features.routes.observed_route import (
+    NO_TRAFFIC,
+    ObservedRoute,
+    TrafficView,
+)
 from hotupgrade_operator.features.routes.provider import (
     ChangeTimes,
     FoundRoute,
@@ -21,11 +26,17 @@ from hotupgrade_operator.features.routes.provider import (
     RouteProvider,
 )
 from hotupgrade_operator.objects.kube.json_patch import Metadata, Patch
-from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.runtime.settings import Settings
 
 log = logging.getLogger("hotupgrade.operator")
+
+
+def watched_routes(settings: Settings) -> dict[str, Resource]:
+    """The kinds of routes that the chart's values give the right for."""
+    istio = {"VirtualService": VIRTUAL_SERVICES} if settings.istio else {}
+    return istio | (ROUTES if settings.gateway_api else {})
 
 
 class RouteController:
@@ -94,21 +105,22 @@ class RouteController:
     async def restore(self, namespace: str, name: str) -> bool:
         """Restores the routes of a deleted HotUpgrade. Returns whether all are restored; call it
         again until they are."""
-        seen = await self._to_restore(namespace, name)
-        for patch in weights.patches(seen, None):
-            await self.apply(namespace, patch)
-        if not seen.traffic.routes:
+        routes = await self._to_restore(namespace, name)
+        for route in routes:
+            for patch in weights.restore(route, name):
+                await self.apply(namespace, patch)
+        if not routes:
             self._without_routes.discard((namespace, name))
-        return not seen.traffic.routes
+        return not routes
 
     async def must_restore(self, namespace: str, name: str) -> bool:
         """Whether a route has original weights to restore for this HotUpgrade."""
-        return bool((await self._to_restore(namespace, name)).traffic.routes)
+        return bool(await self._to_restore(namespace, name))
 
-    async def _to_restore(self, namespace: str, name: str) -> Observation:
+    async def _to_restore(self, namespace: str, name: str) -> tuple[ObservedRoute, ...]:
         """Observes the routes without the spec: only the annotations count."""
-        deleted = (namespace, name, "", 0, UNREAD, HotUpgradeStatus())
-        return Observation(*deleted, traffic=await self.observe(Observation(*deleted)))
+        deleted = Observation(namespace, name, "", 0, UNREAD, HotUpgradeStatus())
+        return (await self.observe(deleted)).routes
 
     def changed(self, route: Metadata) -> tuple[str, ...]:
         """Call it when a route has changed. Returns the HotUpgrades in its annotation."""

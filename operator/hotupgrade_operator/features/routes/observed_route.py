@@ -8,9 +8,10 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol
 
+from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.objects.kube.json_patch import Patch
-
-STABLE, CANARY = "stable", "canary"  # the tracks
+from hotupgrade_operator.release.model.features import CANARY, STABLE, Route
+from hotupgrade_operator.release.model.observation import Observation
 
 
 class ObservedRoute(Protocol):
@@ -66,6 +67,25 @@ class TrafficView:
 NO_TRAFFIC = TrafficView()
 
 
+def route_of(seen: Observation, view: TrafficView) -> Route:
+    """What the core gets to know."""
+    routing, named = seen.spec.traffic_routing, view.named
+    if routing is None or named is None:
+        problem = (view.problem or not_found(_route_name(routing))) if routing else ""
+        return Route(problem, settled_pods=view.settled_pods)
+    return Route(
+        view.problem or named.problem,
+        exists=True,
+        is_controlled=named.is_shifted_for(seen.name),
+        canary_weights=named.canary_weights,
+        stable=named.revision_of(STABLE),
+        canary=named.revision_of(CANARY),
+        settled_weights=named.settled_weights,
+        settled_binding=named.settled_binding,
+        settled_pods=view.settled_pods,
+    )
+
+
 class RouteMismatch(Exception):
     """The route object lacks what the spec needs; the message says what it has."""
 
@@ -76,3 +96,9 @@ def not_found(what: str) -> str:
 
 def listed(names: Sequence[str]) -> str:
     return ", ".join(repr(name) for name in names) or "none"
+
+
+def _route_name(routing: TrafficRouting) -> str:
+    if routing.istio is not None:
+        return f"VirtualService {routing.istio.virtual_service.name}"
+    return f"{gateway.kind} {gateway.route.name}" if (gateway := routing.gateway_api) else "a route"

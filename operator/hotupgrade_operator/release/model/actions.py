@@ -12,7 +12,6 @@ from typing import ClassVar
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
-from hotupgrade_operator.features.autoscalers.autoscaler import Autoscaler
 from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.data_version import DataVersion
@@ -298,7 +297,9 @@ class HoldAutoscaler:
     """PATCH an autoscaler, so that it does not scale while pods have two processes."""
 
     command: ClassVar[str] = "HoldAutoscaler"
-    autoscaler: Autoscaler
+    kind: str
+    name: str
+    patch: Object
 
 
 @dataclass(frozen=True)
@@ -306,8 +307,9 @@ class ReleaseAutoscaler:
     """PATCH a held autoscaler, so that it scales again."""
 
     command: ClassVar[str] = "ReleaseAutoscaler"
-    autoscaler: Autoscaler
-    patch: Object  # of `resume` or `release`
+    kind: str
+    name: str
+    patch: Object
 
 
 AgentCommand = StartUpgrade | SetPermit | SetWeight | Promote | RollBack | Adopt | PushTrust

@@ -129,16 +129,6 @@ WAITED_FOR = (PreflightCheck.STORE_ROOM, PreflightCheck.NETWORK_POLICIES, Prefli
 
 
 @dataclass(frozen=True)
-class NetworkCondition:
-    """blocking: pods wait for the network before their upgrade starts."""
-
-    status: str
-    reason: Reason
-    message: str = ""
-    blocking: bool = False
-
-
-@dataclass(frozen=True)
 class ConditionContent:
     status: str  # True, False or Unknown
     reason: str

@@ -10,7 +10,6 @@ from types import MappingProxyType
 import msgspec
 
 from hotupgrade_api.agent_messages import AgentStatus, PodState, Progress
-from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.image_copy import copy_name
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
@@ -24,9 +23,6 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.stop_first import StopProgress
-from hotupgrade_operator.features.analysis.metric_status import Measurement
-from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS, AutoscalerView
-from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
 from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.objects.kube import managed_fields
 from hotupgrade_operator.objects.kube.disruption_budget import Budget
@@ -39,10 +35,9 @@ from hotupgrade_operator.objects.records.inspection import InspectionPod
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit
 from hotupgrade_operator.objects.twin_pod import TwinPod
 from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.features import NO_ANALYSIS, NO_ROUTE, CheckedAnalysis, Route
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.model.injection_view import InjectionView
-from hotupgrade_operator.runtime import allowed_requests
-from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 
 # The spec of a HotUpgrade that cannot be read, or that does not exist.
 UNREAD = HotUpgradeSpec(workload_ref=WorkloadRef(api_version="", kind="", name=""))
@@ -56,8 +51,6 @@ BEFORE_RELEASE = (
     PodState.PROBING,
     PodState.ROLLING_BACK,
 )
-
-Templates = Mapping[str, AnalysisTemplateSpec | str]  # by name; or why it cannot be read
 
 
 class PodObservation(msgspec.Struct, frozen=True):
@@ -228,7 +221,6 @@ class Observation:
     pods: tuple[PodObservation, ...] = ()
     workload: Workload = field(default_factory=Workload)
     unreadable: str = ""  # why the spec cannot be read
-    templates: Templates = field(default_factory=dict)  # of its analysis
     stored_images: ImageView = NO_IMAGES
     inspection_pods: tuple[InspectionPod, ...] = ()
     check_pods: tuple[InspectionPod, ...] = ()  # their results are in `image_containers` of pods
@@ -240,12 +232,9 @@ class Observation:
     can_follow: bool = True  # whether the operator may hold rollouts
     can_change_images: bool = True  # whether it may change images of pods
     request: str = ""  # the annotation hotupgrade.io/request
-    measurements: tuple[Measurement, ...] = ()  # since the last observation
-    prometheus_allowed: AllowedHosts = allowed_requests.ANY
-    webhook_allowed: AllowedHosts = allowed_requests.ANY
-    traffic: TrafficView = NO_TRAFFIC
-    can_hold_autoscalers: bool = True  # whether the operator may patch them
-    autoscalers: AutoscalerView = NO_AUTOSCALERS
+    analysis: CheckedAnalysis = NO_ANALYSIS
+    route: Route = NO_ROUTE
+    can_hold_autoscalers: bool = True  # whether the operator may patch autoscalers
     trust: str = ""  # digest of the CA bundle for the agents; empty: do not send it
     authors: managed_fields.Authors = managed_fields.UNKNOWN
 

@@ -4,12 +4,10 @@ from collections.abc import Mapping, Set
 from datetime import datetime
 
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.features.routes import weights
-from hotupgrade_operator.features.routes.weights import DesiredTraffic
+from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.actions import (
     Action,
     Adopt,
-    MoveTraffic,
     PlanSoFar,
     PodAction,
     PublishRevision,
@@ -18,6 +16,7 @@ from hotupgrade_operator.release.model.actions import (
     SetPermit,
     StartRollingUpdate,
 )
+from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -40,16 +39,15 @@ from hotupgrade_operator.release.ways.rolling import Replacement, after_moved_ta
 
 
 def list_actions(
-    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
+    wanted: Wanted,
+    decision: Decision,
+    state: UpgradeState,
+    traffic: DesiredTraffic | None,
+    now: datetime,
 ) -> tuple[Action, ...]:
     goal, target = decision.goal, decision.target
     status, fallback = state.status, state.fallback
-    traffic = tracks.desired_traffic(wanted, decision, state)
-    actions: list[Action] = []
-    # Routes come first: on an abort, requests leave the new revision before its pods do.
-    if goal is not Goal.REFUSE or target.revision == status.stable_revision:
-        actions += [MoveTraffic(patch) for patch in weights.patches(wanted.seen, traffic)]
-    actions += _connect_agents(wanted.seen, state.standings)
+    actions: list[Action] = [*_connect_agents(wanted.seen, state.standings)]
     if goal is not Goal.WAIT:
         # In a halt, a version that still starts may yet become healthy.
         others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
@@ -84,7 +82,7 @@ def list_actions(
     actions += resizes.give_back(actions, state.standings)
     # Labels come last: a rollback does not wait for them.
     labels = tracks.labels(wanted, status, traffic, waiting)
-    keep = weights.pods_that_keep_their_label(wanted.seen, traffic, labels)
+    keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)
     if wanted.stops_first or wanted.seen.workload.hold.started.revision:
         actions = _for_stop_first(
@@ -143,7 +141,7 @@ def _replaced_pods(
     stage = current_stage(wanted, status, decision.target, standings) if state.in_steps else None
     if stage is None or not stage.replicas or rolling_in_steps.strays(wanted, decision.target):
         return 0
-    if traffic and traffic.weight < 100 and not weights.are_apart(wanted.seen, traffic):
+    if traffic and traffic.weight < 100 and not route_state.are_apart(wanted.seen, traffic):
         return before
     if wanted.seen.workload.replicas is None and before > stage.pods:
         return before  # the pods of a DaemonSet were counted, and some are being replaced

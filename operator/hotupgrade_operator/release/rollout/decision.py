@@ -5,7 +5,8 @@ from datetime import datetime
 from enum import Enum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.features.analysis import measurements, metric_status
+from hotupgrade_operator.release.model import metric_results
+from hotupgrade_operator.release.model.metric_results import result_of_upgrade
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.standings import find_rollback_standings, find_standings
@@ -62,8 +63,8 @@ def decide(
         return Decision(goal, target, rejection, waits)
     if wanted.refusal is not None:
         return Decision(Goal.REFUSE, wanted.target, waits_for_rollout=waits)
-    analysis = measurements.result(status, wanted)
-    paused = wanted.spec.paused or status.paused or analysis.phase in metric_status.PAUSING
+    analysis = result_of_upgrade(status, wanted)
+    paused = wanted.spec.paused or status.paused or analysis.phase in metric_results.PAUSING
     goal = Goal.WAIT if paused or waits else Goal.UPGRADE
     return Decision(goal, wanted.target, waits_for_rollout=waits)
 

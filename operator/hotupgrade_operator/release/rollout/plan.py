@@ -9,11 +9,14 @@ from datetime import datetime
 from functools import cached_property
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.features.analysis import measurements
-from hotupgrade_operator.features.analysis.queries import MetricQuery
-from hotupgrade_operator.features.routes import weights
+from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.actions import Action, PlanSoFar
-from hotupgrade_operator.release.model.condition import NetworkCondition
+from hotupgrade_operator.release.model.features import (
+    NO_AUTOSCALER_REPORT,
+    AutoscalerReport,
+    DesiredTraffic,
+    NetworkCondition,
+)
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
@@ -30,6 +33,7 @@ from hotupgrade_operator.release.rollout.decision import (
 )
 from hotupgrade_operator.release.rollout.rejection import Rejection, is_overdue
 from hotupgrade_operator.release.rollout.status_recovery import current_status
+from hotupgrade_operator.release.rollout.tracks import desired_traffic
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
@@ -45,7 +49,8 @@ class Plan:
     waits_for_rollout: bool = False  # a rollout of another image comes first
     overdue: bool = False  # no progress for progressDeadlineSeconds
     request: requests.Handled | None = None
-    queries: tuple[MetricQuery, ...] = ()  # measurements that are due
+    traffic: DesiredTraffic | None = None  # None: routes get their original weights back
+    autoscalers: AutoscalerReport = NO_AUTOSCALER_REPORT
     network: NetworkCondition | None = None  # None: not checked
     route: int | None = None  # the new revision's share of requests; None: no route is changed
 
@@ -66,21 +71,34 @@ class Plan:
         return [standing for _, standing in self.standings]
 
 
-def make(wanted: Wanted, now: datetime) -> Plan:
-    """Runs the phases. Each gets the status from the one before."""
+@dataclass(frozen=True)
+class Begun:
+    """A plan before its decision. The analysis adds its measurements to the status here."""
+
+    request: requests.Handled
+    status: HotUpgradeStatus
+    standings: Standings
+
+
+def begin(wanted: Wanted, now: datetime) -> Begun:
+    """Runs the first three phases. Each phase gets the status from the one before."""
     # 1. What the status has missed.
     status = current_status(wanted, now)
     # 2. A request: promote, pause, resume, abort, retry or undo.
     request = requests.handle(wanted, status, now)
-    # 3. Where the pods are on their way to the target, and what the analysis measured.
-    standings = find_standings(wanted, request.status, wanted.target)
-    status = measurements.record(wanted, request.status, standings, now)
+    # 3. Where the pods are on their way to the target.
+    return Begun(request, request.status, find_standings(wanted, request.status, wanted.target))
+
+
+def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
+    """Runs the other phases."""
     # 4. Upgrade, wait or roll back.
-    decision = decide(wanted, status, standings, now)
+    decision = decide(wanted, begun.status, begun.standings, now)
     # 5. The current step, and whether a rolling update is needed.
-    state = advance_upgrade(wanted, status, decision, now)
-    # 6. The actions.
-    actions = list_actions(wanted, decision, state, now)
+    state = advance_upgrade(wanted, begun.status, decision, now)
+    # 6. The actions, and what the step asks of the route.
+    traffic = desired_traffic(wanted, decision, state)
+    actions = list_actions(wanted, decision, state, traffic, now)
     # 7. What a backup must say about named versions.
     so_far = PlanSoFar(state.status, decision.target, state.standings, actions)
     actions = data_annotation.stored_first(wanted, decision.goal, so_far)
@@ -94,9 +112,9 @@ def make(wanted: Wanted, now: datetime) -> Plan:
         fallback=state.fallback,
         waits_for_rollout=decision.waits_for_rollout,
         overdue=_is_overdue(wanted, decision, state, now),
-        request=request,
-        queries=_due_queries(wanted, decision, state, now),
-        route=weights.canary_weight(wanted.seen),
+        request=begun.request,
+        traffic=traffic,
+        route=route_state.canary_weight(wanted.seen),
     )
 
 
@@ -109,11 +127,3 @@ def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: da
         return False
     rollback = decision.goal is Goal.ROLL_BACK
     return is_overdue(wanted, status, state.standings, now, rollback)
-
-
-def _due_queries(
-    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
-) -> tuple[MetricQuery, ...]:
-    if decision.goal is Goal.REFUSE:
-        return ()
-    return measurements.due(wanted, state.status, decision.target, state.standings, now)

@@ -5,10 +5,10 @@ from datetime import datetime
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
-from hotupgrade_operator.features.analysis import measurements
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.metric_results import result_of_upgrade
 from hotupgrade_operator.release.model.stability import none_is_ready, turned_unready
 from hotupgrade_operator.release.model.standing import (
     Standing,
@@ -69,7 +69,7 @@ def find_rejection(
     ):
         message = "the pod turned unready after the new process got its users"
         return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
-    analysis = measurements.result(status, wanted)
+    analysis = result_of_upgrade(status, wanted)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
     stuck = _ends_at_deadline(wanted, status, standings)

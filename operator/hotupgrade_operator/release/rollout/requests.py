@@ -11,8 +11,8 @@ import msgspec
 from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.features.analysis import metric_status
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import became_stable, rejected
 from hotupgrade_operator.release.model.revisions import (
@@ -67,10 +67,10 @@ def _pause(status: HotUpgradeStatus, wanted: Wanted) -> HotUpgradeStatus:
 
 def _resume(status: HotUpgradeStatus, wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     """Metrics that paused the upgrade are measured again from the beginning."""
-    by_metric = wanted.is_under_way(status) and metric_status.pausing(status.analysis)
+    by_metric = wanted.is_under_way(status) and metric_results.pausing(status.analysis)
     if not status.paused and not by_metric:
         raise CannotDo("cannot resume: no request has paused it; for spec.paused edit the spec")
-    analysis = metric_status.restarted(status.analysis, now)
+    analysis = metric_results.restarted(status.analysis, now)
     return msgspec.structs.replace(status, paused=False, analysis=analysis)
 
 
@@ -83,8 +83,8 @@ def _promote(
     if not wanted.is_under_way(status):
         raise CannotDo("cannot promote: no upgrade is under way")
     status = msgspec.structs.replace(steps.begin(wanted, status, wanted.target, now), paused=False)
-    pausing = metric_status.pausing(status.analysis)
-    status = msgspec.structs.replace(status, analysis=metric_status.waived(status.analysis))
+    pausing = metric_results.pausing(status.analysis)
+    status = msgspec.structs.replace(status, analysis=metric_results.waived(status.analysis))
     index, count = status.current_step_index, len(spec.strategy.steps)
     if index >= count:
         if status.window_started_at:

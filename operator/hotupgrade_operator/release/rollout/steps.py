@@ -14,10 +14,9 @@ import msgspec
 
 from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
-from hotupgrade_operator.features.analysis import metric_status
-from hotupgrade_operator.features.analysis.metric_kinds import gates
-from hotupgrade_operator.features.routes import weights
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time, seconds_since
+from hotupgrade_operator.release.model import metric_results, route_state
+from hotupgrade_operator.release.model.metric_results import gates
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.stability import is_young
 from hotupgrade_operator.release.model.standing import (
@@ -100,7 +99,7 @@ def window_is_over(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> b
     if status.window_started_at in ("", EPOCH):
         return status.window_started_at == EPOCH
     window = wanted.window_seconds
-    successful = metric_status.result(status.analysis).phase is MetricPhase.SUCCESSFUL
+    successful = metric_results.result(status.analysis).phase is MetricPhase.SUCCESSFUL
     return successful and seconds_since(status.window_started_at, now) >= window
 
 
@@ -129,8 +128,8 @@ def _is_done(
         if not (stage.pods if stage.replicas else upgradable(wanted, standings)):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
             names = [name for name in names if name in gates(wanted.spec)]
-        return metric_status.step_succeeded(names, status)
-    is_routed = step.set_weight is None or weights.has_weight(wanted.seen, stage.route)
+        return metric_results.step_succeeded(names, status)
+    is_routed = step.set_weight is None or route_state.has_weight(wanted.seen, stage.route)
     return is_routed and _is_reached(wanted, status, stage, standings)
 
 
@@ -164,6 +163,6 @@ def _with_window(
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
     reached = stage.pods and _is_reached(wanted, status, stage, able)
-    if reached and weights.has_weight(wanted.seen, stage.route):
+    if reached and route_state.has_weight(wanted.seen, stage.route):
         return msgspec.structs.replace(status, window_started_at=format_time(now))
     return status

@@ -8,9 +8,9 @@ from collections.abc import Mapping, Sequence
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.stop_first import Permit
-from hotupgrade_operator.features.routes import weights
-from hotupgrade_operator.features.routes.weights import DesiredTraffic
+from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.actions import Action, SetPermit, SetWeight, StartUpgrade
+from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.standing import (
     Standing,
@@ -44,7 +44,7 @@ def desired_traffic(
     pods, before = upgradable(wanted, standings), status.stable_revision
     withdrawn = DesiredTraffic(before, wanted.target.revision, 0, 0, pods, may_increase=False)
     if has_third_revision(wanted, status, target, standings):
-        return withdrawn if weights.has_stable_track(wanted.seen, before) else None
+        return withdrawn if route_state.has_stable_track(wanted.seen, before) else None
     if decision.goal in AFTER_REJECTION:
         there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
         return None if all(pod.revision_label == before for pod in there) else withdrawn
@@ -85,12 +85,12 @@ def too_early(
     found = list[SetWeight | SetPermit | StartUpgrade]()
     for action in actions:
         if isinstance(action, SetWeight | SetPermit) and _opens(action, traffic.canary):
-            if not weights.has_left_stable_track(wanted.seen, traffic, action.pod):
+            if not route_state.has_left_stable_track(wanted.seen, traffic, action.pod):
                 found.append(action)
         elif isinstance(action, StartUpgrade) and wanted.spec.handoff.signal is not None:
             # Its new process serves at once, so its label can only follow.
             is_new = action.target.revision == traffic.canary
-            if is_new and not weights.are_apart(wanted.seen, traffic):
+            if is_new and not route_state.are_apart(wanted.seen, traffic):
                 found.append(action)
     return found
 
@@ -122,7 +122,7 @@ def _last_stop(
     stops = [
         each for each in actions if isinstance(each, SetPermit) and _opens(each, traffic.canary)
     ]
-    if stop_together(wanted) or not weights.may_be_bound(wanted.seen):
+    if stop_together(wanted) or not route_state.may_be_bound(wanted.seen):
         return []
     serving = (pod for pod in wanted.pods if pod.ready and not pod.is_ending)
     left = {

@@ -3,7 +3,7 @@
 from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
 from hotupgrade_api.handoff import KeptConnections
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.features.analysis.metric_kinds import scraped
+from hotupgrade_operator.release.model.metric_results import scraped
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted

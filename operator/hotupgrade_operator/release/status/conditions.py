@@ -11,8 +11,8 @@ from hotupgrade_api.resource_status import (
     PreflightLevel,
 )
 from hotupgrade_api.upgrade_record import Method
-from hotupgrade_operator.features.analysis import metric_status
 from hotupgrade_operator.release.delivery.table import may_roll
+from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import (
     WAITED_FOR,
     ConditionContent,
@@ -149,8 +149,8 @@ def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> Conditio
         return true(
             Reason.PAUSED_BY_REQUEST, "somebody requested a pause; `resume` continues the upgrade"
         )
-    analysis = metric_status.result(after.analysis)
-    if after.stable_revision != after.update_revision and analysis.phase in metric_status.PAUSING:
+    analysis = metric_results.result(after.analysis)
+    if after.stable_revision != after.update_revision and analysis.phase in metric_results.PAUSING:
         failed = analysis.phase is MetricPhase.ERROR
         text = "`resume` measures again, `promote` continues without the metric, `abort` rolls back"
         return true(

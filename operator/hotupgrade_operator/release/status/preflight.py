@@ -1,13 +1,13 @@
 """The preflight checks: what could block a hot upgrade, checked before one starts.
 
-They only report. What does keep an upgrade from starting is decided in delivery and networkpolicy.
+They only report. What does keep an upgrade from starting is decided in `delivery` and
+features/network_policies.
 """
 
 from collections.abc import Iterator, Sequence
 
 from hotupgrade_api.resource import AutoscalingMode
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
-from hotupgrade_operator.features.autoscalers.autoscaler import name_of
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.release.model.condition import PreflightCheck, Reason
 from hotupgrade_operator.release.model.delivery import Delivery, Finding
@@ -33,9 +33,9 @@ def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     if plan.goal is Goal.REFUSE:  # nothing else was observed
         return [finding for finding in _routes(wanted) if finding.level == BLOCK]
     # Misreadings do harm between releases, so the condition quotes them before other warnings.
-    findings = [*_misreadings(wanted), *pod_findings(wanted, plan)]
+    findings = [*_misreadings(plan), *pod_findings(wanted, plan)]
     findings += [*_network(plan), *_routes(wanted)]
-    findings += _autoscalers(wanted)
+    findings += _autoscalers(wanted, plan)
     findings += template_findings(
         wanted.seen.workload.spec.app(wanted.spec.container), wanted.next_delivery
     )
@@ -140,39 +140,23 @@ def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
             yield _finding(PreflightCheck.INJECTION, WARN, found)
 
 
-def _misreadings(wanted: Wanted) -> Iterator[PreflightFinding]:
-    for each in wanted.seen.autoscalers.misread:
-        text = f"{each.advice} {each.command}".rstrip()
+def _misreadings(plan: Plan) -> Iterator[PreflightFinding]:
+    for text in plan.autoscalers.misread:
         yield PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=text)
 
 
-def _autoscalers(wanted: Wanted) -> list[PreflightFinding]:
+def _autoscalers(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     """Only warns: upgrades do not wait until autoscalers are held."""
     if wanted.spec.autoscaling.mode is not AutoscalingMode.HOLD:
         return []
     found = [
         PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=problem)
-        for problem in _autoscaler_problems(wanted)
+        for problem in plan.autoscalers.problems
     ]
     if found:
         return found
     text = "upgrades hold every autoscaler of the workload"
     return [PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=PASSED.value, message=text)]
-
-
-def _autoscaler_problems(wanted: Wanted) -> Iterator[str]:
-    view, ref = wanted.seen.autoscalers, wanted.spec.workload_ref
-    if view.problem:
-        yield f"{view.problem}; they are not held during upgrades"
-    elif not any(each.scales for each in view.found):
-        yield (
-            f"no HorizontalPodAutoscaler or ScaledObject scales {ref.kind} {ref.name}, so "
-            "spec.autoscaling.mode Hold has no effect"
-        )
-    for each in view.found:
-        if each.error:
-            what = "restored" if each.held else "held"
-            yield f"{name_of(each.autoscaler)} cannot be {what}: {each.error}"
 
 
 def _finding(check: PreflightCheck, level: PreflightLevel, found: Finding) -> PreflightFinding:

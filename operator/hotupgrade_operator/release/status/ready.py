@@ -6,9 +6,8 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
-from hotupgrade_operator.features.analysis import metric_status
 from hotupgrade_operator.release.delivery.table import is_gated
-from hotupgrade_operator.release.model import second_process
+from hotupgrade_operator.release.model import metric_results, second_process
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
     PreflightCheck,
@@ -335,5 +334,5 @@ def _step(wanted: Wanted, after: HotUpgradeStatus) -> str:
 def _analysis(after: HotUpgradeStatus) -> str:
     if not after.analysis:
         return ""
-    result = metric_status.result(after.analysis)
+    result = metric_results.result(after.analysis)
     return f"; analysis {result.phase.value}: {result.message}"

@@ -17,11 +17,6 @@ from hotupgrade_api.resource import (
     StrategyType,
 )
 from hotupgrade_api.restart import RestartOn
-from hotupgrade_operator.features.analysis.validation import (
-    ANY_HOSTS,
-    AnalysisHosts,
-    analysis_problem,
-)
 from hotupgrade_operator.objects.kube.labels import FORM, is_key, is_value
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.validation.artifact import artifact_problem, folder_problem
@@ -37,9 +32,9 @@ def decode_problem(error: msgspec.DecodeError) -> str:
     return f"cannot read spec: {error}".replace("`$", "`spec")
 
 
-def spec_problem(spec: HotUpgradeSpec, allowed: AnalysisHosts = ANY_HOSTS) -> str:
+def spec_problem(spec: HotUpgradeSpec) -> str:
     """What is wrong, where, and what it must be; empty if the spec is valid. Only the first problem
-    is reported. allowed: the servers that an analysis may use."""
+    is reported. features/analysis validates spec.analysis."""
     most = spec.strategy.max_concurrent
     if (most if isinstance(most, int) else int(most.rstrip("%"))) < 1:
         return f"spec.strategy.maxConcurrent is {most}: must be 1 or more, or 1% to 100%"
@@ -55,7 +50,6 @@ def spec_problem(spec: HotUpgradeSpec, allowed: AnalysisHosts = ANY_HOSTS) -> st
         or kept_connections_problem(spec.handoff)
         or _egress_problem(spec.network_policy.egress)
         or _restart_problem(spec)
-        or analysis_problem(spec, allowed)
     )
 
 

@@ -20,7 +20,6 @@ from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act.executor import MAX_CONCURRENT, Executor
-from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.records.single_pod import DELETION_COST, is_detached
 from hotupgrade_operator.release.model.actions import (
@@ -35,7 +34,13 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.runtime import metrics
-from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
+from tests.functional.operator.operator_parts import (
+    Trouble,
+    embedded_api,
+    new_features,
+    settings,
+    until,
+)
 from tests.worlds.world import pod, world
 
 KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
@@ -52,7 +57,7 @@ async def started(
         uid = (await server.put(kind_of("pods"), "default", made))["metadata"]["uid"]
         pods, agents = PodCache(api), agents or Agents(TokenReviews(api))
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
-        acts = Executor(Cluster(api), agents, pods, rotation, RouteController(api, chosen))
+        acts = Executor(Cluster(api), agents, pods, rotation, new_features(api, agents, pods))
         watch = asyncio.create_task(pods.run())
         try:
             await until(pods.synced.is_set)

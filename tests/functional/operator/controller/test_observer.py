@@ -19,13 +19,17 @@ from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.observer import Observer
-from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
 from tests.functional.launcher_process import free_port
-from tests.functional.operator.operator_parts import embedded_api, query_runner, settings, until
+from tests.functional.operator.operator_parts import (
+    embedded_api,
+    new_features,
+    settings,
+    until,
+)
 from tests.worlds.world import spec
 
 HASH = "5d4f8c7b9d"
@@ -65,17 +69,18 @@ async def observed(
         cluster, pods = Cluster(api), PodCache(api)
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
         await rotation.refresh()
-        agents, queries = Agents(TokenReviews(api)), query_runner(api)
+        agents = Agents(TokenReviews(api))
         rotation.subscribe(lambda identity: agents.set_tls_context(client_context(identity)))
-        observer = Observer(cluster, agents, pods, rotation, queries, RouteController(api, chosen))
+        features = new_features(api, agents, pods)
+        observer = Observer(cluster, agents, pods, rotation, features)
         watch = asyncio.create_task(pods.run())
         try:
             await until(pods.synced.is_set)
-            seen, _ = await observer.observe(resource)
+            seen, *_ = await observer.observe(resource)
         finally:
             watch.cancel()
             await asyncio.gather(watch, return_exceptions=True)
-            await queries.close()
+            await features.queries.close()
             agents.close()
     return find_wanted(seen, datetime.now(UTC))
 

@@ -22,13 +22,11 @@ from hotupgrade_operator.controller.queue import (
     ReconcileQueue,
 )
 from hotupgrade_operator.controller.reconciler import Reconciler
-from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
-from hotupgrade_operator.features.routes.controller import RouteController
 from tests.functional.operator.operator_parts import (
     Trouble,
     embedded_api,
+    new_features,
     new_reporter,
-    query_runner,
     settings,
     until,
 )
@@ -41,15 +39,15 @@ FIRST_READS = 2  # of the workload: by the reconcile that writes the status, and
 async def started(trouble: Trouble) -> AsyncIterator[tuple[ReconcileQueue, ApiServer]]:
     chosen = settings()
     async with embedded_api(trouble) as (server, api):
-        cluster, pods, routes = Cluster(api), PodCache(api), RouteController(api, chosen)
+        cluster, pods = Cluster(api), PodCache(api)
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
         await rotation.refresh()
-        agents, queries = Agents(TokenReviews(api)), query_runner(api)
-        observer = Observer(cluster, agents, pods, rotation, queries, routes)
-        executor = Executor(cluster, agents, pods, rotation, routes)
-        network = NetworkPolicyController(api, agents, pods, chosen)
+        agents = Agents(TokenReviews(api))
+        features = new_features(api, agents, pods)
+        observer = Observer(cluster, agents, pods, rotation, features)
+        executor = Executor(cluster, agents, pods, rotation, features)
         reporter = new_reporter(api)
-        reconciler = Reconciler(cluster, reporter, observer, network, executor, queries)
+        reconciler = Reconciler(cluster, reporter, observer, executor, features)
         queue = ReconcileQueue(reconciler, pods)
         watch = asyncio.create_task(pods.run())
         try:
@@ -58,7 +56,7 @@ async def started(trouble: Trouble) -> AsyncIterator[tuple[ReconcileQueue, ApiSe
             watch.cancel()
             await asyncio.gather(watch, return_exceptions=True)
             await queue.stop()
-            await queries.close()
+            await features.queries.close()
             await reporter.close()
             agents.close()
 

@@ -14,11 +14,11 @@ from hotupgrade_api.notifications import Receiver, ReceiverSecret, ReceiverType,
 from hotupgrade_api.resource import Pause, Step, Strategy, StrategyType
 from hotupgrade_demo.api_server import failure
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.features.reporting import log_reader
 from hotupgrade_operator.features.reporting.attempts import NotSent
 from hotupgrade_operator.features.reporting.tracer import Tracer
 from hotupgrade_operator.objects.kube.timestamps import format_exact_time
-from hotupgrade_operator.release.rollout import plan
 from hotupgrade_operator.release.status.render import render
 from tests.functional.network.receiver import SIGNING_SECRET, receiver
 from tests.functional.operator.operator_parts import embedded_api, new_reporter, until
@@ -43,7 +43,7 @@ class ReportedWorld(World):
 
     def decide(self):
         wanted = self.wanted
-        made = plan.make(wanted, self.now)
+        made = make_plan(wanted, self.now)
         self.write(self.reporter.amend(wanted, made, render(wanted, made, self.now), self.now))
         self.reporter.written(wanted, self.seen.status)
         return made

@@ -9,9 +9,10 @@ import msgspec
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.admission.injection.inject import inject, without_injection
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.features.autoscalers.holding import AutoscalerView
 from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
 from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
 from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
@@ -58,11 +59,11 @@ async def parts(*autoscalers, trouble=None):
     """With one small Guaranteed pod."""
     async with embedded_api(trouble) as (server, api):
         pods, watched = PodCache(api), ResourceAutoscalers(api)
-        found = Parts(server, pods, ReadingObserver(Cluster(api), pods, watched))
+        found = Parts(server, pods, ReadingObserver(Cluster(api), pods, watched, without_injection))
         watched.subscribe(found.changes.append)
         for each in autoscalers:
             await found.put(each)
-        tasks = [asyncio.create_task(each.run()) for each in (pods, watched)]
+        tasks = [asyncio.create_task(each.run()) for each in (pods, watched, without_injection)]
         try:
             await until(lambda: len(found.changes) == len(autoscalers))
             await found.add_pod("250m")
@@ -136,7 +137,7 @@ async def test_preflight_and_the_metric_show_it():
         misread = await found.misread()
     w = world(GOOD)
     w.settle()
-    w.seen = replace(w.seen, autoscalers=replace(w.seen.autoscalers, misread=misread))
+    w.observe(autoscalers=AutoscalerView(misread=misread))
     plan = w.reconcile()
     assert w.condition("Preflight") == ("True", "Warnings")
     assert w.message("Preflight").endswith(misread[0].command)

@@ -35,7 +35,8 @@ class Parts:
 
     async def hold(self, seen: Observation = SEEN) -> None:
         for each in (await self.observer.observe(seen)).found:
-            await self.autoscalers.patch("default", each.autoscaler, each.autoscaler.hold("web"))
+            one = each.autoscaler
+            await self.autoscalers.patch("default", one.kind, one.metadata.name, one.hold("web"))
 
     def has(self, plural: str, name: str = "web") -> Object:
         found = self.server.get(plural, "default", name)
@@ -54,7 +55,7 @@ async def parts(
             plural = SCALED if each["kind"] == "ScaledObject" else HORIZONTAL
             await server.put(kind_of(plural), "default", each)
         async with watched_by_kopf(api, AUTOSCALING=str(enabled).lower()) as watched:
-            autoscalers = watched.cluster.autoscalers
+            autoscalers = watched.autoscalers
             yield Parts(server, autoscalers, AutoscalerObserver(autoscalers), watched.queue)
 
 
@@ -135,7 +136,7 @@ async def test_autoscaler_that_has_changed_since_is_not_patched() -> None:
         await found.server.put(kind_of(HORIZONTAL), "default", changed)
         with pytest.raises(ApiError) as caught:
             patch = seen.autoscaler.hold("web")
-            await found.autoscalers.patch("default", seen.autoscaler, patch)
+            await found.autoscalers.patch("default", seen.autoscaler.kind, "web", patch)
         assert caught.value.conflict
         (after,) = (await found.observer.observe(SEEN)).found
         assert after.error == ""  # the next reconcile holds it

@@ -18,9 +18,9 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies.controller import NetworkPolicyController
 from hotupgrade_operator.features.network_policies.own_policies import MANAGED_BY, MANAGER
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
-from hotupgrade_operator.release.rollout import plan
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -119,7 +119,7 @@ def seen(asked: resource.NetworkPolicy) -> Observation:
 
 
 def made(observed: Observation) -> Plan:
-    return plan.make(find_wanted(observed, world.NOW), world.NOW)
+    return make_plan(find_wanted(observed, world.NOW), world.NOW)
 
 
 def starts(found: Plan) -> bool:

@@ -11,8 +11,9 @@ from kubernetes.aio import client
 from hotupgrade_api.traffic_routing import GatewayAPI, HttpRouteRef, TrafficRouting
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.features.routes.controller import RouteController
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.features.routes.observed_route import TrafficView
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
 from tests.functional.operator.features.route_server import RouteServer
 from tests.functional.operator.kopf_parts import Queue, watched_by_kopf
@@ -70,12 +71,12 @@ async def watched(server: RouteServer, routes: RouteController) -> AsyncIterator
             yield found.queue
 
 
-async def until_settled(routes: RouteController, observed: Observation) -> Observation:
+async def until_settled(routes: RouteController, observed: Observation) -> TrafficView:
     async with asyncio.timeout(30):
         while True:
-            found = replace(observed, traffic=await routes.observe(observed))
-            named = found.traffic.named
-            if named and named.settled_binding and found.traffic.settled_pods:
+            found = await routes.observe(observed)
+            named = found.named
+            if named and named.settled_binding and found.settled_pods:
                 return found
             await asyncio.sleep(0.1)
 
@@ -86,7 +87,7 @@ async def test_route_is_found_with_its_services_and_settles() -> None:
         assert first.named is not None
         assert (first.named.problem, first.named.canary_weights) == ("", (0,))
         assert (first.named.settled_binding, first.settled_pods) == (False, frozenset())
-        found = (await until_settled(routes, seen())).traffic
+        found = await until_settled(routes, seen())
         assert found.named is not None
         assert found.named.settled_weights
 
@@ -98,8 +99,7 @@ async def test_weights_are_not_settled_when_a_route_is_first_seen(routing: Traff
     objects["destinationrules"] = {"web": mesh_world.rule_object(stable={}, canary={})}
     async with served(objects) as (_, routes):
         observed = replace(seen(), spec=spec(GOOD, traffic_routing=routing))
-        observed = replace(observed, traffic=await routes.observe(observed))
-    named = observed.traffic.named
+        named = (await routes.observe(observed)).named
     assert named is not None
     assert (named.problem, named.settled_weights) == ("", False)
 

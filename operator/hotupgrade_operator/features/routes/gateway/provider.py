@@ -21,9 +21,9 @@ from hotupgrade_operator.features.routes.gateway.types import (
     OriginalWeights,
     Service,
 )
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
 from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
 from hotupgrade_operator.objects.kube.resource import SERVICES
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
 
 # How long to wait until every gateway controller has observed a change. The status may still name a

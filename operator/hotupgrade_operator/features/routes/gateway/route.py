@@ -8,13 +8,9 @@ from hotupgrade_operator.features.routes.gateway import patches as gateway_patch
 from hotupgrade_operator.features.routes.gateway import services
 from hotupgrade_operator.features.routes.gateway.patches import RuleSplit, TrackServices
 from hotupgrade_operator.features.routes.gateway.types import HttpRoute, OriginalWeights, Service
-from hotupgrade_operator.features.routes.observed_route import (
-    CANARY,
-    STABLE,
-    RouteMismatch,
-    not_found,
-)
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, not_found
 from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 
 
 @dataclass(frozen=True)

@@ -15,9 +15,10 @@ from hotupgrade_operator.features.routes.istio.types import (
     OriginalWeights,
     VirtualService,
 )
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE, RouteMismatch, listed
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed
 from hotupgrade_operator.features.routes.original_weights import set_weight
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 
 
 @dataclass(frozen=True)

@@ -14,8 +14,8 @@ from hotupgrade_operator.features.routes.istio.types import (
     OriginalWeights,
     VirtualService,
 )
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
 from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
 
 

@@ -12,8 +12,8 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import MetricPhase, Phase
 from hotupgrade_operator.features.analysis.evaluation import Outcome
-from hotupgrade_operator.features.analysis.metric_status import PAUSING
 from hotupgrade_operator.release.model.actions import Promote, RollBack
+from hotupgrade_operator.release.model.metric_results import PAUSING
 from tests.worlds.analysed_upgrade import FOREVER, INTERVAL, MEASURE, NEW, WINDOW, watched
 
 
@@ -56,7 +56,7 @@ def test_promoted_pod_is_measured_as_one_with_the_new_version(state):
     agent = structs.replace(first.agent, progress=structs.replace(first.progress, state=state))
     w.world.seen = replace(w.world.seen, pods=(structs.replace(first, agent=agent), *others))
     w.world.now += timedelta(seconds=INTERVAL)
-    (asked,) = w.world.reconcile().queries
+    (asked,) = w.due(w.world.reconcile())
     assert "|".join(pod.name for pod in pods) in asked.query
 
 
@@ -129,9 +129,9 @@ def test_lost_measurement_is_queried_again() -> None:
     w.run(INTERVAL + 5)
     asked = len(w.asked)
     for _ in range(3):
-        w.world.seen = replace(w.world.seen, measurements=())
+        w.world.observe(measurements=())
         w.world.now += timedelta(seconds=INTERVAL)
-        w.asked += w.world.reconcile().queries
+        w.asked += w.due(w.world.reconcile())
     assert len(w.asked) == asked + 3
 
 

@@ -23,6 +23,7 @@ from hotupgrade_operator.features.analysis import metric_status, queries
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.metric_status import Measurement
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model import metric_results
 from tests.worlds.examples import NOW, WORKLOAD
 
 GOOD, BAD, UNCLEAR, ERROR = Outcome.GOOD, Outcome.BAD, Outcome.INCONCLUSIVE, Outcome.ERROR
@@ -157,7 +158,7 @@ def test_measurement_from_before_a_restart_of_the_metric_does_not_count() -> Non
     measured.go(10)
     late = [Measurement("errors", format_time(NOW - timedelta(seconds=1)), NOW, Evaluation(BAD))]
     measured.put([*late, Measurement("another", format_time(NOW), NOW, Evaluation(BAD))])
-    begun = metric_status.started("errors", format_time(NOW))
+    begun = metric_results.started("errors", format_time(NOW))
     assert measured.status.analysis == [msgspec.structs.replace(begun, success="result < 1")]
 
 
@@ -168,18 +169,18 @@ def test_analysis_step_restarts_only_its_own_metrics() -> None:
     measured.put()
     assert [m.phase for m in measured.status.analysis] == [RUNNING, RUNNING]
     assert [m.successful for m in measured.status.analysis] == [0, 1]
-    assert not metric_status.step_succeeded(["errors"], measured.status)
+    assert not metric_results.step_succeeded(["errors"], measured.status)
     measured.reply(GOOD)
-    assert not metric_status.step_succeeded(["errors"], measured.status)
+    assert not metric_results.step_succeeded(["errors"], measured.status)
     measured.reply(GOOD)
-    assert metric_status.step_succeeded(["errors"], measured.status)
+    assert metric_results.step_succeeded(["errors"], measured.status)
 
 
 def test_earlier_measurements_do_not_complete_an_analysis_step() -> None:
     measured = run(ERRORS)
     measured.reply(GOOD, GOOD)
     measured.step(1)
-    assert not metric_status.step_succeeded(["errors"], measured.status)
+    assert not metric_results.step_succeeded(["errors"], measured.status)
 
 
 def test_analysis_step_does_not_reset_a_failed_metric() -> None:
@@ -193,7 +194,7 @@ def test_analysis_step_does_not_reset_a_failed_metric() -> None:
 def test_result_is_the_worst_phase() -> None:
     measured = run(ERRORS, msgspec.structs.replace(ERRORS, name="latency"))
     measured.put([Measurement("errors", format_time(NOW), measured.now, Evaluation(GOOD, "0.1"))])
-    assert metric_status.result(measured.status.analysis).phase is RUNNING
+    assert metric_results.result(measured.status.analysis).phase is RUNNING
     measured.put(
         [
             Measurement(
@@ -201,7 +202,7 @@ def test_result_is_the_worst_phase() -> None:
             )
         ]
     )
-    found = metric_status.result(measured.status.analysis)
+    found = metric_results.result(measured.status.analysis)
     assert found.phase is INCONCLUSIVE
     assert found.message == "latency: no samples (0 good, 0 bad, 1 inconclusive)"
     for _ in range(2):
@@ -212,7 +213,7 @@ def test_result_is_the_worst_phase() -> None:
                 )
             ]
         )
-    found = metric_status.result(measured.status.analysis)
+    found = metric_results.result(measured.status.analysis)
     assert (found.phase, found.message) == (
         FAILED,
         "errors: it was 3 (1 good, 2 bad, 0 inconclusive)",
@@ -220,15 +221,15 @@ def test_result_is_the_worst_phase() -> None:
 
 
 def test_analysis_without_metrics_is_successful() -> None:
-    assert metric_status.result([]).phase is SUCCESSFUL
+    assert metric_results.result([]).phase is SUCCESSFUL
 
 
 def test_resume_restarts_only_the_metrics_that_pause_the_upgrade() -> None:
     measured = run(ERRORS, LATENCY)
     measured.reply(UNCLEAR, UNCLEAR, GOOD)
     later = NOW + timedelta(seconds=60)
-    errors, latency = metric_status.restarted(measured.status.analysis, later)
-    assert errors == metric_status.started("errors", format_time(later))
+    errors, latency = metric_results.restarted(measured.status.analysis, later)
+    assert errors == metric_results.started("errors", format_time(later))
     assert latency == measured.status.analysis[1]
 
 

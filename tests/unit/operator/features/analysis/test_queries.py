@@ -4,7 +4,6 @@ from datetime import datetime
 
 from hotupgrade_api.resource import Analysis, AnalysisProvider, Metric, Prometheus
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.features.analysis.metric_status import started
 from hotupgrade_operator.features.analysis.queries import (
     RevisionPods,
     Upgrade,
@@ -14,6 +13,7 @@ from hotupgrade_operator.features.analysis.queries import (
 )
 from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.metric_results import started
 from tests.worlds.world import NOW
 
 UPDATE = RevisionPods("shop", "abc", ("web-1.a", "web-0"))

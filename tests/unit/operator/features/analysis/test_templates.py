@@ -6,6 +6,7 @@ import msgspec
 import pytest
 
 from hotupgrade_api.analysis import Analysis, AnalysisTemplateSpec
+from hotupgrade_operator.features.analysis.templates import checked_analysis
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.analysed_upgrade import MEASURE, WINDOW, watched
 from tests.worlds.examples import NOW
@@ -25,7 +26,7 @@ def template(**fields):
 
 
 def with_templates(seen, templates):
-    return find_wanted(replace(seen, templates=templates), NOW)
+    return find_wanted(replace(seen, analysis=checked_analysis(seen, templates)), NOW)
 
 
 def using(args=None, **fields):
@@ -39,7 +40,7 @@ def using(args=None, **fields):
 
 def test_metrics_get_arguments_and_defaults_and_their_conditions_are_in_the_status() -> None:
     w = using()
-    w.world.seen = replace(w.world.seen, templates=template())
+    w.world.templates = template()
     w.run(WINDOW + 40)
     assert w.condition("Ready").status == "True"
     assert {(q.query, q.provider.prometheus.address) for q in w.asked} == {
@@ -82,7 +83,7 @@ def test_problem_refuses_the_spec(w, templates, why) -> None:
 
 def test_upgrade_keeps_its_metrics_if_their_template_is_deleted() -> None:
     w = using()
-    w.world.seen = replace(w.world.seen, templates=template())
+    w.world.templates = template()
 
     def without_template():
         return with_templates(w.world.seen, {"shared": "it does not exist"})

@@ -13,8 +13,7 @@ from hotupgrade_api.resource import (
     StepAnalysis,
     Strategy,
 )
-from hotupgrade_operator.features.analysis.validation import AnalysisHosts
-from hotupgrade_operator.release.validation.spec import spec_problem
+from hotupgrade_operator.features.analysis.validation import AnalysisHosts, analysis_problem
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 from tests.worlds.world import GOOD, spec
 
@@ -38,7 +37,7 @@ def measure(*names: str) -> Step:
 def test_valid_analysis_is_accepted() -> None:
     steps = [Step(set_pods=1), measure("errors"), Step(set_weight=50), measure("errors")]
     good = spec(GOOD, analysis=analysis(ERRORS), strategy=Strategy(steps=steps))
-    assert spec_problem(good) == ""
+    assert analysis_problem(good) == ""
 
 
 @pytest.mark.parametrize(
@@ -64,18 +63,18 @@ def test_valid_analysis_is_accepted() -> None:
     ],
 )
 def test_problem_of_a_metric_or_the_server_is_reported(wrong: Analysis, why: str) -> None:
-    assert why in spec_problem(spec(GOOD, analysis=wrong))
+    assert why in analysis_problem(spec(GOOD, analysis=wrong))
 
 
 def test_compare_with_defines_the_variables_of_the_stable_revision() -> None:
     compared = metric(success="result < stable * 1.1", compare_with="stable")
-    assert spec_problem(spec(GOOD, analysis=analysis(compared))) == ""
+    assert analysis_problem(spec(GOOD, analysis=analysis(compared))) == ""
 
 
 def test_prometheus_server_must_be_allowed() -> None:
     whole = spec(GOOD, analysis=analysis(ERRORS))
-    assert spec_problem(whole, AnalysisHosts()) == ""
-    assert "p:9090 is not among the hosts" in spec_problem(
+    assert analysis_problem(whole, AnalysisHosts()) == ""
+    assert "p:9090 is not among the hosts" in analysis_problem(
         whole, AnalysisHosts(AllowedHosts.parse("q:9090"))
     )
 
@@ -91,12 +90,14 @@ def test_prometheus_server_must_be_allowed() -> None:
 )
 def test_problem_of_an_analysis_step_is_reported(steps: list[Step], why: str) -> None:
     wrong = spec(GOOD, analysis=analysis(ERRORS), strategy=Strategy(steps=steps))
-    assert why in spec_problem(wrong)
+    assert why in analysis_problem(wrong)
 
 
 def test_analysis_step_requires_spec_analysis() -> None:
     steps = [Step(set_pods=1), measure("errors")]
-    assert "there is no spec.analysis" in spec_problem(spec(GOOD, strategy=Strategy(steps=steps)))
+    assert "there is no spec.analysis" in analysis_problem(
+        spec(GOOD, strategy=Strategy(steps=steps))
+    )
 
 
 SERVER = {"address": "http://p:9090"}
@@ -126,7 +127,7 @@ def with_headers(headers):
     ],
 )
 def test_each_kind_of_metric_is_accepted(fields) -> None:
-    assert spec_problem(with_metric(fields)) == ""
+    assert analysis_problem(with_metric(fields)) == ""
 
 
 @pytest.mark.parametrize(
@@ -153,17 +154,17 @@ def test_each_kind_of_metric_is_accepted(fields) -> None:
     ],
 )
 def test_field_that_is_missing_or_would_be_ignored_is_reported(fields, why) -> None:
-    problem = spec_problem(with_metric(fields))
+    problem = analysis_problem(with_metric(fields))
     assert problem.startswith("spec.analysis.metrics[0].")
     assert why in problem
 
 
 def test_webhook_needs_a_host_of_its_own_list_and_may_come_before_any_pod() -> None:
     gate = with_metric({**WEBHOOK, "success": "status == 200"}, measure("m"))
-    assert spec_problem(gate, AnalysisHosts(webhook=AllowedHosts.parse("tests"))) == ""
+    assert analysis_problem(gate, AnalysisHosts(webhook=AllowedHosts.parse("tests"))) == ""
     none = AnalysisHosts(webhook=AllowedHosts.parse(""))
-    assert "analysis.webhook.allowedHosts" in spec_problem(gate, none)
+    assert "analysis.webhook.allowedHosts" in analysis_problem(gate, none)
 
 
 def test_empty_analysis_is_refused() -> None:
-    assert "metrics is empty" in spec_problem(spec(GOOD, analysis=Analysis()))
+    assert "metrics is empty" in analysis_problem(spec(GOOD, analysis=Analysis()))

@@ -182,7 +182,7 @@ def test_an_upgrade_that_waits_for_the_network_holds_nothing() -> None:
     w = autoscaled(GOOD, horizontal())
     made = w.decide()
     waiting = replace(made, actions=())
-    assert with_held_autoscalers(w.wanted, waiting).actions == ()
+    assert with_held_autoscalers(w.wanted, w.views.autoscalers, waiting).actions == ()
 
 
 def test_an_unresponsive_pod_does_not_hold_it_forever() -> None:

@@ -12,7 +12,7 @@ from hotupgrade_operator.features.network_policies import blocked_paths
 from hotupgrade_operator.features.network_policies.connections import Endpoint, PodEndpoint
 from hotupgrade_operator.features.network_policies.paths import NetworkView
 from hotupgrade_operator.features.network_policies.types import Policy
-from hotupgrade_operator.release.model.condition import NetworkCondition
+from hotupgrade_operator.release.model.features import NetworkCondition
 
 START = frozenset({"web-1"})
 REFUSED = "cannot connect to 10.9.0.1:8080: refused"

@@ -10,8 +10,8 @@ from hotupgrade_api.resource import NewPods, NewPodsRevision, Strategy
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
 from hotupgrade_operator.features.network_policies.fetching_pods import fetching_pods, starting_pods
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.rollout import plan
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.world import GOOD, NOW, pod, spec
@@ -34,13 +34,13 @@ def running(state: PodState) -> PodObservation:
 
 def names(observed: Observation, booting: frozenset[str] = NONE) -> frozenset[str]:
     return fetching_pods(
-        find_wanted(observed, NOW), plan.make(find_wanted(observed, NOW), NOW), booting
+        find_wanted(observed, NOW), make_plan(find_wanted(observed, NOW), NOW), booting
     )
 
 
 def test_pod_counts_as_fetching_from_its_command_on() -> None:
     observed = seen(pod("web-1"), pod("web-2"), strategy=Strategy(max_concurrent=1))
-    assert names(observed) == starting_pods(plan.make(find_wanted(observed, NOW), NOW)) == {"web-1"}
+    assert names(observed) == starting_pods(make_plan(find_wanted(observed, NOW), NOW)) == {"web-1"}
 
 
 @pytest.mark.parametrize(
@@ -81,6 +81,6 @@ def test_new_pod_fetches_if_it_boots_an_artifact() -> None:
 
 def test_rollback_does_not_wait_for_the_network() -> None:
     observed = seen(pod("web-1"))
-    made = plan.make(find_wanted(observed, NOW), NOW)
+    made = make_plan(find_wanted(observed, NOW), NOW)
     assert starting_pods(made)
     assert starting_pods(replace(made, goal=Goal.ROLL_BACK)) == NONE

@@ -9,8 +9,8 @@ import pytest
 from hotupgrade_api.resource import Step, Strategy
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.features.routes import weights
-from hotupgrade_operator.features.routes.observed_route import CANARY, STABLE
+from hotupgrade_operator.release.model import route_state
+from hotupgrade_operator.release.model.features import CANARY, STABLE
 from tests.worlds.gateway_world import gateway_world
 from tests.worlds.mesh_world import mesh_world
 from tests.worlds.routed_world import RoutedWorld
@@ -69,10 +69,10 @@ def test_step_is_reached_if_scaling_down_left_only_new_pods(make: Make) -> None:
     routed = make(50)
     routed.until(lambda: routed.weights() == [0, 100])
     routed.look()
-    seen = routed.world.seen
-    assert not weights.has_weight(seen, 50)
+    seen = routed.world.wanted.seen
+    assert not route_state.has_weight(seen, 50)
     new = tuple(p for p in seen.pods if p.revision_label == revision_of(GOOD))
-    assert weights.has_weight(replace(seen, pods=new), 50)
+    assert route_state.has_weight(replace(seen, pods=new), 50)
 
 
 @pytest.mark.parametrize("weight", [10, 100])

@@ -20,6 +20,7 @@ from hotupgrade_api.request import Verb
 from hotupgrade_api.resource import Artifact, Pause, Step, StepAnalysis, Strategy, StrategyType
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import EarlyStart
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.revisions import is_rejected
 from hotupgrade_operator.release.rollout import plan
@@ -98,7 +99,7 @@ class Histories(RuleBasedStateMachine):
     def operator_is_killed(self, actions: int, written: bool) -> None:
         """Before the status was written, or after so many actions."""
         if not written:
-            plan.make(self.world.wanted, self.world.now)
+            make_plan(self.world.wanted, self.world.now)
             return
         made = self.world.decide()
         self.check(made)

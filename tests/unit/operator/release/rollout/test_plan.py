@@ -14,8 +14,8 @@ from hotupgrade_api.resource import (
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.revisions import entry
-from hotupgrade_operator.release.rollout import plan
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.world import BAD, GOOD, World, spec, world
 
@@ -83,7 +83,7 @@ def test_operator_restarted_between_any_two_actions_continues(killed_after: int)
     w = world(GOOD)
     carried = 0
     for _ in range(50):
-        made = plan.make(w.wanted, w.now)
+        made = make_plan(w.wanted, w.now)
         if carried + len(made.actions) > killed_after:
             for action in made.actions[: killed_after - carried]:
                 w.carry_out(action)  # and then it was killed: no status was written
@@ -167,7 +167,7 @@ def test_recreated_hot_upgrade_ignores_old_failures() -> None:
     assert w.condition("Ready") == ("False", "ProbeFailed")
     w.seen = replace(w.seen, uid="another-uid", status=HotUpgradeStatus(), spec=spec(GOOD))
     tried = replace(w.seen, spec=spec(BAD))
-    assert plan.make(find_wanted(tried, w.now), w.now).rejection is None
+    assert make_plan(find_wanted(tried, w.now), w.now).rejection is None
 
 
 def test_unreadable_spec_is_refused_with_the_reason() -> None:

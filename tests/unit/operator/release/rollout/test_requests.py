@@ -8,7 +8,7 @@ import pytest
 from hotupgrade_api.request import Verb
 from hotupgrade_api.resource import Pause, Step, Strategy
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.render import render
 from tests.worlds.world import BAD, GOOD, World, spec, world
@@ -151,7 +151,7 @@ def test_impossible_request_is_refused_with_the_reason(make: object, verb: str, 
     assert callable(make)
     w: World = make()
     w.request(f"{verb}/1")
-    made = plan.make(w.wanted, w.now)
+    made = make_plan(w.wanted, w.now)
     after = render(w.wanted, made, w.now)
     assert made.request is not None
     assert why in made.request.refused

@@ -8,8 +8,8 @@ import pytest
 from hotupgrade_api.agent_messages import FailureReason, PodState
 from hotupgrade_api.resource import Step, Strategy
 from hotupgrade_api.resource_status import Phase
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import RollBack, SetWeight, StartUpgrade
-from hotupgrade_operator.release.rollout import plan
 from tests.worlds.stepwise import (
     FOREVER,
     NEW,
@@ -100,7 +100,7 @@ def test_operator_restarted_between_any_two_actions_continues(killed_after: int)
         w = stepwise(set_pods(1), pause(10), set_weight(50), set_pods(3), pause(10))
         carried, killed = 0, False
         for _ in range(60):
-            made = plan.make(w.wanted, w.now)
+            made = make_plan(w.wanted, w.now)
             if not killed and carried + len(made.actions) > killed_after:
                 killed = True
                 before = w.seen.status

@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import msgspec
 
-from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.render import render
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -18,7 +18,7 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
             w.find("web-1"), injected=False, agent=None, refused="set its command"
         )
     )
-    made = plan.make(w.wanted, NOW)
+    made = make_plan(w.wanted, NOW)
     after = render(w.wanted, made, NOW)
     degraded = next(c for c in after.conditions if c.type == "Degraded")
     assert (degraded.status, degraded.reason) == ("True", "NotInjected")
@@ -26,5 +26,5 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
     assert event.warning
     assert "web-1: set its command" in event.message
     seen = find_wanted(replace(w.seen, status=after), NOW)
-    again = render(seen, plan.make(seen, NOW), NOW)
+    again = render(seen, make_plan(seen, NOW), NOW)
     assert not [e for e in events(seen, again, made) if e.reason == "NotInjected"]

@@ -12,9 +12,10 @@ from hotupgrade_api.launcher_messages import LauncherStatus, Mode
 from hotupgrade_api.resource import Strategy
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_api.revision import revision_of
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
-from hotupgrade_operator.release.rollout import plan, start_upgrade
+from hotupgrade_operator.release.rollout import start_upgrade
 from hotupgrade_operator.release.status.render import render
 from tests.worlds.world import BAD, GOOD, NOW, World, pod, spec, world
 
@@ -81,7 +82,7 @@ def test_status_does_not_change_with_time_alone() -> None:
     for found in w.seen.pods:
         w.put(msgspec.structs.replace(found, started=False, agent=None))
     w.reconcile()
-    later = render(w.wanted, plan.make(w.wanted, w.now), NOW + timedelta(minutes=1))
+    later = render(w.wanted, make_plan(w.wanted, w.now), NOW + timedelta(minutes=1))
     assert later == w.seen.status
 
 

@@ -29,10 +29,11 @@ from hotupgrade_api.traffic_routing import (
     TrafficRouting,
     VirtualServiceRef,
 )
+from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.features.routes.observed_route import TrafficView
 from hotupgrade_operator.objects.workload_reader import read_spec
-from hotupgrade_operator.release.model.condition import NetworkCondition, Reason
-from hotupgrade_operator.release.rollout import plan
+from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.status.render import render
 from tests.worlds.world import GOOD, NOW, World, spec, world
 
@@ -309,7 +310,7 @@ def test_unusable_liveness_probe_is_a_warning_even_if_health_is_set() -> None:
 )
 def test_network_condition_becomes_a_finding(fact: NetworkCondition, level: str) -> None:
     w = world(GOOD)
-    made = replace(plan.make(w.wanted, NOW), network=fact)
+    made = replace(make_plan(w.wanted, NOW), network=fact)
     after = render(w.wanted, made, NOW)
     assert [f.level for f in after.preflight if f.check == "NetworkPolicies"] == [level]
 
@@ -319,7 +320,7 @@ def routed(problem: str) -> World:
         virtual_service=VirtualServiceRef(name="web"), destination_rule=DestinationRuleRef(name="w")
     )
     w = world(GOOD, traffic_routing=TrafficRouting(istio=route))
-    w.seen = replace(w.seen, traffic=TrafficView(problem=problem))
+    w.observe(routes=TrafficView(problem=problem))
     return w
 
 

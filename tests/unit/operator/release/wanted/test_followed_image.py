@@ -199,7 +199,7 @@ def test_a_refused_spec_holds_no_rollout() -> None:
 def test_a_missing_analysis_template_keeps_the_hold() -> None:
     w = upgraded()
     w.set_image("app:3")
-    w.seen = replace(w.seen, templates={"errors": "it does not exist"})
+    w.templates = {"errors": "it does not exist"}
     analysis = msgspec.convert({"templates": [{"name": "errors"}]}, Analysis)
     w.apply(msgspec.structs.replace(w.seen.spec, analysis=analysis))
     w.settle()

@@ -1,0 +1,33 @@
+"""The core's plan, with the measurements of the analysis and the patches of routes.
+
+The reconciler then lets NetworkPolicies and autoscalers change the plan, in this order.
+"""
+
+from dataclasses import dataclass, replace
+from datetime import datetime
+
+from hotupgrade_operator.features.analysis.measurements import record
+from hotupgrade_operator.features.analysis.metric_status import Measurement
+from hotupgrade_operator.features.autoscalers.holding import NO_AUTOSCALERS, AutoscalerView
+from hotupgrade_operator.features.routes.observed_route import NO_TRAFFIC, TrafficView
+from hotupgrade_operator.features.routes.weights import with_route_patches
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout import plan
+
+
+@dataclass(frozen=True)
+class Views:
+    """What the features have observed for themselves. The core does not see it."""
+
+    routes: TrafficView = NO_TRAFFIC
+    autoscalers: AutoscalerView = NO_AUTOSCALERS
+    measurements: tuple[Measurement, ...] = ()  # since the last observation
+
+
+NO_VIEWS = Views()
+
+
+def make_plan(wanted: Wanted, now: datetime, views: Views = NO_VIEWS) -> plan.Plan:
+    begun = plan.begin(wanted, now)
+    begun = replace(begun, status=record(wanted, begun, views.measurements, now))
+    return with_route_patches(wanted, views.routes, plan.make(wanted, begun, now))

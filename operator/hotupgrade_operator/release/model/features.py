@@ -1,0 +1,65 @@
+"""What the core and the package `features` tell each other. The defaults mean "not in use"."""
+
+from dataclasses import dataclass
+
+from hotupgrade_api.analysis import Analysis
+from hotupgrade_operator.release.model.condition import Reason
+
+UNBOUND = ""  # the revision of a track that selects pods of every revision
+STABLE, CANARY = "stable", "canary"  # the tracks
+
+
+@dataclass(frozen=True)
+class CheckedAnalysis:
+    """Whether spec.analysis is valid. What it has measured is in status.analysis."""
+
+    expanded: Analysis | None = None  # with the metrics of its templates; None: it has none
+    problem: str = ""
+    template_problem: str = ""  # no watch reports its correction
+
+
+@dataclass(frozen=True)
+class Route:
+    """The route that spec.trafficRouting names. It splits requests between two tracks."""
+
+    problem: str = ""  # why its weights cannot be changed
+    exists: bool = False
+    is_controlled: bool = False  # the operator has changed its weights for this HotUpgrade
+    canary_weights: tuple[int, ...] = ()  # in percent, for each rule that splits traffic
+    stable: str = UNBOUND  # the revision that this track selects
+    canary: str = UNBOUND
+    settled_weights: bool = False  # the proxies know them
+    settled_binding: bool = False  # the proxies know which pods the tracks select
+    settled_pods: frozenset[str] = frozenset()  # names of pods that the proxies know as they are
+
+
+@dataclass(frozen=True)
+class AutoscalerReport:
+    held: bool = False  # an autoscaler is held for this HotUpgrade
+    problems: tuple[str, ...] = ()  # why autoscalers cannot be held or restored
+    misread: tuple[str, ...] = ()  # advice for each that the added containers mislead
+
+
+@dataclass(frozen=True)
+class DesiredTraffic:
+    """What the current step asks of the route."""
+
+    stable: str  # revision
+    canary: str  # revision
+    weight: int  # of the canary, in percent
+    canary_pods: int  # how many pods the canary needs for this weight
+    pods: int  # of the workload
+    may_increase: bool = True  # false while paused and during a rollback
+
+
+@dataclass(frozen=True)
+class NetworkCondition:
+    """blocking: pods wait for the network before their upgrade starts."""
+
+    status: str
+    reason: Reason
+    message: str = ""
+    blocking: bool = False
+
+
+NO_ANALYSIS, NO_ROUTE, NO_AUTOSCALER_REPORT = CheckedAnalysis(), Route(), AutoscalerReport()

@@ -1,0 +1,115 @@
+"""What status.analysis means for the upgrade, and what a person's request does to it.
+
+features/analysis makes the measurements, and counts them there.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.analysis import Analysis, AnalysisProvider
+from hotupgrade_api.resource import HotUpgradeSpec, Metric
+from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
+from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.wanted import Wanted
+
+# The phase of the whole analysis is the first of these that a metric has.
+WORST_FIRST = (
+    MetricPhase.FAILED,
+    MetricPhase.INCONCLUSIVE,
+    MetricPhase.ERROR,
+    MetricPhase.RUNNING,
+    MetricPhase.SUCCESSFUL,
+    MetricPhase.WAIVED,
+)
+PAUSING = (MetricPhase.INCONCLUSIVE, MetricPhase.ERROR)
+NO_PROVIDER = AnalysisProvider()
+
+
+@dataclass(frozen=True)
+class Result:
+    """Of the whole analysis."""
+
+    phase: MetricPhase
+    message: str = ""
+
+
+NOTHING_MEASURED = Result(MetricPhase.SUCCESSFUL)
+
+
+def started(name: str, at: str) -> MetricStatus:
+    """A metric without measurements."""
+    return MetricStatus(name=name, started_at=at)
+
+
+def waived(statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
+    """A person promoted the upgrade: it goes on without the metrics that paused it."""
+    return [
+        msgspec.structs.replace(s, phase=MetricPhase.WAIVED) if s.phase in PAUSING else s
+        for s in statuses
+    ]
+
+
+def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:
+    """A person resumed the upgrade: the metrics that paused it start over."""
+    return [started(s.name, format_time(now)) if s.phase in PAUSING else s for s in statuses]
+
+
+def pausing(statuses: Sequence[MetricStatus]) -> set[str]:
+    """The names of the metrics that pause the upgrade."""
+    return {status.name for status in statuses if status.phase in PAUSING}
+
+
+def result(statuses: Sequence[MetricStatus]) -> Result:
+    """The worst phase of all metrics; Successful where there are none."""
+    worst = min(statuses, key=lambda status: WORST_FIRST.index(status.phase), default=None)
+    if worst is None or worst.phase is MetricPhase.WAIVED:
+        return NOTHING_MEASURED
+    counts = f"{worst.successful} good, {worst.failed} bad, {worst.inconclusive} inconclusive"
+    usual = "passed" if worst.phase is MetricPhase.SUCCESSFUL else "in progress"
+    return Result(worst.phase, f"{worst.name}: {worst.message or usual} ({counts})")
+
+
+def step_succeeded(names: Sequence[str], status: HotUpgradeStatus) -> bool:
+    """Whether each of these metrics became Successful since the current step began."""
+    good = {
+        metric.name
+        for metric in status.analysis
+        if metric.phase is MetricPhase.SUCCESSFUL and metric.started_at >= status.step_started_at
+    }
+    return good.issuperset(names)
+
+
+def result_of_upgrade(status: HotUpgradeStatus, wanted: Wanted) -> Result:
+    """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
+    the one before."""
+    if not has_begun(status, wanted):
+        return NOTHING_MEASURED
+    return result(status.analysis)
+
+
+def has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
+    return wanted.is_under_way(status) and status.update_revision == wanted.target.revision
+
+
+def provider_of(analysis: Analysis, metric: Metric) -> AnalysisProvider:
+    return metric.provider or analysis.provider or NO_PROVIDER
+
+
+def gates(spec: HotUpgradeSpec) -> set[str]:
+    """The names of the webhooks that steps name. Each is called only in such a step."""
+    if (analysis := spec.analysis) is None:
+        return set()
+    named = {n for step in spec.strategy.steps if step.analysis for n in step.analysis.metrics}
+    return {m.name for m in analysis.metrics if provider_of(analysis, m).webhook} & named
+
+
+def scraped(spec: HotUpgradeSpec) -> set[str]:
+    """The names of the metrics whose values may come from the old process of a pod, as long as that
+    has clients. A webhook that is no gate may read a monitoring system."""
+    if (analysis := spec.analysis) is None:
+        return set()
+    names = {m.name for m in analysis.metrics if provider_of(analysis, m).process is None}
+    return names - gates(spec)
