@@ -13,5 +13,5 @@ The modules and packages. Each may import only those listed before it (`make lin
     main            arguments, and the exit code
     completion      completes a command line for the shell
 
-The rules are the operator's own: the plugin calls the functions with which the operator decides.
+The rules are the operator's own: the plugin calls them through hotupgrade_operator.for_plugin.
 """

@@ -20,7 +20,7 @@ from hotupgrade_kubectl.commands import connection_options
 from hotupgrade_kubectl.commands.enable_options import SHORT_NAMES
 from hotupgrade_kubectl.commands.undo import stable_versions_of
 from hotupgrade_kubectl.main import parser
-from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, Resource, workloads
+from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES, Resource, workloads
 
 FILES, NO_FILES = ":0", ":4"  # Cobra's ShellCompDirective
 TIMEOUT_SECONDS = 5.0  # the user's shell waits

@@ -44,5 +44,7 @@ def test_who_builds_them(calls):
         ("Observation", "controller/observe/observer.py"),
         ("Observation", "features/routes/controller.py"),  # of a HotUpgrade that was deleted
         ("Wanted", "release/wanted/find.py"),
+        ("Observation", "for_plugin/statuses.py"),  # to check a request before it is sent
+        ("Wanted", "for_plugin/statuses.py"),
         ("AssessedPod", "release/wanted/pods.py"),
     }

@@ -8,7 +8,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.api_request import Forbidden, Refused, create
-from hotupgrade_operator.objects.kube.resource import Resource
+from hotupgrade_operator.for_plugin.objects import Resource
 
 REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews")
 

@@ -11,12 +11,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode_shared
 from hotupgrade_api.request import Request
-from hotupgrade_api.resource import (
-    ANNOTATION_REQUEST,
-    KIND,
-    LABEL_NAME,
-    WorkloadRef,
-)
+from hotupgrade_api.resource import ANNOTATION_REQUEST, KIND, LABEL_NAME, WorkloadRef
 from hotupgrade_kubectl.client.api_request import (
     STRATEGIC_MERGE,
     CannotReach,
@@ -31,17 +26,19 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.objects.kube.node import NODES, NodeObject
-from hotupgrade_operator.objects.kube.resource import (
+from hotupgrade_operator.for_plugin.objects import (
     CLAIMS,
     EVENTS,
     HOT_UPGRADES,
+    NODES,
     PODS,
+    Claim,
+    NodeObject,
     Resource,
+    Workload,
+    read_workload,
     workloads,
 )
-from hotupgrade_operator.objects.workload import Claim, Workload
-from hotupgrade_operator.objects.workload_reader import read_workload
 
 T = TypeVar("T")
 

@@ -21,7 +21,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_kubectl.client.registry_login import find_login
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.image import Configuration, Manifest
-from hotupgrade_operator.release.model.image_source import TAG, tag_of
+from hotupgrade_operator.for_plugin.objects import TAG, tag_of
 
 T = TypeVar("T")
 

@@ -13,7 +13,7 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import network
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.enabling import Object
-from hotupgrade_operator.features.network_policies.types import POLICIES
+from hotupgrade_operator.for_plugin.features import POLICIES, opening_policy
 
 MANAGED = "The operator adds a policy that opens it: spec.networkPolicy.mode is Manage."
 BY_HAND = (
@@ -44,7 +44,7 @@ async def arrange(
     if is_new and await _may_manage(cluster):
         managed = {**spec, "networkPolicy": {"mode": NetworkPolicyMode.MANAGE.value}}
         return AgentAccess(managed, (f"{network.describe(names)}. {MANAGED}",))
-    policy = yaml.safe_dump(network.opening_policy(cluster.namespace, name), sort_keys=False)
+    policy = yaml.safe_dump(opening_policy(cluster.namespace, name), sort_keys=False)
     indented = (f"    {line}" for line in policy.splitlines())
     return AgentAccess(spec, (f"Warn: {network.describe(names)}, {BY_HAND}", *indented))
 

@@ -1,36 +1,26 @@
 """What `enable` says about autoscalers that the added containers would mislead."""
 
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run_answer
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.lint import pods
-from hotupgrade_kubectl.lint.template import Object, pod_of
-from hotupgrade_operator.admission.injection.inject import inject, without_injection
-from hotupgrade_operator.features.autoscalers.misreadings import misreadings, pod_size
-from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
+from hotupgrade_kubectl.lint.template import Object
+from hotupgrade_operator.for_plugin.features import (
+    LIMIT_RANGES,
+    FuturePod,
     ResourceAutoscaler,
     StoredAutoscaler,
     StoredHorizontal,
     StoredScaledObject,
+    misled_autoscalers,
+    pod_for_dry_run,
 )
-from hotupgrade_operator.objects.kube.dry_run import plain_pod, to_inject
-from hotupgrade_operator.objects.kube.limit_range import (
-    LIMIT_RANGES,
-    Range,
-    ranges_of,
-    with_defaults,
-)
-from hotupgrade_operator.objects.kube.pod_resources import COMPUTE
-from hotupgrade_operator.objects.kube.pod_template import Template
-from hotupgrade_operator.objects.kube.resource import PODS
-from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources, Amounts
+from hotupgrade_operator.for_plugin.objects import PODS
 
 UNCHECKED = "The condition Preflight will show whether the added containers mislead an autoscaler."
 
@@ -54,18 +44,9 @@ async def warnings(cluster: Cluster, enabled: Enabled) -> list[str]:
     if not found:
         return lines
     ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, enabled)
-    written = without_injection(admitted) if admitted else enabled.workload["spec"]["template"]
-    template = msgspec.convert({"spec": written["spec"]}, Template)
-    plain = with_defaults(pod_of(template)["spec"], ranges)
-    injection = replace(
-        pods.injection_for(template, enabled.spec),
-        stop_first=enabled.stops_first,
-        limit_ranges=ranges,
-        resources=_agent_resources(admitted) if admitted else DEFAULT,
-    )
-    injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
-    size = pod_size(plain, injected, enabled.spec.container, has_keeper=enabled.stops_first)
-    for each in misreadings(found, enabled.spec, size):
+    template = enabled.workload["spec"]["template"]
+    pod = FuturePod(template, admitted, ranges, enabled.stops_first)
+    for each in misled_autoscalers(found, enabled.spec, pod):
         lines += [f"Warn: {each.advice}", *[f"    {each.command}"] * bool(each.command)]
     return lines
 
@@ -104,9 +85,7 @@ async def _stored(
 async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
     """A pod as the API server would create it, with the sidecars of other webhooks, and with an
     agent as the chart's values make it. None if that is refused, as to a user who may only read."""
-    workload = {**enabled.workload, "kind": enabled.spec.workload_ref.kind}
-    pod = plain_pod(workload, workload["spec"]["template"], None)
-    pod = to_inject(pod, enabled.name, enabled.spec.container)
+    pod = pod_for_dry_run(enabled.name, enabled.spec, enabled.workload)
     what = f"try a pod in namespace {cluster.namespace}"
     try:
         raw = await dry_run_answer(cluster.api, what, PODS.path(cluster.namespace), pod)
@@ -115,23 +94,9 @@ async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
     return decode(raw, Object)
 
 
-async def _limit_ranges(cluster: Cluster) -> tuple[Range, ...]:
+async def _limit_ranges(cluster: Cluster) -> list[Object]:
     """Empty if the user may not list them."""
     try:
-        return ranges_of(await cluster.objects(LIMIT_RANGES, everywhere=False))
+        return await cluster.objects(LIMIT_RANGES, everywhere=False)
     except (NotFound, CannotReach):
-        return ()
-
-
-def _agent_resources(admitted: Object) -> AgentResources:
-    """The chart's defaults stand in for what the pod does not show."""
-    init = admitted["spec"].get("initContainers") or []
-    shown = next((c.get("resources") for c in init if c["name"] == AGENT_CONTAINER), None) or {}
-
-    def amounts(kind: str, default: Amounts) -> Amounts:
-        found = shown.get(kind) or {}
-        return msgspec.structs.replace(default, **{n: found[n] for n in COMPUTE if n in found})
-
-    return AgentResources(
-        requests=amounts("requests", DEFAULT.requests), limits=amounts("limits", DEFAULT.limits)
-    )
+        return []

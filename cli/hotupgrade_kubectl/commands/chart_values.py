@@ -8,7 +8,7 @@ from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_kubectl.client.api_request import NotFound, Refused, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import enabling
-from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES
+from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES
 
 NOT_SERVED = "the operator does not serve the namespace"  # as in admission-namespaces.yaml
 NO_SCOPE_IMAGE = "the operator will refuse scope Image"  # as in admission-scope.yaml

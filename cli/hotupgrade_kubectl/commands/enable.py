@@ -29,17 +29,23 @@ from hotupgrade_kubectl.commands import agent_access, autoscaler_check
 from hotupgrade_kubectl.commands.chart_values import allows_scope_image
 from hotupgrade_kubectl.commands.enable_options import Enable
 from hotupgrade_kubectl.commands.request import until
-from hotupgrade_kubectl.lint import enabling, pods
+from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
 from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
-from hotupgrade_operator.admission.injection.eligibility import NotInjected
-from hotupgrade_operator.objects.kube.node import kernels_for
-from hotupgrade_operator.objects.kube.pod_template import Container, Template
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.objects.workload_reader import read_workload
-from hotupgrade_operator.release.delivery.facts import scope_of
-from hotupgrade_operator.release.model.delivery import OVERLAPPING
+from hotupgrade_operator.for_plugin.manifests import (
+    OVERLAPPING,
+    NotInjected,
+    plan_release,
+    scope_of,
+)
+from hotupgrade_operator.for_plugin.objects import (
+    Container,
+    Template,
+    Workload,
+    kernels_for,
+    read_workload,
+)
 
 ARCHITECTURE = "kubernetes.io/arch"
 NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?")  # of an object, and a label's value
@@ -223,7 +229,7 @@ def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images
     if not asked.is_interactive or asked.overlap or asked.dry_run or changes.stored is not None:
         return False
     spec = msgspec.convert(_choose(asked, changes, workload, whole_images)[0].spec, HotUpgradeSpec)
-    return pods.plan(spec, workload, whole_images=True).delivery.way in OVERLAPPING
+    return plan_release(spec, workload, whole_images=True).delivery.way in OVERLAPPING
 
 
 def _confirms(console: Console) -> bool:
@@ -263,7 +269,7 @@ def _explain(
     spec = msgspec.convert(written, HotUpgradeSpec)
     if status.injection.kernel and not workload.kernels:
         workload = replace(workload, kernels=frozenset({status.injection.kernel}))
-    found = enabling.with_findings(pods.plan(spec, workload, whole_images=whole_images), status)
+    found = enabling.with_findings(plan_release(spec, workload, whole_images=whole_images), status)
     app = found.facts.app
     words = shlex.join([*(app.command or spec.command), *app.args])
     lines = [f"Container {app.name} runs: {words}"]
@@ -276,7 +282,7 @@ async def _about_autoscalers(
     cluster: Cluster, changes: _Changes, whole: Object, workload: Workload, whole_images: bool
 ) -> list[str]:
     spec = msgspec.convert(changes.spec, HotUpgradeSpec)
-    stops_first = pods.plan(spec, workload, whole_images=whole_images).record.stop_first
+    stops_first = plan_release(spec, workload, whole_images=whole_images).record.stop_first
     enabled = autoscaler_check.Enabled(changes.name, spec, whole, stops_first)
     return await autoscaler_check.warnings(cluster, enabled)
 

@@ -11,7 +11,7 @@ from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.scalars import Seconds
-from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_operator.for_plugin.objects import APPS
 
 SHORT_NAMES = {"Deployment": "deploy", "StatefulSet": "sts", "DaemonSet": "ds"}
 

@@ -11,10 +11,15 @@ from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.features.reporting.failure_log import BEFORE, last_line, read_lines
-from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.revisions import entry
-from hotupgrade_operator.release.status.ready import LAST_LINE, NOT_STARTED
+from hotupgrade_operator.for_plugin.logs import (
+    BEFORE,
+    LAST_LINE,
+    NOT_STARTED,
+    last_line,
+    read_lines,
+)
+from hotupgrade_operator.for_plugin.objects import format_time
+from hotupgrade_operator.for_plugin.statuses import entry
 
 LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
 # While a container restarts, its new log is empty, and the kubelet may have removed the old one.

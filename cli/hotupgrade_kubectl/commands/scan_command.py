@@ -16,9 +16,14 @@ from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_kubectl.lint.scan import Note, Scan, Scanned, scan
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
 from hotupgrade_kubectl.output.tables import new_table
-from hotupgrade_operator.features.network_policies.types import POLICIES
-from hotupgrade_operator.objects.kube.resource import CLAIMS, HOT_UPGRADES, Resource, workloads
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
+from hotupgrade_operator.for_plugin.features import POLICIES
+from hotupgrade_operator.for_plugin.objects import (
+    CLAIMS,
+    HOLD_FIELDS,
+    HOT_UPGRADES,
+    Resource,
+    workloads,
+)
 
 KINDS = {
     **{kind: workloads(kind) for kind in HOLD_FIELDS},

@@ -15,8 +15,7 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output import status_tree, tables
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
-from hotupgrade_operator.release.model.revisions import entry
-from hotupgrade_operator.release.model.upgrade_records import records_of
+from hotupgrade_operator.for_plugin.statuses import entry, records_of
 
 WATCH_SECONDS = 1.0
 

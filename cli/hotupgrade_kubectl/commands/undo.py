@@ -8,10 +8,13 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
-from hotupgrade_operator.objects.kube.pod_template import app_container
-from hotupgrade_operator.release.model.image_source import follows_workload
-from hotupgrade_operator.release.rollout import stable_versions
-from hotupgrade_operator.release.rollout.stable_versions import StableVersion
+from hotupgrade_operator.for_plugin.objects import app_container, follows_workload
+from hotupgrade_operator.for_plugin.statuses import (
+    StableVersion,
+    named,
+    stable_images,
+    stable_revisions,
+)
 
 
 async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: float) -> None:
@@ -30,8 +33,8 @@ async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: 
 def stable_versions_of(found: HotUpgrade) -> list[StableVersion]:
     """What `undo` can go back to, the newest first."""
     if follows_workload(found.spec.artifact):
-        return stable_versions.stable_images(found.status)
-    return stable_versions.stable_revisions(found.status)
+        return stable_images(found.status)
+    return stable_revisions(found.status)
 
 
 async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: str) -> None:
@@ -63,6 +66,6 @@ async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: 
 
 def _named(versions: list[StableVersion], name: str) -> str:
     try:
-        return stable_versions.named(versions, name).key
+        return named(versions, name).key
     except LookupError as error:
         raise RequestFailed(f"cannot undo: {error}") from None

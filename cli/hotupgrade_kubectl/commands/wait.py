@@ -14,12 +14,8 @@ from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.image_source import follows_workload
-from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_operator.for_plugin.objects import APPS, HOLD_FIELDS, Workload, follows_workload
+from hotupgrade_operator.for_plugin.statuses import Reason, may_roll
 
 POLL_SECONDS = 0.5
 NOTICE_SECONDS = 10.0  # for an older operator to notice a new image of a followed workload

@@ -20,7 +20,7 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.objects.kube.resource import HOT_UPGRADES, PODS, workloads
+from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES, PODS, workloads
 
 HOT_UPGRADE_SECONDS, EVENTS_SECONDS, AGENT_SECONDS, RIGHTS_SECONDS = 0.9, 3.0, 2.0, 10.0
 AGENT_TIMEOUT_SECONDS = 10.0

@@ -24,14 +24,15 @@ from hotupgrade_kubectl.lint.enabling import (
 )
 from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.linter import hot_upgrades
-from hotupgrade_kubectl.lint.pods import Planned, plan, workload_of
-from hotupgrade_kubectl.lint.template import without_nulls
-from hotupgrade_operator.admission.injection.eligibility import NotInjected
-from hotupgrade_operator.objects.kube.pod_template import Template
-from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.delivery import Delivery
-from hotupgrade_operator.release.validation.workload import APPS
+from hotupgrade_kubectl.lint.pods import workload_of
+from hotupgrade_operator.for_plugin.manifests import Delivery, NotInjected, Planned, plan_release
+from hotupgrade_operator.for_plugin.objects import (
+    APPS,
+    HOLD_FIELDS,
+    Template,
+    Workload,
+    without_nulls,
+)
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
@@ -114,7 +115,7 @@ def _for_a_stop(spec: Object, workload: Workload, options: Options) -> Object:
 
 def _delivered(spec: Object, workload: Workload, options: Options) -> Delivery:
     typed = msgspec.convert(spec, HotUpgradeSpec)
-    return plan(typed, workload, whole_images=options.whole_images).delivery
+    return plan_release(typed, workload, whole_images=options.whole_images).delivery
 
 
 def is_workload(document: Document) -> bool:
@@ -142,7 +143,7 @@ def planned(document: Document, spec: HotUpgradeSpec | None, index: Index) -> Pl
         plain["container"] = find_container(template, document.name, "").name
         workload = workload_of(document, msgspec.convert(plain, HotUpgradeSpec), index)
         spec = msgspec.convert(chosen(plain, workload, Options()), HotUpgradeSpec)
-    return plan(spec, workload_of(document, spec, index), whole_images=True)
+    return plan_release(spec, workload_of(document, spec, index), whole_images=True)
 
 
 def for_workloads(found: Sequence[Document]) -> dict[str, list[str]]:

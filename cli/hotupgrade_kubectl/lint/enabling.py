@@ -12,17 +12,32 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
 from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.lint.pods import Planned, plan
-from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
-from hotupgrade_operator.objects.kube import service_mesh
-from hotupgrade_operator.objects.kube.pod_template import Container, Probe, Template
-from hotupgrade_operator.release.delivery.facts import Facts
-from hotupgrade_operator.release.delivery.overlap_checks import ALLOW, lasting_mounts
-from hotupgrade_operator.release.delivery.table import delivery
-from hotupgrade_operator.release.model.condition import PreflightCheck
-from hotupgrade_operator.release.model.delivery import Cause, Delivery, Finding, Obstacle, Way
-from hotupgrade_operator.release.model.identity import KUBERNETES
-from hotupgrade_operator.release.model.image_source import TAG, follows_workload, image_source
+from hotupgrade_operator.for_plugin.manifests import (
+    ALLOW,
+    KUBERNETES,
+    NO_PROBE,
+    Cause,
+    Delivery,
+    Facts,
+    Finding,
+    Obstacle,
+    Planned,
+    Way,
+    delivery,
+    lasting_mounts,
+    plan_release,
+    startup,
+)
+from hotupgrade_operator.for_plugin.objects import (
+    PROXIES,
+    TAG,
+    Container,
+    Probe,
+    Template,
+    follows_workload,
+    image_source,
+)
+from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
 Object = dict[str, Any]
 
@@ -83,7 +98,7 @@ class UnknownContainer(CannotEnable):
 def find_container(template: Template, workload: str, wanted: str) -> Container:
     """The app's container: the first of these signs that only one has. Raises CannotEnable."""
     containers = template.spec.containers
-    own = [each for each in containers if each.name not in service_mesh.PROXIES]
+    own = [each for each in containers if each.name not in PROXIES]
     default = template.metadata.annotations.get(DEFAULT_CONTAINER)
     app_names = {template.metadata.labels.get(key) for key in ("app.kubernetes.io/name", "app")}
     signs = (
@@ -296,7 +311,7 @@ def timers(facts: Facts, planned: Delivery) -> list[Finding]:
 def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:
     facts, changed = found.facts, msgspec.structs.replace
     spec = changed(facts.spec, handoff=changed(facts.spec.handoff, overlap=overlap))
-    return plan(spec, facts.workload, whole_images=facts.can_change_images).delivery
+    return plan_release(spec, facts.workload, whole_images=facts.can_change_images).delivery
 
 
 def _not_hot(facts: Facts, planned: Delivery) -> str:

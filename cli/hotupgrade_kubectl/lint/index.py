@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from hotupgrade_kubectl.lint.document import Document
-from hotupgrade_operator.objects.kube.node import NodeObject
+from hotupgrade_operator.for_plugin.objects import NodeObject
 
 
 class Index:

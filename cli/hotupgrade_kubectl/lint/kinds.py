@@ -4,7 +4,7 @@ import difflib
 
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, TEMPLATE_KIND
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.release.validation.workload import APPS, KINDS
+from hotupgrade_operator.for_plugin.objects import APPS, KINDS
 
 LIKE = 0.85  # HotUpgrad is like HotUpgrade; Upgrade, a kind of Harvester, is not
 

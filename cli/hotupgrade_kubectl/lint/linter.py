@@ -28,10 +28,10 @@ from hotupgrade_kubectl.lint import (
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_operator.features.analysis import cel
-from hotupgrade_operator.objects.hot_upgrade import check_spec_size
-from hotupgrade_operator.objects.kube.labels import is_domain
-from hotupgrade_operator.release.validation.spec import decode_problem, spec_problem
+from hotupgrade_operator.for_plugin.features import cel, problem_of_spec, template_problem
+from hotupgrade_operator.for_plugin.manifests import check_spec_size
+from hotupgrade_operator.for_plugin.objects import is_domain
+from hotupgrade_operator.for_plugin.statuses import decode_problem
 
 
 @cache
@@ -90,13 +90,13 @@ def _one(document: Document, rest: Index, has_metadata: bool) -> list[Finding]:
 def _as_operator(document: Document, value: dict[str, Any], rest: Index) -> list[Finding]:
     try:
         if document.kind == TEMPLATE_KIND:
-            why = templates.problem(msgspec.convert(value["spec"], AnalysisTemplateSpec))
+            why = template_problem(msgspec.convert(value["spec"], AnalysisTemplateSpec))
             return [*_reported(document, why), *urls.checked(document)]
         spec = msgspec.convert(value["spec"], HotUpgradeSpec)
         check_spec_size(_as_sent(value["spec"]))
     except msgspec.DecodeError as error:
         return [document.finding(("spec",), decode_problem(error))]
-    why = spec_problem(spec) or templates.problem_of_use(document, spec, rest)
+    why = problem_of_spec(spec) or templates.problem_of_use(document, spec, rest)
     found = [*_reported(document, why), *templates.absent(document, spec, rest)]
     found += pods.checked(document, spec, rest)
     return [*found, *routes.checked(document, spec, rest), *urls.checked(document)]

@@ -3,64 +3,44 @@
 It calls the functions that the operator uses.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 import msgspec
 
-from hotupgrade_api.agent_messages import BootConfig
-from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.json_input import decode
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
-from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME, HotUpgradeSpec
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_kubectl.lint import object_metadata, selector
 from hotupgrade_kubectl.lint import template as types
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_kubectl.lint.template import Object, pod_of, without_nulls
-from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
-from hotupgrade_operator.admission.injection.inject import inject
-from hotupgrade_operator.admission.injection.inputs import Injection
-from hotupgrade_operator.objects.default_probes import NO_PROBE
-from hotupgrade_operator.objects.kube.node import kernels_for
-from hotupgrade_operator.objects.kube.pod_template import Container, Template
-from hotupgrade_operator.objects.workload import Claim, Workload
-from hotupgrade_operator.objects.workload_reader import read_workload
-from hotupgrade_operator.release.delivery.facts import Facts
-from hotupgrade_operator.release.delivery.overlap_checks import scratch_volumes
-from hotupgrade_operator.release.delivery.table import delivery
-from hotupgrade_operator.release.model.delivery import Delivery
-from hotupgrade_operator.release.model.image_source import image_source
-from hotupgrade_operator.release.model.image_view import ImageView
-from hotupgrade_operator.release.validation.workload import (
+from hotupgrade_kubectl.lint.template import Object
+from hotupgrade_operator.for_plugin.manifests import (
     ARTIFACT_VARIABLE,
+    NO_PROBE,
     WORKLOADS,
+    NotInjected,
     can_replace,
     kind_problem,
+    plan_release,
+    port_conflict,
+    scratch_volumes,
+)
+from hotupgrade_operator.for_plugin.objects import (
+    Claim,
+    Container,
+    Template,
+    Workload,
+    kernels_for,
+    pod_of,
+    read_workload,
+    without_nulls,
 )
 
 MOST_NAMES = 10  # in a message
 TEMPLATE: Path = ("spec", "template")
 CONTAINERS: Path = (*TEMPLATE, "spec", "containers")
-
-
-@dataclass(frozen=True)
-class Planned:
-    """What a release of a workload would do. record: of one of its pods."""
-
-    facts: Facts
-    delivery: Delivery
-    record: InjectionRecord
-
-
-def plan(spec: HotUpgradeSpec, workload: Workload, *, whole_images: bool) -> Planned:
-    """whole_images: the chart has images.whole. Raises NotInjected and ValueError."""
-    facts = Facts.of_manifest(spec, workload, can_change_images=whole_images, no_twin="")
-    found = delivery(facts)
-    record = _injection_record(workload.spec.template, spec, not found.may_overlap)
-    facts = replace(facts, no_twin=record.no_twin)
-    return Planned(facts, delivery(facts) if record.no_twin else found, record)
 
 
 def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Finding]:
@@ -86,7 +66,7 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     found = [*_label(hot_upgrade, workload, template), *_ports(workload, pod_of(template)["spec"])]
     found += selector.checked(workload, whole.get("selector"), template)
     try:
-        planned = plan(spec, workload_of(workload, spec, rest), whole_images=True)
+        planned = plan_release(spec, workload_of(workload, spec, rest), whole_images=True)
     except (NotInjected, ValueError) as error:
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
@@ -120,27 +100,6 @@ def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Worklo
     except (msgspec.DecodeError, TypeError):
         return Workload(is_unreadable=True)
     return replace(workload, claims=claims)
-
-
-def injection_for(template: Template, spec: HotUpgradeSpec) -> Injection:
-    """What the webhook would know about a pod of this template, with the chart's defaults."""
-    # Image, CA bundle and ports do not matter for the result.
-    what = Injection(
-        uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
-    )
-    if image_source(spec.artifact):  # needs images.enabled, so the operator learns the command
-        images = (each.image for each in template.spec.containers)
-        configs = tuple(ImageConfig(ref=each, entrypoint=["ENTRYPOINT"]) for each in images)
-        what = replace(what, images=ImageView(enabled=True, configs=configs))
-    return what
-
-
-def _injection_record(
-    template: Template, spec: HotUpgradeSpec, stop_first: bool
-) -> InjectionRecord:
-    """What the webhook would record on a pod. Raises NotInjected and ValueError."""
-    pod = inject(pod_of(template), replace(injection_for(template, spec), stop_first=stop_first))
-    return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
 
 
 def _misfits(workload: Document, template: Object) -> list[Finding]:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from hotupgrade_kubectl.lint.finding import Path
-from hotupgrade_operator.features.analysis.cel import Kind, compile
+from hotupgrade_operator.for_plugin.features import cel
 
 Schema = dict[str, Any]
 
@@ -18,7 +18,7 @@ def broken(value: Any, schema: Schema, path: Path = ()) -> Iterator[tuple[Path, 
     for rule in schema.get("x-kubernetes-validations", []):
         if "oldSelf" in rule["rule"]:
             continue
-        if not compile(rule["rule"], {"self": Kind.ANY}).evaluate({"self": value}):
+        if not cel.compile(rule["rule"], {"self": cel.Kind.ANY}).evaluate({"self": value}):
             yield path, rule["message"]
     if isinstance(value, dict):
         for name, part in value.items():

@@ -13,11 +13,9 @@ from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, wo
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, unprobed, with_other_overlap
 from hotupgrade_kubectl.lint.index import Index
-from hotupgrade_kubectl.lint.pods import Planned
-from hotupgrade_operator.features.network_policies import types as policy_types
-from hotupgrade_operator.objects.kube.node import NodeObject
-from hotupgrade_operator.release.delivery.cluster_checks import owner
-from hotupgrade_operator.release.model.delivery import Finding, Way
+from hotupgrade_operator.for_plugin.features import POLICY_KIND
+from hotupgrade_operator.for_plugin.manifests import Finding, Planned, Way, owner
+from hotupgrade_operator.for_plugin.objects import NodeObject
 
 WAYS = {
     Way.SIDE_BY_SIDE: "side by side",
@@ -75,8 +73,7 @@ def scan(
 ) -> Scan:
     """unread: what is missing among the objects, and why."""
     index = Index(found, nodes)
-    wanted = (policy_types.API_VERSION, policy_types.KIND)
-    policies = [each for each in found if (each.api_version, each.kind) == wanted]
+    policies = [each for each in found if (each.api_version, each.kind) == POLICY_KIND]
     rows = (_scanned(each, spec, index, policies) for each, spec in workloads_with_specs(found))
     ordered = sorted(rows, key=lambda row: (row.namespace, row.kind, row.name))
     return Scan(

@@ -7,8 +7,7 @@ import msgspec
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.finding import Finding, Path
-from hotupgrade_operator.objects.kube.labels import LabelSelector
-from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.for_plugin.objects import LabelSelector, Template
 
 AT: Path = ("spec", "selector")
 

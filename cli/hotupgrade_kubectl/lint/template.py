@@ -8,13 +8,11 @@ from typing import Any
 import jsonschema
 import msgspec
 
-from hotupgrade_api.json_input import decode
 from hotupgrade_api.structural_schema import structural
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.objects.kube.pod_template import Template, VolumeSource
-from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.for_plugin.objects import Template, VolumeSource, parse_quantity
 
 Object = dict[str, Any]
 
@@ -45,17 +43,3 @@ def _quantities(spec: Object) -> Iterator[Wrong]:
                 parse_quantity(value)
             except ValueError as error:
                 yield (*path, "resources", kind, name), str(error), ""
-
-
-def without_nulls(value: Any) -> Any:
-    """Removes fields without a value, as the API server does."""
-    if isinstance(value, dict):
-        return {name: without_nulls(part) for name, part in value.items() if part is not None}
-    return [without_nulls(part) for part in value] if isinstance(value, list) else value
-
-
-def pod_of(template: Template) -> Object:
-    """A pod of this template, with only the fields whose types were checked."""
-    pod: Object = without_nulls(decode(msgspec.json.encode(template), Object))
-    pod["spec"]["containers"] = [{"image": "", **each} for each in pod["spec"]["containers"]]
-    return {"metadata": {}, **pod}

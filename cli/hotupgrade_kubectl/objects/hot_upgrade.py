@@ -7,16 +7,17 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.release.model.condition import ConditionType, is_true
-from hotupgrade_operator.release.model.observation import UNREAD
-from hotupgrade_operator.release.model.revisions import (
+from hotupgrade_operator.for_plugin.statuses import (
+    MOST_CHARACTERS,
+    UNREAD,
+    ConditionType,
+    accepted_spec,
+    decode_problem,
+    is_true,
     version_name,
     wanted_artifact,
     wanted_revision,
 )
-from hotupgrade_operator.release.rollout import requests
-from hotupgrade_operator.release.validation.spec import decode_problem
-from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 
 
 class _Annotations(msgspec.Struct, frozen=True):
@@ -53,7 +54,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     def open_request(self) -> str:
         """The request that the operator has not handled yet; empty if there is none. An annotation
         does not change the generation, so is_observed does not tell."""
-        text = self.metadata.annotations.request[: requests.MOST_CHARACTERS]
+        text = self.metadata.annotations.request[:MOST_CHARACTERS]
         return "" if text == self.status.handled_request else text
 
     @property

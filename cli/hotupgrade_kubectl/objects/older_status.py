@@ -9,10 +9,8 @@ from hotupgrade_api.resource_status import (
     Phase,
 )
 from hotupgrade_api.spec import HotUpgradeSpec
-from hotupgrade_operator.objects.records.hold import HoldState
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model.condition import WAITED_FOR, PreflightCheck, Reason
+from hotupgrade_operator.for_plugin.objects import HoldState, Workload
+from hotupgrade_operator.for_plugin.statuses import WAITED_FOR, PreflightCheck, Reason, may_roll
 
 
 def is_halted(status: HotUpgradeStatus) -> bool:

@@ -13,8 +13,7 @@ from hotupgrade_api.resource import (
     LABEL_REVISION,
     WorkloadRef,
 )
-from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, is_member
-from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.for_plugin.objects import TEMPLATE_HASH, Owner, is_member, read_record
 
 
 class _PodLabels(msgspec.Struct, frozen=True):

@@ -17,8 +17,8 @@ from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
 from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.age import age
 from hotupgrade_kubectl.output.progress import gap_text
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.release.model.upgrade_records import duration_text
+from hotupgrade_operator.for_plugin.objects import seconds_since
+from hotupgrade_operator.for_plugin.statuses import duration_text
 
 MOST_PODS = 30  # so that the tree fits on a screen
 MOST_EVENTS = 8

@@ -8,7 +8,7 @@ from rich.table import Table
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.age import age
-from hotupgrade_operator.release.model.upgrade_records import (
+from hotupgrade_operator.for_plugin.statuses import (
     duration_text,
     measured_text,
     records_of,

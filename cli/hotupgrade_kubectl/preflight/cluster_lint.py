@@ -17,8 +17,8 @@ from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.pods import workload_of
 from hotupgrade_kubectl.preflight.findings import not_checked, of_manifest
 from hotupgrade_kubectl.preflight.routes import Routes
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.for_plugin.objects import Workload
+from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
 
 class NotChecked(CommandFailed):

@@ -7,12 +7,9 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
-from hotupgrade_operator.objects.workload import Workload
-from hotupgrade_operator.release.delivery.facts import Facts
-from hotupgrade_operator.release.delivery.table import delivery
-from hotupgrade_operator.release.model.condition import PreflightCheck
-from hotupgrade_operator.release.status.preflight import template_findings
-from hotupgrade_operator.release.wanted import drift
+from hotupgrade_operator.for_plugin.manifests import missing_launcher, preflight_of_template
+from hotupgrade_operator.for_plugin.objects import Workload
+from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
 # Checks that need the agents, or all NetworkPolicies of the namespaces: only the operator runs
 # them.
@@ -54,8 +51,7 @@ def of_manifest(
         if applied and not not_checked(applied)
         else _without_operator(pods, spec)
     )
-    facts = Facts.of_manifest(spec, workload, can_change_images=True, no_twin="")
-    return [*found, *template_findings(facts.app, delivery(facts))]
+    return [*found, *preflight_of_template(spec, workload)]
 
 
 def _of_operator(applied: HotUpgrade, spec: HotUpgradeSpec) -> Iterator[PreflightFinding]:
@@ -92,7 +88,7 @@ def _without_operator(pods: Sequence[Pod], spec: HotUpgradeSpec) -> Iterator[Pre
             level=PreflightLevel.BLOCK.value,
             pod=plain[0].name,
             pods=len(plain),
-            message=drift.missing_launcher(record, spec) or record.refused or new,
+            message=missing_launcher(record, spec) or record.refused or new,
         )
     elif not pods:
         yield PreflightFinding(

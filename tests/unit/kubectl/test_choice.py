@@ -9,10 +9,11 @@ import pytest
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_kubectl.lint import enabling, pods
+from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import SHORT_WINDOW, Options, chosen, for_workloads, revised
 from hotupgrade_kubectl.lint.document import Document
 from hotupgrade_kubectl.lint.scan import scan
+from hotupgrade_operator.for_plugin.manifests import plan_release
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.model.delivery import Way
 from tests.unit.kubectl.linted import deployment
@@ -57,7 +58,7 @@ def again(spec, whole, overlap=None):
 
 
 def planned(spec, whole):
-    return pods.plan(msgspec.convert(spec, HotUpgradeSpec), read(whole), whole_images=True)
+    return plan_release(msgspec.convert(spec, HotUpgradeSpec), read(whole), whole_images=True)
 
 
 def told(spec, whole):

@@ -10,9 +10,8 @@ from hotupgrade_kubectl.commands.request_check import refusal
 from hotupgrade_kubectl.commands.undo import stable_versions_of
 from hotupgrade_kubectl.dashboard.view.words import Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.release.model.image_source import follows_workload
-from hotupgrade_operator.release.model.revisions import previous_stable
-from hotupgrade_operator.release.rollout.stable_versions import StableVersion
+from hotupgrade_operator.for_plugin.objects import follows_workload
+from hotupgrade_operator.for_plugin.statuses import StableVersion, previous_stable
 
 # The label, its tone, and the question before it is carried out.
 REQUESTS = {

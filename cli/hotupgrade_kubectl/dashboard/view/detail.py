@@ -31,7 +31,7 @@ from hotupgrade_kubectl.dashboard.view.words import (
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output.progress import gap_text
-from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.for_plugin.statuses import ConditionType
 
 NO_AGENTS = "the processes in each pod: that needs the right to get pods/proxy"
 

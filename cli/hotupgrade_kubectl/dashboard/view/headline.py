@@ -17,10 +17,8 @@ from hotupgrade_kubectl.dashboard.view.words import (
     since,
 )
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.release.model.condition import ConditionType, Reason
-from hotupgrade_operator.release.model.metric_results import PAUSING
-from hotupgrade_operator.release.model.revisions import entry
+from hotupgrade_operator.for_plugin.objects import seconds_since
+from hotupgrade_operator.for_plugin.statuses import PAUSING, ConditionType, Reason, entry
 
 PHASES: dict[str, Label] = {
     Phase.STABLE: Label("Stable", Tone.GOOD),

@@ -16,7 +16,7 @@ from hotupgrade_kubectl.dashboard.view.words import (
     is_upgrading,
 )
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.for_plugin.statuses import ConditionType
 
 MOST_ROWS = 48
 FILTERS: dict[str, tuple[str, Callable[[HotUpgrade], bool]]] = {

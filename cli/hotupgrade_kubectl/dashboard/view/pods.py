@@ -27,7 +27,7 @@ from hotupgrade_kubectl.objects.agent_metrics import (
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Snapshot
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.for_plugin.objects import seconds_since
 
 MOST_CARDS = 12
 KINDS = ("failed", "two", "unready", "new", "stable", "other")  # the most interesting first

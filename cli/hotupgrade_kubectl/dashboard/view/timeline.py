@@ -10,7 +10,7 @@ from hotupgrade_kubectl.dashboard.view.headline import HALTED
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View, ago, duration
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot
-from hotupgrade_operator.release.model.upgrade_records import (
+from hotupgrade_operator.for_plugin.statuses import (
     duration_seconds,
     measured_text,
     records_of,

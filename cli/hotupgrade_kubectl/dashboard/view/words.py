@@ -9,7 +9,7 @@ import msgspec
 from hotupgrade_api.resource_status import Condition
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
-from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.for_plugin.objects import seconds_since
 
 UNITS = (("d", 86400), ("h", 3600), ("min", 60), ("s", 1))
 

@@ -63,7 +63,7 @@ async def parts(*autoscalers, trouble=None):
         watched.subscribe(found.changes.append)
         for each in autoscalers:
             await found.put(each)
-        tasks = [asyncio.create_task(each.run()) for each in (pods, watched, without_injection)]
+        tasks = [asyncio.create_task(each.run()) for each in (pods, watched)]
         try:
             await until(lambda: len(found.changes) == len(autoscalers))
             await found.add_pod("250m")

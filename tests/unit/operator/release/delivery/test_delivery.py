@@ -13,9 +13,10 @@ from hotupgrade_api.health import Grpc, Health
 from hotupgrade_api.injection_record import SharedState
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_api.strategy import EarlyStart, Strategy, StrategyType
-from hotupgrade_kubectl.lint import enabling, pods
+from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen
 from hotupgrade_operator.controller.act.agent_commands import upgrade_command
+from hotupgrade_operator.for_plugin.manifests import plan_release
 from hotupgrade_operator.objects.kube.field_names import changed_fields
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.facts import Facts
@@ -59,7 +60,7 @@ class Case:
 
     def told(self, *, whole_images=True):
         facts = self.facts()
-        found = pods.plan(facts.spec, facts.workload, whole_images=whole_images)
+        found = plan_release(facts.spec, facts.workload, whole_images=whole_images)
         return enabling.what_goes_hot(found)
 
     def world(self, artifact=None):
@@ -286,7 +287,7 @@ def test_enable_stops_no_pod_of_a_deployment_unasked_and_names_the_option(app):
     workload = Case("", app).facts().workload
     written = chosen(enabling.new_spec("Deployment", "web"), workload, Options())
     assert "overlap" not in written["handoff"]
-    planned = pods.plan(msgspec.convert(written, HotUpgradeSpec), workload, whole_images=True)
+    planned = plan_release(msgspec.convert(written, HotUpgradeSpec), workload, whole_images=True)
     told = " ".join(enabling.what_goes_hot(planned))
     for words in ("gets a rolling update", "--overlap Never", "without a spare device"):
         assert words in told
@@ -306,7 +307,7 @@ def test_post_start_hook_goes_hot_where_the_container_starts_again(hook, way):
     def delivered(options):
         written = chosen(enabling.new_spec("Deployment", "web"), workload, options)
         typed = msgspec.convert(written, HotUpgradeSpec)
-        return pods.plan(typed, workload, whole_images=options.whole_images).delivery
+        return plan_release(typed, workload, whole_images=options.whole_images).delivery
 
     assert delivered(Options()).way is way
     assert "postStart" in delivered(Options(whole_images=False)).why_not_hot
@@ -446,7 +447,7 @@ def test_enable_points_to_backups_if_a_pod_with_a_claim_gets_containers(scope, p
     written = enabling.new_spec("Deployment", "web") | {"handoff": {"overlap": "Never"}}
     written["artifact"]["source"]["oci"]["scope"] = scope
     spec = msgspec.convert(written, HotUpgradeSpec)
-    told = " ".join(enabling.what_goes_hot(pods.plan(spec, facts.workload, whole_images=True)))
+    told = " ".join(enabling.what_goes_hot(plan_release(spec, facts.workload, whole_images=True)))
     assert ("Goes hot" in told, "docs/backup.md" in told) == (True, points)
 
 
@@ -462,7 +463,7 @@ def test_probe_may_read_a_file_only_if_the_old_one_is_gone(scope, file, way):
     case = volume("", {"emptyDir": {}}, kind="StatefulSet")
     case = replace(case, app=case.app | {"readinessProbe": {"exec": {"command": ["cat", file]}}})
     written = case.written_spec() | {"artifact": {"source": {"oci": {"scope": scope}}}}
-    found = pods.plan(
+    found = plan_release(
         msgspec.convert(written, HotUpgradeSpec), case.facts().workload, whole_images=True
     )
     assert found.delivery.way is way

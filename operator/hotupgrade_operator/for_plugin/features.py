@@ -1,0 +1,169 @@
+"""What the operator would say about analyses, NetworkPolicies and autoscalers."""
+
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from dataclasses import dataclass, replace
+
+import msgspec
+
+from hotupgrade_api.analysis import Analysis, AnalysisTemplateSpec
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT
+from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_operator.admission.injection.inject import inject, without_injection
+from hotupgrade_operator.features.analysis import cel
+from hotupgrade_operator.features.analysis.templates import (
+    TemplateError,
+    Templates,
+    expanded,
+    metrics_of,
+    template_names,
+)
+from hotupgrade_operator.features.analysis.validation import (
+    ANY_HOSTS,
+    analysis_problem,
+    metrics_problem,
+)
+from hotupgrade_operator.features.autoscalers.misreadings import Misreading, misreadings, pod_size
+from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
+    ResourceAutoscaler,
+    StoredAutoscaler,
+    StoredHorizontal,
+    StoredScaledObject,
+)
+from hotupgrade_operator.features.network_policies.connections import (
+    Connection,
+    Decisions,
+    Endpoint,
+    PodEndpoint,
+)
+from hotupgrade_operator.features.network_policies.types import (
+    API_VERSION,
+    KIND,
+    POLICIES,
+    Metadata,
+    Policy,
+    Spec,
+)
+from hotupgrade_operator.for_plugin.manifests import injection_for
+from hotupgrade_operator.for_plugin.objects import pod_of, without_nulls
+from hotupgrade_operator.objects.kube.dry_run import plain_pod, to_inject
+from hotupgrade_operator.objects.kube.limit_range import LIMIT_RANGES, ranges_of, with_defaults
+from hotupgrade_operator.objects.kube.pod_resources import COMPUTE
+from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.release.validation.spec import spec_problem
+from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources, Amounts
+
+POLICY_KIND = (API_VERSION, KIND)
+# Stand for what a HotUpgrade gives. The value fits into a query and into a condition.
+SOME_VALUE = "1.0"
+SOME_ANALYSIS = {"provider": {"prometheus": {"address": "http://prometheus"}}}
+# The user may not be allowed to read the operator's pods, so this assumes the chart's defaults.
+NAMESPACE = "hotupgrade-system"
+OPERATOR = PodEndpoint(
+    NAMESPACE, {"app.kubernetes.io/name": "hotupgrade"}, {"kubernetes.io/metadata.name": NAMESPACE}
+)
+
+
+def template_problem(template: AnalysisTemplateSpec) -> str:
+    """Begins with the path of a field; empty if there is none."""
+    args = {each.name: SOME_VALUE for each in template.args if each.value is None}
+    try:
+        metrics = metrics_of(msgspec.structs.replace(template, provider=None), args)
+    except TemplateError as error:
+        return f"spec: {error}"
+    provider = template.provider or msgspec.convert(SOME_ANALYSIS, Analysis).provider
+    why = metrics_problem(Analysis(provider=provider, metrics=metrics), ANY_HOSTS)
+    return f"spec.{why}" if why else ""
+
+
+def opening_policy(namespace: str, name: str) -> Object:
+    """For the pods of the HotUpgrade with this name."""
+    operator = {
+        "namespaceSelector": {"matchLabels": OPERATOR.namespace_labels},
+        "podSelector": {"matchLabels": OPERATOR.labels},
+    }
+    return {
+        "apiVersion": API_VERSION,
+        "kind": KIND,
+        "metadata": {"name": f"hotupgrade-{name}", "namespace": namespace},
+        "spec": {
+            "podSelector": {"matchLabels": {LABEL_NAME: name}},
+            "policyTypes": ["Ingress"],
+            "ingress": [{"from": [operator], "ports": [{"protocol": "TCP", "port": AGENT_PORT}]}],
+        },
+    }
+
+
+def problem_of_spec(spec: HotUpgradeSpec) -> str:
+    """With its analysis. Empty if there is none."""
+    return spec_problem(spec) or analysis_problem(spec)
+
+
+def expansion_problem(spec: HotUpgradeSpec, templates: Templates) -> str:
+    """Why the spec cannot use these templates; empty if it can."""
+    try:
+        expanded(spec, templates)
+    except TemplateError as error:
+        return str(error)
+    return ""
+
+
+def blocking_policies(
+    specs: Iterable[tuple[str, Object]], namespace: str, labels: Mapping[str, str]
+) -> list[str]:
+    """The names of those that keep the operator from the agent of a pod with these labels."""
+    read = []
+    for name, written in specs:
+        with suppress(msgspec.ValidationError):  # the API server would refuse it
+            spec = msgspec.convert(without_nulls(written), Spec)
+            read.append(Policy(Metadata(namespace, name), spec))
+    pod = PodEndpoint(namespace, labels)
+    connection = Connection(Endpoint(pod=OPERATOR), Endpoint(pod=pod), AGENT_PORT)
+    return sorted({each.metadata.name for each in Decisions(read).decide(connection).selected_by})
+
+
+def pod_for_dry_run(hot_upgrade: str, spec: HotUpgradeSpec, workload: Object) -> Object:
+    owner = {**workload, "kind": spec.workload_ref.kind}
+    return to_inject(plain_pod(owner, owner["spec"]["template"], None), hot_upgrade, spec.container)
+
+
+@dataclass(frozen=True)
+class FuturePod:
+    template: Object
+    admitted: Object | None  # the answer to a dry run, if there is one
+    limit_ranges: list[Object]
+    stops_first: bool
+
+
+def misled_autoscalers(
+    autoscalers: Iterable[ResourceAutoscaler], spec: HotUpgradeSpec, pod: FuturePod
+) -> tuple[Misreading, ...]:
+    """Raises NotInjected and msgspec.DecodeError."""
+    written = without_injection(pod.admitted) if pod.admitted else pod.template
+    template = msgspec.convert({"spec": written["spec"]}, Template)
+    ranges = ranges_of(pod.limit_ranges)
+    plain = with_defaults(pod_of(template)["spec"], ranges)
+    injection = replace(
+        injection_for(template, spec),
+        stop_first=pod.stops_first,
+        limit_ranges=ranges,
+        resources=_agent_resources(pod.admitted) if pod.admitted else DEFAULT,
+    )
+    injected = inject({"metadata": {}, "spec": plain}, injection)["spec"]
+    size = pod_size(plain, injected, spec.container, has_keeper=pod.stops_first)
+    return misreadings(autoscalers, spec, size)
+
+
+def _agent_resources(admitted: Object) -> AgentResources:
+    """The chart's defaults stand in for what the pod does not show."""
+    init = admitted["spec"].get("initContainers") or []
+    shown = next((c.get("resources") for c in init if c["name"] == AGENT_CONTAINER), None) or {}
+
+    def amounts(kind: str, default: Amounts) -> Amounts:
+        found = shown.get(kind) or {}
+        return msgspec.structs.replace(default, **{n: found[n] for n in COMPUTE if n in found})
+
+    return AgentResources(
+        requests=amounts("requests", DEFAULT.requests), limits=amounts("limits", DEFAULT.limits)
+    )

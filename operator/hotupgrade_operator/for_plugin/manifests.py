@@ -1,0 +1,89 @@
+"""What the operator and its webhook would make of a HotUpgrade and its workload."""
+
+from dataclasses import dataclass, replace
+
+from hotupgrade_api.agent_messages import BootConfig
+from hotupgrade_api.image_status import ImageConfig
+from hotupgrade_api.injection_record import InjectionRecord
+from hotupgrade_api.json_input import decode
+from hotupgrade_api.resource import ANNOTATION_INJECTED, HotUpgradeSpec
+from hotupgrade_api.resource_status import PreflightFinding
+from hotupgrade_operator.admission.injection.eligibility import NotInjected, port_conflict
+from hotupgrade_operator.admission.injection.inject import inject
+from hotupgrade_operator.admission.injection.inputs import Injection
+from hotupgrade_operator.for_plugin.objects import pod_of
+from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
+from hotupgrade_operator.objects.hot_upgrade import check_spec_size
+from hotupgrade_operator.objects.kube.pod_template import Template
+from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.delivery.cluster_checks import owner
+from hotupgrade_operator.release.delivery.facts import Facts, scope_of
+from hotupgrade_operator.release.delivery.overlap_checks import (
+    ALLOW,
+    lasting_mounts,
+    scratch_volumes,
+)
+from hotupgrade_operator.release.delivery.table import delivery
+from hotupgrade_operator.release.model.delivery import (
+    OVERLAPPING,
+    Cause,
+    Delivery,
+    Finding,
+    Obstacle,
+    Way,
+)
+from hotupgrade_operator.release.model.identity import KUBERNETES
+from hotupgrade_operator.release.model.image_source import image_source
+from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.status.preflight import template_findings
+from hotupgrade_operator.release.validation.workload import (
+    ARTIFACT_VARIABLE,
+    WORKLOADS,
+    can_replace,
+    kind_problem,
+)
+from hotupgrade_operator.release.wanted.drift import missing_launcher
+
+
+@dataclass(frozen=True)
+class Planned:
+    """What a release of a workload would do. record: of one of its pods."""
+
+    facts: Facts
+    delivery: Delivery
+    record: InjectionRecord
+
+
+def plan_release(spec: HotUpgradeSpec, workload: Workload, *, whole_images: bool) -> Planned:
+    """whole_images: the chart has images.whole. Raises NotInjected and ValueError."""
+    facts = Facts.of_manifest(spec, workload, can_change_images=whole_images, no_twin="")
+    found = delivery(facts)
+    record = _injection_record(workload.spec.template, spec, not found.may_overlap)
+    facts = replace(facts, no_twin=record.no_twin)
+    return Planned(facts, delivery(facts) if record.no_twin else found, record)
+
+
+def injection_for(template: Template, spec: HotUpgradeSpec) -> Injection:
+    """What the webhook would know about a pod of this template, with the chart's defaults."""
+    # Image, CA bundle and ports do not matter for the result.
+    what = Injection(
+        uid="", spec=spec, boot=BootConfig(), ca_bundle="", image="", agent_port=0, metrics_port=0
+    )
+    if image_source(spec.artifact):  # needs images.enabled, so the operator learns the command
+        images = (each.image for each in template.spec.containers)
+        configs = tuple(ImageConfig(ref=each, entrypoint=["ENTRYPOINT"]) for each in images)
+        what = replace(what, images=ImageView(enabled=True, configs=configs))
+    return what
+
+
+def _injection_record(
+    template: Template, spec: HotUpgradeSpec, stop_first: bool
+) -> InjectionRecord:
+    """What the webhook would record on a pod. Raises NotInjected and ValueError."""
+    pod = inject(pod_of(template), replace(injection_for(template, spec), stop_first=stop_first))
+    return decode(pod["metadata"]["annotations"][ANNOTATION_INJECTED], InjectionRecord)
+
+
+def preflight_of_template(spec: HotUpgradeSpec, workload: Workload) -> list[PreflightFinding]:
+    facts = Facts.of_manifest(spec, workload, can_change_images=True, no_twin="")
+    return template_findings(facts.app, delivery(facts))

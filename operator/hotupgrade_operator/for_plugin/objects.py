@@ -1,0 +1,61 @@
+"""Kubernetes' objects, read as the operator reads them."""
+
+from typing import Any
+
+import msgspec
+
+from hotupgrade_api.json_input import decode
+from hotupgrade_operator.objects.kube.labels import (
+    FORM,
+    KEY_FORM,
+    LabelSelector,
+    is_domain,
+    is_key,
+    is_value,
+)
+from hotupgrade_operator.objects.kube.node import NODES, NodeObject, kernels_for
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, is_member
+from hotupgrade_operator.objects.kube.pod_template import (
+    Container,
+    Probe,
+    Template,
+    VolumeSource,
+    app_container,
+)
+from hotupgrade_operator.objects.kube.quantity import parse_quantity
+from hotupgrade_operator.objects.kube.resource import (
+    CLAIMS,
+    EVENTS,
+    HOT_UPGRADES,
+    PODS,
+    Object,
+    Resource,
+    workloads,
+)
+from hotupgrade_operator.objects.kube.service_mesh import PROXIES
+from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, HoldState
+from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.workload import Claim, Workload
+from hotupgrade_operator.objects.workload_reader import read_workload
+from hotupgrade_operator.release.model.image_source import (
+    TAG,
+    follows_workload,
+    image_source,
+    tag_of,
+)
+from hotupgrade_operator.release.validation.workload import APPS, KINDS
+
+
+def without_nulls(value: Any) -> Any:
+    """Removes fields without a value, as the API server does."""
+    if isinstance(value, dict):
+        return {name: without_nulls(part) for name, part in value.items() if part is not None}
+    return [without_nulls(part) for part in value] if isinstance(value, list) else value
+
+
+def pod_of(template: Template) -> Object:
+    """A pod of this template, with only the fields whose types were checked."""
+    pod: Object = without_nulls(decode(msgspec.json.encode(template), Object))
+    pod["spec"]["containers"] = [{"image": "", **each} for each in pod["spec"]["containers"]]
+    return {"metadata": {}, **pod}

@@ -1,0 +1,100 @@
+"""Whether the operator could change the weights of the route that a spec names."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Protocol, TypeVar
+
+import msgspec
+
+from hotupgrade_api.resource_status import PreflightFinding
+from hotupgrade_api.traffic_routing import GatewayAPI, Istio, TrafficRouting
+from hotupgrade_operator.features.routes.gateway import patches as gateway_patches
+from hotupgrade_operator.features.routes.gateway import services
+from hotupgrade_operator.features.routes.gateway import types as gateway_types
+from hotupgrade_operator.features.routes.gateway.patches import TrackServices
+from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
+from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
+from hotupgrade_operator.features.routes.istio import patches as istio_patches
+from hotupgrade_operator.features.routes.istio import types as istio_types
+from hotupgrade_operator.features.routes.istio.route import IstioRoute
+from hotupgrade_operator.features.routes.istio.types import VirtualService
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, not_found
+from hotupgrade_operator.objects.kube.resource import SERVICES, Object, Resource
+from hotupgrade_operator.release.model.features import CANARY, STABLE
+from hotupgrade_operator.release.status.preflight import route_finding
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class RouteObject:
+    group: str
+    kind: str
+    name: str
+    rules: tuple[str, ...] = ()  # the path of a route's rules; empty for its other objects
+
+
+class Read(Protocol):
+    async def __call__(self, resource: Resource, name: str, kind: type[T]) -> T | None:
+        """None if the object does not exist."""
+
+
+def route_objects(routing: TrafficRouting) -> list[RouteObject]:
+    """Those that `object_problem` can check."""
+    if named := routing.gateway_api:
+        tracks = (named.stable_service, named.canary_service)
+        route = RouteObject(gateway_types.GROUP, named.kind, named.route.name, ("spec", "rules"))
+        return [*(RouteObject("", "Service", name) for name in tracks), route]
+    if istio := routing.istio:
+        name = istio.virtual_service.name
+        return [RouteObject(istio_types.GROUP, "VirtualService", name, ("spec", "http"))]
+    return []
+
+
+def object_problem(routing: TrafficRouting, kind: str, value: Object, hot_upgrade: str) -> str:
+    """Checks one object without the others. Empty if it fits."""
+    try:
+        if kind == "Service":
+            return services.problem(msgspec.convert(value, Service), hot_upgrade, pods=None)
+        if named := routing.gateway_api:
+            tracks = TrackServices(named.stable_service, named.canary_service)
+            gateway_patches.splits(msgspec.convert(value, HttpRoute), tracks, named.route.rules)
+        elif istio := routing.istio:
+            service = msgspec.convert(value, VirtualService)
+            istio_patches.splits(service, istio.virtual_service.routes)
+    except (RouteMismatch, msgspec.ValidationError) as error:
+        return str(error)
+    return ""
+
+
+async def route_findings(
+    routing: TrafficRouting, hot_upgrade: str, pods: Mapping[str, str] | None, read: Read
+) -> list[PreflightFinding]:
+    """Checks all objects together. pods: the labels of the workload's pods, if they are known."""
+    if routing.istio is not None:
+        return [route_finding(await _istio(routing.istio, hot_upgrade, read))]
+    if routing.gateway_api is not None:
+        return [route_finding(await _gateway(routing.gateway_api, hot_upgrade, pods, read))]
+    return []
+
+
+async def _istio(named: Istio, owner: str, read: Read) -> str:
+    name, rule = named.virtual_service.name, named.destination_rule.name
+    found = await read(istio_types.VIRTUAL_SERVICES, name, VirtualService)
+    if found is None:
+        return not_found(f"VirtualService {name}")
+    of_rule = await read(istio_types.DESTINATION_RULES, rule, istio_types.DestinationRule)
+    return IstioRoute(found, of_rule, rule, owner, tuple(named.virtual_service.routes)).problem
+
+
+async def _gateway(
+    named: GatewayAPI, owner: str, pods: Mapping[str, str] | None, read: Read
+) -> str:
+    found = await read(gateway_types.ROUTES[named.kind], named.route.name, HttpRoute)
+    if found is None:
+        return not_found(f"{named.kind} {named.route.name}")
+    tracks, by_track = TrackServices(named.stable_service, named.canary_service), {}
+    for track, name in ((STABLE, tracks.stable), (CANARY, tracks.canary)):
+        if service := await read(SERVICES, name, Service):
+            by_track[track] = service
+    return GatewayRoute(found, by_track, tracks, owner, pods, tuple(named.route.rules)).problem

@@ -1,0 +1,71 @@
+"""What the status of a HotUpgrade means, and what the operator would do with a request."""
+
+from datetime import datetime
+
+import msgspec
+
+from hotupgrade_api.request import Request
+from hotupgrade_api.resource import HotUpgradeSpec
+from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.release.delivery.facts import Facts
+from hotupgrade_operator.release.delivery.table import delivery, may_roll
+from hotupgrade_operator.release.model.condition import (
+    WAITED_FOR,
+    ConditionType,
+    PreflightCheck,
+    Reason,
+    is_true,
+)
+from hotupgrade_operator.release.model.image_source import followed_scope
+from hotupgrade_operator.release.model.metric_results import PAUSING
+from hotupgrade_operator.release.model.observation import UNREAD, Observation
+from hotupgrade_operator.release.model.resolution import Refusal, Resolution
+from hotupgrade_operator.release.model.revisions import (
+    entry,
+    last_accepted,
+    previous_stable,
+    target_of,
+    version_name,
+    wanted_artifact,
+    wanted_revision,
+)
+from hotupgrade_operator.release.model.upgrade_records import (
+    duration_seconds,
+    duration_text,
+    measured_text,
+    records_of,
+    running,
+    why_text,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
+from hotupgrade_operator.release.rollout.stable_versions import (
+    StableVersion,
+    named,
+    stable_images,
+    stable_revisions,
+)
+from hotupgrade_operator.release.validation.spec import decode_problem
+from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
+
+
+def why_refused(  # noqa: PLR0913
+    request: Request,
+    key: ObjectKey,
+    generation: int,
+    spec: HotUpgradeSpec,
+    status: HotUpgradeStatus,
+    *,
+    invalid: str,
+    now: datetime,
+) -> str:
+    """Empty if the operator would carry it out. invalid: why it has refused the spec, if it has."""
+    resolved = msgspec.structs.replace(spec, artifact=wanted_artifact(spec.artifact, status))
+    seen = Observation(*key, "", generation, resolved, status, request=str(request))
+    found = Resolution(refusal=Refusal(Reason.INVALID_SPEC, invalid) if invalid else None)
+    target = last_accepted(status) if invalid else target_of(seen, resolved, status)
+    scope = followed_scope(spec.artifact)
+    decided = delivery(Facts.of_reconcile(seen, resolved, scope, "", ""))
+    wanted = Wanted(seen, resolved, status, target, found, decided, decided, scope=scope)
+    return handle(wanted, status, now).refused
