@@ -113,15 +113,13 @@ class Executor:
                 answers[name] = answer
 
         # Rollbacks that need no handshake are all sent before the first answer is read.
-        first = {
-            name
-            for name, planned in by_pod.items()
-            if isinstance(planned[0], RollBack) and self._agents.is_connected(addresses[name])
-        }
-        await asyncio.gather(
-            *map(execute, first),
-            for_each([name for name in by_pod if name not in first], execute, MAX_CONCURRENT),
-        )
+        first: list[str] = []
+        others: list[str] = []
+        for name, planned in by_pod.items():
+            is_urgent = isinstance(planned[0], RollBack)
+            is_first = is_urgent and self._agents.is_connected(addresses[name])
+            (first if is_first else others).append(name)
+        await asyncio.gather(*map(execute, first), for_each(others, execute, MAX_CONCURRENT))
         return answers
 
     def _publish(self, action: PublishRevision, wanted: Wanted, address: str) -> None:
