@@ -102,7 +102,7 @@ class Reconciler:
         """The workload may have been its own before, so it gives back what it has changed then."""
         status = second_status(seen, now)
         if status != seen.status:
-            await self._write(seen, Plan(Goal.REFUSE, stable(status), status), status, version, now)
+            await self._write(seen, Plan(Goal.KEEP, stable(status), status), status, version, now)
         states = tuple(ConditionState(c.type, c.status, c.reason) for c in status.conditions)
         metrics.HOT_UPGRADES.put(*seen.key, HotUpgradeMetrics(status.phase, states))
         self._idle.reset(seen.key)

@@ -76,7 +76,7 @@ def record(
 def due_queries(wanted: Wanted, plan: Plan, now: datetime) -> tuple[MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
     analysis, status, target = wanted.spec.analysis, plan.status, plan.target
-    if analysis is None or plan.goal is Goal.REFUSE or target.revision == status.stable_revision:
+    if analysis is None or plan.goal is Goal.KEEP or target.revision == status.stable_revision:
         return ()
     waiting = scraped(wanted.spec) if _must_wait(plan.standings) else set()
     metrics = [each for each in queries.due(wanted.spec, status, now) if each.name not in waiting]

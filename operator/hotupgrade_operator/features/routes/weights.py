@@ -24,7 +24,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 def with_route_patches(wanted: Wanted, view: TrafficView, plan: Plan) -> Plan:
     """Routes come first: on an abort, requests leave the new revision before its pods do."""
-    if plan.goal is Goal.REFUSE and plan.target.revision != plan.status.stable_revision:
+    if plan.goal is Goal.KEEP and plan.target.revision != plan.status.stable_revision:
         return plan
     found: list[Patch] = []
     for route in view.routes:

@@ -108,13 +108,14 @@ def termination(facts: Facts, is_alone: bool = False) -> Iterator[Finding]:
 
 def unhonoured_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """The same for a running pod: a webhook may have changed it, or an earlier release made it."""
-    by_kubelet = pod.stops_first and pod.twin is not None and not pod.restarts_in_place
-    if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, pod.stops_first)):
+    is_alone = not pod.may_overlap
+    by_kubelet = is_alone and pod.twin is not None and not pod.restarts_in_place
+    if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, is_alone)):
         return f"{pod.name}: {Finding(*found, SET_IGNORE).text}"
     notes = unusable(pod.probe_note, pod.liveness_note, pod.startup_note)
     if field := _unknown_to_agent(spec, pod, notes):
         return f"{pod.name}: its agent is of an earlier release, and cannot send {field}"
-    gone = ended_by(stop=pod.stops_first, new_container=by_kubelet)
+    gone = ended_by(stop=is_alone, new_container=by_kubelet)
     notes |= {
         name: f"it would see the {state} of the old one"
         for name, state in pod.record.shared_state.items()

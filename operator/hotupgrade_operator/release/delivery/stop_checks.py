@@ -60,7 +60,7 @@ def goes_back(facts: Facts) -> bool:
 def unable_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     has_keeper = pod.twin is not None and pod.record.stop_first
     needs_twin = is_whole_image(spec.artifact) and not pod.restarts_in_place
-    if not pod.stops_first:
+    if pod.may_overlap:
         is_short = has_keeper and needs_twin
         return f"{pod.name}: its twin was made only to keep the sockets" if is_short else ""
     if not (pod.agent and pod.agent.stops_first and pod.launcher and pod.launcher.stops_first):

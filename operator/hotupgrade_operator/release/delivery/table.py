@@ -258,7 +258,7 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     found = {
         pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
     }
-    is_new = wanted.stops_first and wanted.is_under_way(wanted.status)
+    is_new = not wanted.delivery.may_overlap and wanted.is_under_way(wanted.status)
     if found and is_new and may_roll(wanted.spec):  # no pod is to stop twice, or out of order
         return {pod.name: found.get(pod.name, next(iter(found.values()))) for pod, _ in left}
     failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]

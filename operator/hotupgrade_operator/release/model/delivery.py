@@ -101,6 +101,7 @@ class Delivery:
 
     @property
     def stops_first(self) -> bool:
+        """Whether the way is hot and has a stop. A database that rolls has none."""
         return self.way in STOPPING
 
     @property

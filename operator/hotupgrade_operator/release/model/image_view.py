@@ -27,10 +27,10 @@ class ImageView:
     @classmethod
     def stored(cls, resource: HotUpgradeObject, status: HotUpgradeStatus, enabled: bool) -> Self:
         blocking = {each.check for each in status.preflight if each.level == PreflightLevel.BLOCK}
-        stops_first = blocking & {PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES}
-        stops_first |= {each.check for each in status.preflight} & {PreflightCheck.STOP_FIRST}
+        is_alone = blocking & {PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES}
+        is_alone |= {each.check for each in status.preflight} & {PreflightCheck.STOP_FIRST}
         return cls(
-            pods_may_wait=not (stops_first and status.stable_images),
+            pods_may_wait=not (is_alone and status.stable_images),
             enabled=enabled,
             configs=tuple(status.image_configs),
             of_enable=resource.read_command_from(),

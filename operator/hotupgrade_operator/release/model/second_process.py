@@ -46,7 +46,7 @@ def why_not_enlarged(pod: AssessedPod, handoff: Handoff) -> str:
 
 def shared_cpus(pod: AssessedPod, handoff: Handoff) -> float:
     """The CPU limit of both processes together. 0: there is none, or the user accepts that."""
-    if not pod.limits.cpus or pod.stops_first or not handoff.checks_overlap:
+    if not (pod.limits.cpus and pod.may_overlap and handoff.checks_overlap):
         return 0.0
     if handoff.resources is HandoffResources.IGNORE:
         return 0.0

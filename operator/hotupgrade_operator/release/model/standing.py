@@ -126,7 +126,7 @@ def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
 def _without_answer(pod: AssessedPod, attempt: Attempt) -> Standing:
     is_own = program_of(pod.committed_revision) in ("", IMAGE_REVISION)
     is_new = is_own and pod.origin == attempt.image and not attempt.is_stable
-    if is_new and pod.stops_first and not pod.node_is_lost:
+    if is_new and not (pod.may_overlap or pod.node_is_lost):
         return Standing.BOOTED  # another new pod would do no better
     has_it = pod.committed_revision == attempt.revision and pod.uid not in attempt.in_flight
     is_proven = pod.ready and not attempt.is_started  # a pod is also ready while its clients wait
@@ -191,7 +191,7 @@ def killed_for_memory(pod: AssessedPod) -> Progress | None:
 
 def must_stop_first(pod: AssessedPod) -> bool:
     """Whether its last upgrade only showed that no second process may run."""
-    return pod.stops_first and pod.stop is None and failed_hand_over(pod) is not None
+    return not pod.may_overlap and pod.stop is None and failed_hand_over(pod) is not None
 
 
 def _keeps_failed(pod: AssessedPod, revision: str) -> bool:

@@ -31,7 +31,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     # By program: the revision of a restart that the pod has because it was created afterwards.
     restarted: Mapping[str, str] = MappingProxyType({})
     restarts_in_place: bool = False  # it has a twin, and needs no other image
-    stops_first: bool = False  # Wanted.stops_first, for functions that get only the pod
+    may_overlap: bool = True  # Delivery.may_overlap, for functions that get only the pod
     not_enlarged: str = ""  # why the container cannot be enlarged now
     needs_replacement: bool = False  # it has not responded for so long that only a new pod helps
     upgrade_has_ended: bool = False  # it has not responded for so long that none is under way
@@ -42,7 +42,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def hot_capable(self) -> bool:
-        launcher = self.launcher if self.stops_first else None
+        launcher = None if self.may_overlap else self.launcher
         needs_no_listener = launcher is not None and (launcher.no_listener or self.is_down)
         is_able = self.agent is not None and (self.agent.hot_capable or needs_no_listener)
         return is_able and not self.incapable
@@ -72,7 +72,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:
         """None: there is no limit, or no estimate, as while two processes run."""
-        if self.stops_first:
+        if not self.may_overlap:
             return None
         if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
             return None  # the second process has the twin's limit
@@ -122,10 +122,6 @@ class Wanted:
     @property
     def follows_workload(self) -> bool:
         return self.scope is not None
-
-    @property
-    def stops_first(self) -> bool:
-        return not self.delivery.may_overlap
 
     @property
     def held_image(self) -> str:

@@ -84,7 +84,7 @@ def list_actions(
     labels = tracks.labels(wanted, status, traffic, waiting)
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)
-    if wanted.stops_first or wanted.seen.workload.hold.started.revision:
+    if not wanted.delivery.may_overlap or wanted.seen.workload.hold.started.revision:
         actions = _for_stop_first(
             wanted, goal, PlanSoFar(status, target, state.standings, (*actions,))
         )
@@ -93,7 +93,7 @@ def list_actions(
 
 def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
     """For the status, and for the hold."""
-    if goal in (Goal.HALT, Goal.REFUSE):
+    if goal in (Goal.HALT, Goal.KEEP):
         return so_far.status.started
     return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
 
@@ -136,7 +136,7 @@ def _replaced_pods(
 ) -> int:
     """How many pods are to be created with the held image."""
     before, status, standings = wanted.seen.workload.hold.replaced, state.status, state.standings
-    if decision.goal in (Goal.WAIT, Goal.REFUSE):
+    if decision.goal in (Goal.WAIT, Goal.KEEP):
         return before
     stage = current_stage(wanted, status, decision.target, standings) if state.in_steps else None
     if stage is None or not stage.replicas or rolling_in_steps.strays(wanted, decision.target):

@@ -28,7 +28,7 @@ from hotupgrade_operator.release.ways.stop_first import created_with, keeps_fail
 class Goal(Enum):
     """What a reconcile works towards."""
 
-    REFUSE = "refuse"  # the spec is refused: every pod keeps its revision
+    KEEP = "keep"  # the present spec is not accepted (yet), so every pod keeps its revision
     UPGRADE = "upgrade"  # every pod to the wanted revision
     ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted one was rejected
     WAIT = "wait"  # the upgrade is paused, or a rollout of another image comes first
@@ -62,7 +62,7 @@ def decide(
         goal = Goal.HALT if keeps_failed_version(wanted, status) else Goal.ROLL_BACK
         return Decision(goal, target, rejection, waits)
     if wanted.refusal is not None:
-        return Decision(Goal.REFUSE, wanted.target, waits_for_rollout=waits)
+        return Decision(Goal.KEEP, wanted.target, waits_for_rollout=waits)
     analysis = result_of_upgrade(status, wanted)
     paused = wanted.spec.paused or status.paused or analysis.phase in metric_results.PAUSING
     goal = Goal.WAIT if paused or waits else Goal.UPGRADE
@@ -91,7 +91,7 @@ def advance_upgrade(
 ) -> UpgradeState:
     goal, target = decision.goal, decision.target
     rollback = goal is Goal.ROLL_BACK
-    if goal is not Goal.REFUSE and not decision.waits_for_rollout:
+    if goal is not Goal.KEEP and not decision.waits_for_rollout:
         status = steps.begin(wanted, status, target, now)
     if goal is Goal.HALT:
         fresh = created_with(wanted, status.started)

@@ -127,7 +127,7 @@ def stop_other_upgrades(
 
 
 def _stop_in_order(wanted: Wanted) -> bool:
-    return wanted.stops_first and wanted.delivery.rules.is_ordered
+    return wanted.delivery.rules.is_ordered and not wanted.delivery.may_overlap
 
 
 def _free_places(

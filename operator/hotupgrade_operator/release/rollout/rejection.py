@@ -94,7 +94,7 @@ def is_overdue(
     waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)
     waits = waits or first_wave_left(wanted, status, now) > 0
     waits = waits or any(pod.in_probation for pod, _ in standings)
-    is_down = wanted.stops_first and not all(pod.ready for pod in wanted.pods)
+    is_down = not (wanted.delivery.may_overlap or all(pod.ready for pod in wanted.pods))
     in_window = status.window_started_at and not (is_down or none_is_ready(standings))
     if not status.progressed_at or (not rollback and (waits or in_window)):
         return False

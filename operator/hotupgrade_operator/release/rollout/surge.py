@@ -28,7 +28,7 @@ def limited(
 ) -> list[Action]:
     """Leaves out the starts that must wait. Their images are still pulled and copied. weight: of
     the present step; a split one needs two processes in each of its pods."""
-    if wanted.stops_first or not wanted.spec.handoff.checks_overlap or not commands:
+    if not (commands and wanted.delivery.may_overlap and wanted.spec.handoff.checks_overlap):
         return commands
     busy = [pod for pod, where in standings if where in IN_FLIGHT]
     starts = [each.pod.name for each in commands if isinstance(each, StartUpgrade | Enlarge)]

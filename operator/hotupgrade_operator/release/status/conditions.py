@@ -102,7 +102,7 @@ def conditions(
 
 def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
     is_fix = plan.goal is Goal.HALT and found[ConditionType.STALLED].status != "True"
-    if plan.goal is Goal.REFUSE or is_fix:
+    if plan.goal is Goal.KEEP or is_fix:
         temporary = wanted.refusal is not None and wanted.refusal.temporary
         return Phase.PENDING if temporary else Phase.INVALID
     if plan.goal in AFTER_REJECTION:
@@ -233,7 +233,7 @@ def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
     level, check, text = most_serious(after.preflight)
     if level is PreflightLevel.BLOCK:
         return false(check, text)
-    if plan.goal is Goal.REFUSE or not plan.present:
+    if plan.goal is Goal.KEEP or not plan.present:
         return unknown(Reason.NOT_LOOKED)
     if level is PreflightLevel.WARN:
         return true(Reason.WARNINGS, text)

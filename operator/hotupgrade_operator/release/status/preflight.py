@@ -30,7 +30,7 @@ WITHOUT_FINDINGS = {
 def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     """The most serious findings first. While the spec stays, a finding of the same pods keeps its
     message: the figures in it change all the time, and each change would be a write."""
-    if plan.goal is Goal.REFUSE:  # nothing else was observed
+    if plan.goal is Goal.KEEP:  # nothing else was observed
         return [finding for finding in _routes(wanted) if finding.level == BLOCK]
     # Misreadings do harm between releases, so the condition quotes them before other warnings.
     findings = [*_misreadings(plan), *pod_findings(wanted, plan)]

@@ -223,7 +223,7 @@ def _rolled_back(
         text += ", which applies the template's edit" if wanted.seen.workload.hold.is_edited else ""
     elif wanted.follows_workload and wanted.refusal is None:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
-    if rejected.reason in NOT_STARTED and not wanted.stops_first:
+    if rejected.reason in NOT_STARTED and wanted.delivery.may_overlap:
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
         seen = wanted.seen
         command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"

@@ -222,7 +222,7 @@ def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
     Empty if they boot the stable one. It is written before the rolling update starts, so that every
     new pod finds it."""
     before = wanted.seen.status
-    if plan.goal is Goal.REFUSE:
+    if plan.goal is Goal.KEEP:
         return before.fallback_revision
     target = plan.target.revision
     if plan.goal is Goal.UPGRADE and boots_new_revision(wanted):

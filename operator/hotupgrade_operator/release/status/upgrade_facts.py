@@ -66,7 +66,7 @@ def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> Upgr
     """What the pods go to. None if they go nowhere."""
     target = plan.target
     if not wanted.follows_workload:
-        if plan.goal is Goal.REFUSE or plan.waits_for_rollout:
+        if plan.goal is Goal.KEEP or plan.waits_for_rollout:
             return None
         is_own = program_of(target.revision) == IMAGE_REVISION
         version = status.image_version if is_own else target.version
@@ -95,7 +95,7 @@ def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryE
 
 def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: bool) -> bool:
     """Whether every pod runs the wanted version. complete: whether they run the plan's target."""
-    if not complete or plan.goal is Goal.REFUSE or status.stable_revision != plan.target.revision:
+    if not complete or plan.goal is Goal.KEEP or status.stable_revision != plan.target.revision:
         return False
     if not wanted.follows_workload:
         return True

@@ -32,8 +32,7 @@ def assess(
     """missed_stay: the workload's image is followed, and no release waits for pods that missed the
     webhook."""
     waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
-    stops_first, reruns = not delivery.may_overlap, delivery.reruns.names
-    app = seen.workload.app(spec.container)
+    app, reruns = seen.workload.app(spec.container), delivery.reruns.names
     pods: list[AssessedPod] = []
     for record, group in groupby(seen.pods, key=lambda pod: pod.record):
         drift = find_drift(record, spec)
@@ -43,10 +42,10 @@ def assess(
             first_image = pod.first_image if pod.injected else _first_image(pod, app)
             assessed = replace(
                 AssessedPod(*fields),
-                ready=pod.ready and not (stops_first and pod.is_down),
+                ready=pod.ready and (delivery.may_overlap or not pod.is_down),
                 first_image=first_image,
                 origin=origin(seen, pod, first_image),
-                stops_first=stops_first,
+                may_overlap=delivery.may_overlap,
                 outdated=drift.missing,
                 outdated_settings=drift.settings,
                 lacks=drift.missing or drift.for_handover or drift.settings,
@@ -162,5 +161,5 @@ def _must_lose_pod(seen: Observation, spec: HotUpgradeSpec, pod: AssessedPod) ->
     hold = seen.workload.hold
     goes_forward = hold.state.is_held and not (hold.has_good_image and not hold.new_settings)
     is_under_way = seen.status.update_revision not in ("", seen.status.stable_revision)
-    is_blocked = is_under_way and (pod.stops_first or goes_forward)
+    is_blocked = is_under_way and (goes_forward or not pod.may_overlap)
     return spec.workload_ref.kind == "Deployment" and is_blocked

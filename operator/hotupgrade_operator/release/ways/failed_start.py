@@ -62,7 +62,8 @@ def replacements(
     wanted: Wanted, status: HotUpgradeStatus, *, goes_back: bool, rolls: bool
 ) -> list[ReplacePods]:
     """goes_back: new pods get the good version. rolls: this plan ends the hold."""
-    if not (wanted.stops_first and wanted.seen.workload.hold.record and may_roll(wanted.spec)):
+    record = wanted.seen.workload.hold.record
+    if wanted.delivery.may_overlap or not (record and may_roll(wanted.spec)):
         return []
     pods = [pod for pod in wanted.pods if pod.is_at_hand and not pod.ready]
     if rolls:  # a StatefulSet replaces no pod while one is not ready

@@ -54,9 +54,9 @@ REPLACES_IMAGE = "pods with another image are replaced"
 
 def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
     """The pods that lack something that a new pod gets, each with what that is."""
-    stops_first = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
+    is_alone = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
     found = (
-        (pod, wrong_image.problem(wanted, pod) or _lack(wanted, pod, stops_first))
+        (pod, wrong_image.problem(wanted, pod) or _lack(wanted, pod, is_alone))
         for pod in wanted.pods
     )
     return [(pod, why) for pod, why in found if why and pod.is_at_hand]
@@ -236,7 +236,7 @@ def _is_changing(wanted: Wanted, last: Rollout, now: datetime) -> bool:
     return is_recent(down, deadline) or is_recent([pod.ready_since for pod in pods], settled)
 
 
-def _lack(wanted: Wanted, pod: AssessedPod, stops_first: bool) -> str:
+def _lack(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
     if not pod.injected:
         if not pod.refused:
             return pod.lacks or "it was created while the operator's webhook did not respond"
@@ -246,7 +246,7 @@ def _lack(wanted: Wanted, pod: AssessedPod, stops_first: bool) -> str:
     if wanted.scope is OciScope.IMAGE and pod.twin is None and not pod.no_twin:
         return missing_twin(pod)
     needs_gate = pod.twin is not None or not pod.probes_are_gated
-    if stops_first and needs_gate and not pod.record.stop_first:
+    if is_alone and needs_gate and not pod.record.stop_first:
         return "it was not created to stop first"
     return pod.lacks
 

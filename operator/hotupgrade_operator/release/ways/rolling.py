@@ -197,7 +197,7 @@ def _remaining_obstacle(
 def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
     """The usual case, found without the obstacles of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
-    if wanted.stops_first:  # a pod that only waits for its permit can be replaced
+    if not wanted.delivery.may_overlap:  # a pod that only waits for its permit can be replaced
         return any(where in IN_FLIGHT and not _awaits_permit(pod) for pod, where in left)
     standings = [standing for _, standing in left]
     if any(kind in standings for kind in IN_FLIGHT):

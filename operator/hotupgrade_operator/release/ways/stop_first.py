@@ -47,7 +47,7 @@ def options(
     wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target
 ) -> StopFirst | None:
     """For the command of an upgrade. With Recreate, all pods must go back together."""
-    if not pod.stops_first:
+    if pod.may_overlap:
         return None
     is_back = status.going_back or target.revision == stable_target(status, pod).revision
     alone = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
@@ -56,12 +56,14 @@ def options(
 
 
 def stop_together(wanted: Wanted) -> bool:
-    return wanted.stops_first and wanted.delivery.rules.recreates and len(wanted.pods) > 1
+    return (
+        not wanted.delivery.may_overlap and wanted.delivery.rules.recreates and len(wanted.pods) > 1
+    )
 
 
 def in_order(wanted: Wanted, standings: Standings) -> Standings:
     """A StatefulSet begins with its highest ordinal, other workloads with their unready pods."""
-    if not wanted.stops_first:
+    if wanted.delivery.may_overlap:
         return standings
     turn = wanted.delivery.rules.turn
     return tuple(sorted(standings, key=lambda each: turn(each[0].name, each[0].ready)))
@@ -69,7 +71,7 @@ def in_order(wanted: Wanted, standings: Standings) -> Standings:
 
 def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list[SetPermit]:
     """wave: how many pods may stop at a time; 0 if only those go on that have begun."""
-    if not wanted.stops_first:
+    if wanted.delivery.may_overlap:
         return []
     choose = _together if stop_together(wanted) else _one_by_one
     chosen = choose(wanted, so_far, wave, now)

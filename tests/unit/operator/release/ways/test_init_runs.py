@@ -245,8 +245,9 @@ def test_one_pod_goes_first_and_a_new_sandbox_gets_the_new_image():
 
 
 def test_pods_stop_first_if_it_writes_a_volume_of_the_app():
-    assert not released().wanted.stops_first
-    assert released(app={"volumeMounts": [FILES]}, volumeMounts=[FILES]).wanted.stops_first
+    assert released().wanted.delivery.may_overlap
+    shared = released(app={"volumeMounts": [FILES]}, volumeMounts=[FILES])
+    assert not shared.wanted.delivery.may_overlap
 
 
 def test_a_failure_rejects_the_release_and_no_earlier_migration_runs():
