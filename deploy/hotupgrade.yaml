@@ -3128,6 +3128,35 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
+# A restore creates a ReplicaSet before its Deployment, so admission-restored.yaml cannot yet keep its pods
+# from the data of a named version. The operator allows it unchanged: the call only shows that pods get
+# injected. A policy that reads ReplicaSets would make the API server cache all of them once more.
+- name: restore.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: hotupgrade-operator
+      namespace: "hotupgrade-system"
+      path: /controllers
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [CREATE]
+    resources: [replicasets]
+    scope: Namespaced
+  objectSelector:
+    matchExpressions:
+    - {key: hotupgrade.io/name, operator: Exists}
+  matchConditions:
+  - name: restored-with-a-named-version
+    expression: >-
+      'hotupgrade.io/data-version' in object.metadata.?annotations.orValue({}) &&
+      !has(object.metadata.ownerReferences) && object.spec.?replicas.orValue(1) > 0
+  failurePolicy: Fail  # nothing is lost: the Deployment creates the ReplicaSet again
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10
 
 ---
 # Source: hotupgrade/templates/admission-analysis.yaml
@@ -4186,6 +4215,7 @@ spec:
 # admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
 # has written it again, only the annotation of this Deployment says that a named version has the data.
 # The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -4224,12 +4254,17 @@ spec:
   # Its dry runs only show what admission makes of a pod.
   - name: not-created-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
   validations:
-  # The record has a revision only if the pod starts with a named version.
-  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
+  - expression: >-
+      variables.record.contains('"notMember":true') || variables.record != '' &&
+      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
     message: >-
-      this Deployment was restored, and the program of its image could damage the data of a named version;
-      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      this Deployment was restored or copied, and the program of its image could damage the data of a named
+      version; its pods start when the operator of hotupgrade can inject them; if that program can
       read the data, remove the annotation hotupgrade.io/data-version from the Deployment
 
 ---
@@ -4237,6 +4272,7 @@ spec:
 # admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
 # has written it again, only the annotation of this StatefulSet says that a named version has the data.
 # The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -4274,12 +4310,17 @@ spec:
   # Its dry runs only show what admission makes of a pod.
   - name: not-created-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
   validations:
-  # The record has a revision only if the pod starts with a named version.
-  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
+  - expression: >-
+      variables.record.contains('"notMember":true') || variables.record != '' &&
+      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
     message: >-
-      this StatefulSet was restored, and the program of its image could damage the data of a named version;
-      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      this StatefulSet was restored or copied, and the program of its image could damage the data of a named
+      version; its pods start when the operator of hotupgrade can inject them; if that program can
       read the data, remove the annotation hotupgrade.io/data-version from the StatefulSet
 
 ---
@@ -4287,6 +4328,7 @@ spec:
 # admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
 # has written it again, only the annotation of this DaemonSet says that a named version has the data.
 # The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:
@@ -4324,63 +4366,18 @@ spec:
   # Its dry runs only show what admission makes of a pod.
   - name: not-created-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
   validations:
-  # The record has a revision only if the pod starts with a named version.
-  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
+  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
+  - expression: >-
+      variables.record.contains('"notMember":true') || variables.record != '' &&
+      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
     message: >-
-      this DaemonSet was restored, and the program of its image could damage the data of a named version;
-      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
+      this DaemonSet was restored or copied, and the program of its image could damage the data of a named
+      version; its pods start when the operator of hotupgrade can inject them; if that program can
       read the data, remove the annotation hotupgrade.io/data-version from the DaemonSet
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
-# has written it again, only the annotation of this ReplicaSet says that a named version has the data.
-# The operator then puts the workload's new UID into the annotation, which ends this policy's part.
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicy
-metadata:
-  name: hotupgrade-operator-replicaset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
-spec:
-  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
-  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
-  matchConstraints:
-    objectSelector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
-    resourceRules:
-    - apiGroups: [""]
-      apiVersions: [v1]
-      operations: [CREATE]
-      resources: [pods]
-      scope: Namespaced
-  matchConditions:
-  - name: of-this-workload
-    expression: >-
-      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
-      owner.uid == params.metadata.uid)
-  - name: restored-with-a-named-version
-    expression: >-
-      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
-      params.metadata.?ownerReferences.orValue([]).size() == 0
-  # Its dry runs only show what admission makes of a pod.
-  - name: not-created-by-the-operator
-    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
-  validations:
-  # The record has a revision only if the pod starts with a named version.
-  - expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('').contains('"revision":"')
-    message: >-
-      this ReplicaSet was restored, and the program of its image could damage the data of a named version;
-      its pods start when the operator of hotupgrade runs and the HotUpgrade exists; if that program can
-      read the data, remove the annotation hotupgrade.io/data-version from the ReplicaSet
 
 ---
 # Source: hotupgrade/templates/admission-routes.yaml
@@ -5036,29 +5033,6 @@ spec:
   validationActions: [Deny, Audit]
   paramRef:
     selector: {}  # every DaemonSet of the request's namespace
-    parameterNotFoundAction: Allow
-
----
-# Source: hotupgrade/templates/admission-restored.yaml
-apiVersion: admissionregistration.k8s.io/v1
-kind: ValidatingAdmissionPolicyBinding
-metadata:
-  name: hotupgrade-operator-replicaset-restored
-  labels:
-    app.kubernetes.io/name: "hotupgrade"
-    app.kubernetes.io/instance: "hotupgrade"
-    app.kubernetes.io/component: operator
-    app.kubernetes.io/part-of: hotupgrade
-    app.kubernetes.io/version: "0.3.0"
-    app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: hotupgrade-0.3.0
-spec:
-  policyName: hotupgrade-operator-replicaset-restored
-  validationActions: [Deny, Audit]
-  paramRef:
-    selector:
-      matchExpressions:
-      - {key: hotupgrade.io/name, operator: Exists}
     parameterNotFoundAction: Allow
 
 ---

@@ -28,6 +28,7 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
 
     without_spec: the webhook found no HotUpgrade. suspended: status.injection had a problem.
     not_member: the pod was refused, and is certainly none of the workload's serving pods.
+    without_owner: the webhook could not ask the workload which named version has the data.
 
     secrets: the names of the mounted Secrets of artifacts.
 
@@ -75,4 +76,5 @@ class InjectionRecord(Wire, frozen=True, kw_only=True):
     suspended: bool = False
     has_peers: bool = False
     not_member: bool = False
+    without_owner: bool = False
     v: int = 1

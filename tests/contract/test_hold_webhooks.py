@@ -4,6 +4,7 @@ import pytest
 
 from hotupgrade_operator.admission.holds.controller_webhook import DELETE_SECONDS
 from hotupgrade_operator.admission.webhook import RECREATE_PATH
+from hotupgrade_operator.objects.records import data_version
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
 from tools.chart import objects, one
@@ -24,7 +25,7 @@ def test_a_deletion_is_asked_for_twice_and_goes_through_without_an_operator():
 
 
 def test_the_operator_is_asked_about_its_own_pod_only_in_a_dry_run():
-    hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    hook, *_ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
     calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
     assert calls(Request("alice", "default", {}))
@@ -33,7 +34,7 @@ def test_the_operator_is_asked_about_its_own_pod_only_in_a_dry_run():
 
 
 def test_only_new_workloads_with_a_hot_upgrade_are_sent_and_none_needs_the_operator():
-    _, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    _, hook, _ = one("MutatingWebhookConfiguration", objects())["webhooks"]
     spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
     calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
     enabled = {"spec": {"template": {"metadata": {"labels": HOT}}}}
@@ -44,3 +45,21 @@ def test_only_new_workloads_with_a_hot_upgrade_are_sent_and_none_needs_the_opera
         RECREATE_PATH,
         "Ignore",
     )
+
+
+def test_only_a_restored_replica_set_with_data_needs_the_operator():
+    *others, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
+    assert {each["failurePolicy"] for each in others} == {"Ignore"}
+    assert hook["failurePolicy"] == "Fail"
+    spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
+    calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
+
+    def is_called(replicas=1, **metadata):
+        made = {"metadata": metadata, "spec": {"replicas": replicas}}
+        return bool(calls(Request("velero", "default", made)))
+
+    notes = {data_version.ANNOTATION: "{}"}
+    assert is_called(annotations=notes)
+    assert not is_called()
+    assert not is_called(0, annotations=notes)
+    assert not is_called(annotations=notes, ownerReferences=[{"kind": "Deployment"}])

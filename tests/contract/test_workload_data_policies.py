@@ -15,7 +15,7 @@ from tests.worlds.held_workloads import changed, deployment, replica_set, templa
 
 pytestmark = pytest.mark.needs("Helm")
 CONTROLLER = "system:kube-controller-manager"
-KINDS = ["Deployment", "StatefulSet", "DaemonSet", "ReplicaSet"]
+KINDS = ["Deployment", "StatefulSet", "DaemonSet"]
 
 
 def pod(kind, image="web:1", name="web-0"):
@@ -40,9 +40,10 @@ def is_refused_after_restore(kind, record=None, written_for="former", by=CONTROL
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_pod_of_a_restored_workload_needs_a_named_version(kind):
+def test_pod_of_a_restored_workload_needs_a_webhook_that_has_read_the_workload(kind):
     assert is_refused_after_restore(kind)
-    assert is_refused_after_restore(kind, InjectionRecord(container="web"))
+    assert is_refused_after_restore(kind, InjectionRecord(container="web", without_owner=True))
+    assert is_refused_after_restore(kind, InjectionRecord(refused="a LimitRange is too low"))
     assert not is_refused_after_restore(kind, InjectionRecord(container="web", revision="r2"))
     assert not is_refused_after_restore(kind, annotations={})
     assert not is_refused_after_restore(kind, by=OPERATOR)
@@ -50,10 +51,13 @@ def test_pod_of_a_restored_workload_needs_a_named_version(kind):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_refusal_ends_when_the_workload_is_taken_over(kind):
-    if kind == "ReplicaSet":
-        assert not is_refused_after_restore(kind, ownerReferences=[{"kind": "Deployment"}])
-    else:
-        assert not is_refused_after_restore(kind, written_for="uid-2", uid="uid-2")
+    assert not is_refused_after_restore(kind, written_for="uid-2", uid="uid-2")
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_copy_starts_with_another_image_or_name(kind):
+    assert not is_refused_after_restore(kind, InjectionRecord(container="web", without_spec=True))
+    assert not is_refused_after_restore(kind, InjectionRecord(refused="other", not_member=True))
 
 
 def rolled_back(image="web:2", guarded=True, **spec):
@@ -87,6 +91,7 @@ EVICTED = [{"type": "DisruptionTarget", "status": "True"}]
         (rolled_back(), RUNNING, CONTROLLER, True),
         (rolled_back(), RUNNING, "alice", False),
         (rolled_back("web:3"), RUNNING, CONTROLLER, False),
+        (changed(rolled_back(), deletionTimestamp="now"), RUNNING, CONTROLLER, False),
         (rolled_back(replicas=2), RUNNING, CONTROLLER, False),
         (rolled_back(ordinals={"start": 3}), RUNNING, CONTROLLER, False),
         (rolled_back(), changed(RUNNING, "status", phase="Failed"), CONTROLLER, False),

@@ -7,7 +7,7 @@ import pytest
 from tests.e2e.manifests import GO, Options
 from tests.e2e.release import stopped_operator
 from tests.e2e.workload import Workload, response
-from tests.worlds.velero import from_backup
+from tests.worlds.velero import RESTORE_WEBHOOK, from_backup
 
 pytestmark = pytest.mark.long
 KEEPS_DATA = {"overlap": "Never", "goBack": "Never", "rollbackWindowSeconds": 1}
@@ -36,16 +36,29 @@ def test_pod_that_the_backup_lacks_waits_for_the_operator(namespace, artifacts, 
     workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
     workload.upgrade(artifacts.spec("v2", "v2"))
     saved = json.loads(namespace.kubectl("get", "replicaset,deployment,hotupgrade", "-ojson"))
-    *replica_sets, deployment, wanted = map(from_backup, saved["items"])
+    replica_set, deployment, wanted = map(from_backup, saved["items"])
     namespace.kubectl(
         "delete", "deployment,replicaset,hotupgrade,pod", "--all", "--ignore-not-found"
     )
     with stopped_operator(operator, namespace):
-        namespace.create(*replica_sets)
-        until_refused(namespace, "this ReplicaSet was restored")
+        assert RESTORE_WEBHOOK in namespace.refusal(replica_set)
         namespace.create(deployment, wanted)
-        namespace.kubectl("scale", "deployment/web", "--replicas=2")
         until_refused(namespace, "this Deployment was restored")
         assert not workload.pods()
-    namespace.kubectl("scale", "deployment/web", "--replicas=1")  # ends the controller's pause
-    assert [response(pod) for pod in workload.until_pods_are_ready(1)] == ["v2"]
+    namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
+    assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+
+
+def test_copy_starts_without_a_hot_upgrade(namespace, artifacts):
+    workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
+    workload.upgrade(artifacts.spec("v2", "v2"))
+    saved = json.loads(namespace.kubectl("get", "replicaset,deployment", "-ojson"))
+    replica_set, deployment = map(from_backup, saved["items"])
+    namespace.kubectl(
+        "delete", "deployment,replicaset,hotupgrade,pod", "--all", "--ignore-not-found"
+    )
+    namespace.create(replica_set, deployment)
+    assert response(namespace.ready_pod("web")) == "v2"
+
+    namespace.kubectl("set", "image", "deployment/web", f"web={GO.image}-next")
+    namespace.until("a pod with another image", lambda: len(namespace.pods("web")) == 2)

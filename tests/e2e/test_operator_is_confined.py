@@ -137,3 +137,17 @@ def test_operator_may_not_create_other_secrets(what: str, operator: Namespace) -
 def test_operator_may_create_its_ca_secret(operator: Namespace) -> None:
     with pytest.raises(AssertionError, match="already exists"):
         create_secret(secrets.OWN, operator)
+
+
+def test_policies_have_no_type_errors(operator):
+    """With `failurePolicy: Ignore`, an expression that fails would allow everything unnoticed."""
+
+    def checked():
+        own = "--selector=app.kubernetes.io/part-of=hotupgrade"
+        found = json.loads(operator.kubectl("get", "validatingadmissionpolicies", own, "-ojson"))
+        by_name = {each["metadata"]["name"]: each.get("status", {}) for each in found["items"]}
+        return by_name if all("typeChecking" in each for each in by_name.values()) else None
+
+    statuses = operator.until("Kubernetes has checked the policies", checked)
+    warnings = {name: e["typeChecking"] for name, e in statuses.items() if e["typeChecking"]}
+    assert not warnings, json.dumps(warnings, indent=1)

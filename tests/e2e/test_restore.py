@@ -113,28 +113,50 @@ def test_held_deployment_goes_on_if_its_replica_set_is_from_before_a_scaling(nam
     app.until_serves(SECOND, SECOND, SECOND)
 
 
-@pytest.mark.long
-def test_rejected_image_does_not_reach_the_data_without_the_operator(namespace, images, operator):
+def rolled_back(namespace, images, kind):
+    """Aborts the release of an app with data before its pod has stopped. Returns that pod."""
     before = deployed(
-        namespace, release(images, "0", "v2"), SET, handoff=ALONE | {"goBack": "Never"}
+        namespace, release(images, "0", "v2"), kind, handoff=ALONE | {"goBack": "Never"}
     )
     namespace.kubectl("patch", "hotupgrade/web", "--type=merge", '-p={"spec": {"paused": true}}')
-    set_image(namespace, release(images, "1", "v4"), SET)
+    set_image(namespace, release(images, "1", "v4"), kind)
 
     def is_waiting():
         status = namespace.status("web")
         return status.update_revision != status.stable_revision
+
+    namespace.until("the release waits", is_waiting)
+    namespace.kubectl("annotate", "hotupgrade/web", f"{ANNOTATION_REQUEST}=abort/1")
+    namespace.until(
+        "the guard", lambda: ANNOTATION_GUARDED in namespace.kubectl("get", f"{kind}/web", "-ojson")
+    )
+    return before
+
+
+@pytest.mark.long
+def test_deployment_keeps_the_good_image_without_the_operator(namespace, images, operator):
+    before = rolled_back(namespace, images, "Deployment")
+    (owner,) = raw(namespace)[0]["metadata"]["ownerReferences"]
+    user = "--as=system:serviceaccount:kube-system:deployment-controller"
+    stop = ("patch", f"replicaset/{owner['name']}", '-p={"spec": {"replicas": 0}}')
+    with stopped_operator(operator, namespace):
+        with pytest.raises(AssertionError, match="was rolled back"):
+            namespace.kubectl(*stop, "--dry-run=server", user)
+        namespace.kubectl("annotate", "deployment/web", "example.com/wake=1")
+        namespace.kubectl("delete", "pod", before.name)
+        assert response(namespace.ready_pod("web")) == "v2"
+        assert len(namespace.pods("web")) == 1
+
+
+@pytest.mark.long
+def test_rejected_image_does_not_reach_the_data_without_the_operator(namespace, images, operator):
+    before = rolled_back(namespace, images, SET)
 
     def is_refused():
         return "was rolled back" in namespace.kubectl(
             "get", "events", "--field-selector=reason=FailedCreate"
         )
 
-    namespace.until("the release waits", is_waiting)
-    namespace.kubectl("annotate", "hotupgrade/web", f"{ANNOTATION_REQUEST}=abort/1")
-    namespace.until(
-        "the guard", lambda: ANNOTATION_GUARDED in namespace.kubectl("get", f"{SET}/web", "-ojson")
-    )
     with stopped_operator(operator, namespace):
         user = "--as=system:serviceaccount:kube-system:statefulset-controller"
         with pytest.raises(AssertionError, match="was rolled back"):

@@ -16,7 +16,7 @@ from tests.e2e.pod import Pod
 from tests.stories.judge import Answer, Answers, Check, Entry, Faults, Goal, Observed, faults
 from tests.stories.stage import Site, Stage
 from tests.stories.story import Event, Flaw, Kind, Moment, Release, Story, Trait
-from tests.worlds.velero import from_backup
+from tests.worlds.velero import RESTORE_WEBHOOK, from_backup
 
 T = TypeVar("T")
 
@@ -240,7 +240,12 @@ class Player:
                 for each in source.list(kind.lower())
                 if "deletionTimestamp" not in each["metadata"]
             ]
-            self.site.create(*backup)
+            for each in backup:
+                try:
+                    self.site.create(each)
+                except ApiUnreachable as error:
+                    if RESTORE_WEBHOOK not in str(error):
+                        raise
         for pod in self.site.list("pod"):
             named = named_version(pod)
             if named and named.revision != record_of(pod).revision:

@@ -9,6 +9,7 @@ import jsonpatch
 import yaml
 
 MODIFIERS = Path(__file__).parents[2] / "deploy/velero/resource-modifiers.yaml"
+RESTORE_WEBHOOK = "restore.hotupgrade.io"  # Velero reports its error, and goes on
 
 
 def from_backup(saved):

@@ -44,6 +44,9 @@ spec:
     expression: >-
       params != null && (request.operation == 'DELETE' ? oldObject : object).metadata.?ownerReferences.orValue([]).exists(owner,
       owner.uid == params.metadata.uid)
+  # The garbage collector may have the controller's user, and must be able to delete the pods.
+  - name: not-being-deleted
+    expression: params != null && !has(params.metadata.deletionTimestamp)
   - name: rolled-back-with-data
     expression: params != null && 'hotupgrade.io/hold-guarded' in params.metadata.?annotations.orValue({})
   variables:

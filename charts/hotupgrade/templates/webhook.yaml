@@ -140,6 +140,38 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
+# A restore creates a ReplicaSet before its Deployment, so admission-restored.yaml cannot yet keep its pods
+# from the data of a named version. The operator allows it unchanged: the call only shows that pods get
+# injected. A policy that reads ReplicaSets would make the API server cache all of them once more.
+- name: restore.hotupgrade.io
+  admissionReviewVersions: [v1]
+  clientConfig:
+    service:
+      name: {{ include "hotupgrade.operator" . }}
+      namespace: {{ .Release.Namespace | quote }}
+      path: /controllers
+      port: 443
+  rules:
+  - apiGroups: [apps]
+    apiVersions: [v1]
+    operations: [CREATE]
+    resources: [replicasets]
+    scope: Namespaced
+  {{- if .Values.namespaces }}
+  namespaceSelector: {{ include "hotupgrade.namespaceSelector" . }}
+  {{- end }}
+  objectSelector:
+    matchExpressions:
+    - {key: hotupgrade.io/name, operator: Exists}
+  matchConditions:
+  - name: restored-with-a-named-version
+    expression: >-
+      'hotupgrade.io/data-version' in object.metadata.?annotations.orValue({}) &&
+      !has(object.metadata.ownerReferences) && object.spec.?replicas.orValue(1) > 0
+  failurePolicy: Fail  # nothing is lost: the Deployment creates the ReplicaSet again
+  matchPolicy: Equivalent
+  sideEffects: None
+  timeoutSeconds: 10
 {{- if .Values.images.follow }}
 - name: hold.hotupgrade.io
   admissionReviewVersions: [v1]

@@ -80,43 +80,39 @@ class InjectionReader:
             whole_images=support.enabled,
             kubernetes=support.kubernetes,
         )
-        adopted, planned, restored = await asyncio.gather(
+        status = resource.read_status() if resource else HotUpgradeStatus()
+        adopted, planned, owners = await asyncio.gather(
             self._adopted(namespace, found.spec.workload_ref, pod),
             self._delivery(key, found, pod),
-            self._restored(namespace, resource, found, pod),
+            self._owners(namespace, found.spec, status, pod),
         )
-        found = replace(found, boot=restored) if restored else found
+        noted = next((each.data_version for each in owners if each and each.found), None)
+        restored = unknown_to_status(noted, status, pod, app_image(pod, found.spec))
         return replace(
             found,
+            boot=restored or found.boot,
+            without_owner=restored is None and None in owners,
             adopted=adopted or frozenset(),
             not_member=adopted is not None and not is_member(pod, found.spec.workload_ref, adopted),
             stop_first=not planned.may_overlap,
             has_peers=planned.has_peers,
         )
 
-    async def _restored(
-        self,
-        namespace: str,
-        resource: HotUpgradeObject | None,
-        known: Injection,
-        pod: dict[str, Any],
-    ) -> BootConfig | None:
-        """Asks the pod's owners, because a restored HotUpgrade has no status, or comes later."""
-        spec = known.spec
-        if follows_workload(spec.artifact) or spec.handoff.go_back is GoBack.ALWAYS:
-            return None
-        status = resource.read_status() if resource else HotUpgradeStatus()
-        if status.data_revision:
-            return None
+    async def _owners(
+        self, namespace: str, spec: HotUpgradeSpec, status: HotUpgradeStatus, pod: dict[str, Any]
+    ) -> list[Workload | None]:
+        """Those that may know a named version, because a restored HotUpgrade has no status, or
+        comes later. None for one that cannot be read."""
+        may_go_back = spec.handoff.go_back is GoBack.ALWAYS
+        if follows_workload(spec.artifact) or may_go_back or status.data_revision:
+            return []
         read = partial(self._cluster.workloads.read_uncached, namespace)
-        owners = await asyncio.gather(
+        return await asyncio.gather(
             *(
                 self._read(("owner", namespace, ref.kind, ref.name), partial(read, ref))
                 for ref in workloads_of(pod["metadata"])
             )
         )
-        noted = next((each.data_version for each in owners if each and each.found), None)
-        return unknown_to_status(noted, status, pod, app_image(pod, spec))
 
     async def _adopted(
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]

@@ -14,6 +14,7 @@ from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.template_image import image_of
 from tests.e2e import neighbours
+from tests.worlds.velero import RESTORE_WEBHOOK
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
 WORKLOADS = ("deployments", "statefulsets", "daemonsets")
@@ -50,6 +51,8 @@ class Admission:
 
     async def admit(self, write, before, after):
         """The object to store. Raises Refusal."""
+        if (write.plural, write.operation) == ("replicasets", "CREATE") and _is_restored(after):
+            after = await self._review("/controllers", write, before, after, required=True)
         after = await self._mutated(write, before, after)
         if (write.plural, write.operation) == ("pods", "CREATE") and write.user != OPERATOR:
             self._check_data(write.namespace, after)
@@ -99,17 +102,15 @@ class Admission:
     def _check_restored(self, namespace, pod):
         record = pod["metadata"].get("annotations", {}).get(ANNOTATION_INJECTED, "")
         owner = self._owner(namespace, pod)
-        if not owner or '"revision":"' in record or LABEL_NAME not in pod["metadata"]["labels"]:
-            return
-        params = [owner]
-        if owner["kind"] == "ReplicaSet":
+        if owner and owner["kind"] == "ReplicaSet":
             name = owner["metadata"]["name"].rpartition("-")[0]
-            params = [] if owner["metadata"].get("ownerReferences") else [owner]
-            params += filter(None, [self._objects.get("deployments", namespace, name)])
-        for each in params:
-            note = each["metadata"].get("annotations", {}).get(data_version.ANNOTATION)
-            if note and each["metadata"]["uid"] not in note:
-                raise Refusal(422, f"this {each['kind']} was restored")
+            owner = self._objects.get("deployments", namespace, name)
+        is_missed = not record or '"refused":"' in record or '"withoutOwner":true' in record
+        if not (owner and is_missed and LABEL_NAME in pod["metadata"]["labels"]):
+            return
+        note = owner["metadata"].get("annotations", {}).get(data_version.ANNOTATION)
+        if note and owner["metadata"]["uid"] not in note:
+            raise Refusal(422, f"this {owner['kind']} was restored")
 
     def _check_rejected(self, write, before, after):
         owner = self._owner(write.namespace, after or before)
@@ -128,9 +129,8 @@ class Admission:
         if is_refused:
             raise Refusal(422, "the image was rolled back, and the operator does not answer")
 
-    async def _review(self, path, write, before, after):
-        if self.call is None:
-            return after
+    async def _review(self, path, write, before, after, required=False):
+        """required: its failurePolicy is Fail."""
         request = {
             "uid": "1",
             "namespace": write.namespace,
@@ -142,10 +142,12 @@ class Admission:
         }
         try:
             async with asyncio.timeout(TIMEOUTS[path]):
-                raw = await self.call(path, msgspec.json.encode({"request": request}))
+                raw = self.call and await self.call(path, msgspec.json.encode({"request": request}))
         except TimeoutError:
             raw = None
-        if raw is None:  # every failurePolicy is Ignore
+        if raw is None and required:
+            raise Refusal(500, f'failed calling webhook "{RESTORE_WEBHOOK}"')
+        if raw is None:
             return after
         answer = msgspec.json.decode(raw)["response"]
         if not answer["allowed"]:
@@ -165,6 +167,12 @@ class Admission:
             neighbours.add_monitoring(after)
         neighbours.list_images(after)
         return after
+
+
+def _is_restored(replica_set):
+    meta = replica_set["metadata"]
+    has_data = data_version.ANNOTATION in meta.get("annotations", {})
+    return has_data and replica_set["spec"]["replicas"] and not meta.get("ownerReferences")
 
 
 def _paths(write, before, after):

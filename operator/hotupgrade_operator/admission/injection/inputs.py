@@ -35,6 +35,7 @@ class Injection:
     limit_ranges: tuple[Range, ...] = ()  # of the pod's namespace
     adopted: frozenset[str] = frozenset()  # see ownership.other_workload
     not_member: bool = False  # the pod is certainly none of the workload's serving pods
+    without_owner: bool = False  # the workload may name a version, and could not be read
     proxies: Proxies = NO_PROXIES
     artifact_ca: str = ""  # PEM
     log_format: str = "text"
