@@ -37,6 +37,7 @@ class Workload:
     uid: str = ""
     hold: Hold = FREE
     data_version: DataVersion | None = None
+    data_version_refusal: str = ""  # why the operator may not write it, in the API server's words
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
     template_digest: str = ""

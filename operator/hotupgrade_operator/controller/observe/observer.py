@@ -163,7 +163,8 @@ class Observer:
             workload = replace(
                 workload, spec=read.spec, is_unreadable=read.is_unreadable, is_of_pod=True
             )
-        return replace(workload, adopted=adopted)
+        refusal = self._cluster.data_version_refusal(namespace, ref)
+        return replace(workload, adopted=adopted, data_version_refusal=refusal)
 
     async def _template_of_pod(self, key: ObjectKey, ref: WorkloadRef) -> Workload:
         """The operator may not read a custom workload, so its newest pod shows what it asks for."""

@@ -35,6 +35,7 @@ class Reason(StrEnum):
     CANNOT_LOOK = "CannotLook"
     CANNOT_OPEN = "CannotOpen"
     CANNOT_TELL = "CannotTell"
+    DATA_VERSION_REFUSED = "DataVersionRefused"
     DIGEST_MATCHES = "DigestMatches"
     FAILED = "Failed"
     FORBIDDEN = "Forbidden"

@@ -6,8 +6,10 @@ from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.release.delivery.table import is_gated
 from hotupgrade_operator.release.model import metric_results, second_process
+from hotupgrade_operator.release.model.actions import StoreVersion
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
     PreflightCheck,
@@ -73,7 +75,7 @@ def ready_condition(
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
     if (stalled := stall(wanted, plan)) is not None:
         return false(stalled.reason, f"{progress}; {stalled.message}{_kept(wanted)}")
-    if (failed := _creation_failed(wanted.seen, progress)) is not None:
+    if failed := _creation_failed(wanted.seen, progress) or _not_stored(wanted, plan, progress):
         return failed
     if replaces_pods(wanted):
         return _rolling_out(wanted, plan)
@@ -200,6 +202,14 @@ def _creation_failed(seen: Observation, progress: str) -> ConditionContent | Non
     return false(Reason.POD_CREATION_FAILED, text) if why else None
 
 
+def _not_stored(wanted: Wanted, plan: Plan, progress: str) -> ConditionContent | None:
+    why, kind = wanted.seen.workload.data_version_refusal, wanted.spec.workload_ref.kind
+    if not (why and any(isinstance(each, StoreVersion) for each in plan.actions)):
+        return None
+    text = f"no pod stops until the operator may annotate the {kind} with {data_version.ANNOTATION}"
+    return false(Reason.DATA_VERSION_REFUSED, f"{progress}; {text}: {why}")
+
+
 def _rolled_back(
     wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
 ) -> str:
@@ -305,7 +315,12 @@ def _in_progress(
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
-    return false(Reason.UPGRADING, progress) if plan.standings else _no_pods(wanted)
+    if not plan.standings:
+        return _no_pods(wanted)
+    # Only the reason says that a rolling update has not ended. If it changed while the last pod's
+    # agent starts, the release would succeed before that pod is ready.
+    rolls = None if wanted.seen.workload.held else _waits_for_workload(wanted, after, progress)
+    return rolls or false(Reason.UPGRADING, progress)
 
 
 def _no_pods(wanted: Wanted) -> ConditionContent:

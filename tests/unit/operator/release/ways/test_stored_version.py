@@ -10,7 +10,7 @@ from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.records import running_version
-from hotupgrade_operator.release.model.actions import SetPermit
+from hotupgrade_operator.release.model.actions import SetPermit, StoreVersion
 from hotupgrade_operator.release.rollout.decision import Goal
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.stopping_world import CLAIMS, NEVER, RECREATE, run, stopping
@@ -190,6 +190,21 @@ def test_workload_names_a_named_version_before_a_pod_may_stop_for_it():
             assert all(noted.of_pod(name).artifact == GOOD for name in permitted)
         w.run_pods()
     assert (len(permitted), noted.stable.artifact, noted.started) == (2, GOOD, None)
+
+
+def test_status_says_why_the_workload_cannot_name_the_version():
+    w = enabled(GOOD, 1)
+    w.change_workload(data_version_refusal="422 no annotations")
+    for _ in range(10):
+        actions = w.decide().actions
+        if not any(isinstance(each, StoreVersion) for each in actions):
+            for action in actions:
+                w.carry_out(action)
+        w.run_pods()
+    assert w.condition("Ready") == ("False", "DataVersionRefused")
+    assert w.message("Ready").endswith("hotupgrade.io/data-version: 422 no annotations")
+    run(w, 40)
+    assert w.condition("Ready") == ("True", "Upgraded")
 
 
 def named_version_has_started():
