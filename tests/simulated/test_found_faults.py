@@ -29,6 +29,10 @@ FOUND = (
         "Deployment 1 database Path named: good done +0 kill-operator +0 scale-to-zero +0 restore",
     ),
     found(
+        "restored-replica-set-is-refused",
+        "Deployment 1 database Path named: good done +0 kill-operator +0 restore",
+    ),
+    found(
         "restored-pod-without-the-webhook",
         "StatefulSet 1 database Path named: good done +0 kill-operator +0 restore",
     ),
@@ -60,6 +64,15 @@ FOUND = (
         "rejected-pod-of-a-missed-call-stays",
         "Deployment 3 stateless Path: fails-once set +0.6 scale-up"
         " / 3555 miss-webhook 7 kill-before-write 8",
+    ),
+    found(
+        "success-before-the-last-rolled-pod-is-ready",
+        "StatefulSet 3 stateless Image: slow serving +0.3 edit"
+        " / 7572 slow-agents 7 stale-watches 12",
+    ),
+    found(
+        "failed-migration-outlasts-its-hot-upgrade",
+        "StatefulSet 3 migration Image steps: fails-once failed +0 delete-hotupgrade / 9712",
     ),
 )
 

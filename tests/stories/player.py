@@ -243,7 +243,7 @@ class Player:
             for each in backup:
                 try:
                     self.site.create(each)
-                except ApiUnreachable as error:
+                except (AssertionError, ApiUnreachable) as error:
                     if RESTORE_WEBHOOK not in str(error):
                         raise
         for pod in self.site.list("pod"):

@@ -169,6 +169,10 @@ class Executor:
         self._give_up_labels(self._pods.uids_of(namespace, name))
         released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):
+            if kind == "StatefulSet":
+                await self._orphans.delete_stopped(
+                    self._cluster.held_rollouts[kind], (namespace, name), workload
+                )
             await self._cluster.held_rollouts[kind].release(namespace, workload)
         for pod in self._pods.pods_of(namespace, name):
             if is_detached(pod.metadata.labels):

@@ -19,10 +19,12 @@ from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
+from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.clients.kinds.resizes import Resizes
 from hotupgrade_operator.clients.kinds.twins import Twins
 from hotupgrade_operator.objects.pod import Pod
+from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.memory_headroom import live_processes
@@ -62,6 +64,29 @@ class OrphanCleanup:
     def forget(self, namespace: str, name: str) -> None:
         """Call it for a HotUpgrade that exists: its pods may hold again."""
         self._clean.pop((namespace, name), None)
+
+    async def delete_stopped(
+        self, rollout: HeldRollout, hot_upgrade: tuple[str, str], stateful_set: str
+    ) -> None:
+        """Call it before the hold ends. A StatefulSet replaces no pod while one is not ready, and
+        without the HotUpgrade, nothing runs a failed init container again in a pod that has
+        stopped for the held image. Raises ApiError."""
+        unready = [pod for pod in self._pods.pods_of(*hot_upgrade) if not pod.ready]
+        workload = await rollout.read(hot_upgrade[0], stateful_set) if unready else None
+        if workload is None or (hold := read_hold(workload)).record is None:
+            return
+        stopped = {
+            pod.metadata.name: pod.metadata.uid
+            for pod in unready
+            if pod.metadata.name in hold.started.pods and _has_agent(pod)
+            if read_record(pod.metadata.annotations.injected).image != hold.record.image
+        }
+        try:
+            await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)
+        except ApiError as error:
+            if not error.refused:
+                raise
+            log.warning("cannot replace the stopped pods of %s/%s: %s", *hot_upgrade, error)
 
     async def clean_up(self, namespace: str, name: str) -> bool | None:
         """Returns whether a pod is still changing; None if every pod is clean."""
