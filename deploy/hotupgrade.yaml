@@ -3428,8 +3428,8 @@ spec:
     message: the operator may change of a HorizontalPodAutoscaler's metadata only what holds it
   - expression: >-
       dyn(object.spec).all(key, value, key == 'behavior' ||
-        key in oldObject.spec && value == oldObject.spec[key]) &&
-      dyn(oldObject.spec).all(key, key == 'behavior' || key in object.spec)
+        key in dyn(oldObject.spec) && value == dyn(oldObject.spec)[key]) &&
+      dyn(oldObject.spec).all(key, key == 'behavior' || key in dyn(object.spec))
     message: &policies the operator may change of a HorizontalPodAutoscaler only selectPolicy in its behavior
   # If there was no behavior, the operator adds one, and removes it later.
   - expression: >-
@@ -4038,18 +4038,18 @@ spec:
     message: the operator may name the version of the data only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
-      object.spec.?replicas == oldObject.spec.?replicas &&
-      object.spec.?strategy == oldObject.spec.?strategy &&
-      (object.spec.?updateStrategy == oldObject.spec.?updateStrategy || variables.releases) &&
-      (object.spec.?paused == oldObject.spec.?paused || variables.releases) &&
-      object.spec.?minReadySeconds == oldObject.spec.?minReadySeconds &&
-      object.spec.?progressDeadlineSeconds == oldObject.spec.?progressDeadlineSeconds &&
-      object.spec.?revisionHistoryLimit == oldObject.spec.?revisionHistoryLimit &&
-      object.spec.?podManagementPolicy == oldObject.spec.?podManagementPolicy &&
-      object.spec.?serviceName == oldObject.spec.?serviceName &&
-      object.spec.?volumeClaimTemplates == oldObject.spec.?volumeClaimTemplates &&
-      object.spec.?persistentVolumeClaimRetentionPolicy == oldObject.spec.?persistentVolumeClaimRetentionPolicy &&
-      object.spec.?ordinals == oldObject.spec.?ordinals
+      dyn(object.spec).?replicas == dyn(oldObject.spec).?replicas &&
+      dyn(object.spec).?strategy == dyn(oldObject.spec).?strategy &&
+      (dyn(object.spec).?updateStrategy == dyn(oldObject.spec).?updateStrategy || variables.releases) &&
+      (dyn(object.spec).?paused == dyn(oldObject.spec).?paused || variables.releases) &&
+      dyn(object.spec).?minReadySeconds == dyn(oldObject.spec).?minReadySeconds &&
+      dyn(object.spec).?progressDeadlineSeconds == dyn(oldObject.spec).?progressDeadlineSeconds &&
+      dyn(object.spec).?revisionHistoryLimit == dyn(oldObject.spec).?revisionHistoryLimit &&
+      dyn(object.spec).?podManagementPolicy == dyn(oldObject.spec).?podManagementPolicy &&
+      dyn(object.spec).?serviceName == dyn(oldObject.spec).?serviceName &&
+      dyn(object.spec).?volumeClaimTemplates == dyn(oldObject.spec).?volumeClaimTemplates &&
+      dyn(object.spec).?persistentVolumeClaimRetentionPolicy == dyn(oldObject.spec).?persistentVolumeClaimRetentionPolicy &&
+      dyn(object.spec).?ordinals == dyn(oldObject.spec).?ordinals
     message: the operator may not change a workload's replicas, selector or update strategy
   # The API server changes this annotation of a DaemonSet when the pod template changes.
   - expression: >-
@@ -4635,8 +4635,8 @@ spec:
     message: the operator may not change a Service's metadata
   - expression: >-
       dyn(object.spec).all(key, value, key == 'selector' ||
-        key in oldObject.spec && value == oldObject.spec[key]) &&
-      dyn(oldObject.spec).all(key, key in object.spec) &&
+        key in dyn(oldObject.spec) && value == dyn(oldObject.spec)[key]) &&
+      dyn(oldObject.spec).all(key, key in dyn(object.spec)) &&
       object.?status == oldObject.?status
     message: &revisionOfSelector the operator may change of a Service only hotupgrade.io/revision of its selector
   - expression: >-

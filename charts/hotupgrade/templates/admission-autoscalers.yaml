@@ -30,8 +30,8 @@ spec:
   {{- include "hotupgrade.onlyHold" (dict "object" "a HorizontalPodAutoscaler's" "annotations" (list "hotupgrade.io/autoscaling")) | nindent 2 }}
   - expression: >-
       dyn(object.spec).all(key, value, key == 'behavior' ||
-        key in oldObject.spec && value == oldObject.spec[key]) &&
-      dyn(oldObject.spec).all(key, key == 'behavior' || key in object.spec)
+        key in dyn(oldObject.spec) && value == dyn(oldObject.spec)[key]) &&
+      dyn(oldObject.spec).all(key, key == 'behavior' || key in dyn(object.spec))
     message: &policies the operator may change of a HorizontalPodAutoscaler only selectPolicy in its behavior
   # If there was no behavior, the operator adds one, and removes it later.
   - expression: >-

@@ -184,18 +184,18 @@ spec:
     message: the operator may name the version of the data only on an enabled workload
   - expression: >-
       object.spec.selector == oldObject.spec.selector &&
-      object.spec.?replicas == oldObject.spec.?replicas &&
-      object.spec.?strategy == oldObject.spec.?strategy &&
-      (object.spec.?updateStrategy == oldObject.spec.?updateStrategy || variables.releases) &&
-      (object.spec.?paused == oldObject.spec.?paused || variables.releases) &&
-      object.spec.?minReadySeconds == oldObject.spec.?minReadySeconds &&
-      object.spec.?progressDeadlineSeconds == oldObject.spec.?progressDeadlineSeconds &&
-      object.spec.?revisionHistoryLimit == oldObject.spec.?revisionHistoryLimit &&
-      object.spec.?podManagementPolicy == oldObject.spec.?podManagementPolicy &&
-      object.spec.?serviceName == oldObject.spec.?serviceName &&
-      object.spec.?volumeClaimTemplates == oldObject.spec.?volumeClaimTemplates &&
-      object.spec.?persistentVolumeClaimRetentionPolicy == oldObject.spec.?persistentVolumeClaimRetentionPolicy &&
-      object.spec.?ordinals == oldObject.spec.?ordinals
+      dyn(object.spec).?replicas == dyn(oldObject.spec).?replicas &&
+      dyn(object.spec).?strategy == dyn(oldObject.spec).?strategy &&
+      (dyn(object.spec).?updateStrategy == dyn(oldObject.spec).?updateStrategy || variables.releases) &&
+      (dyn(object.spec).?paused == dyn(oldObject.spec).?paused || variables.releases) &&
+      dyn(object.spec).?minReadySeconds == dyn(oldObject.spec).?minReadySeconds &&
+      dyn(object.spec).?progressDeadlineSeconds == dyn(oldObject.spec).?progressDeadlineSeconds &&
+      dyn(object.spec).?revisionHistoryLimit == dyn(oldObject.spec).?revisionHistoryLimit &&
+      dyn(object.spec).?podManagementPolicy == dyn(oldObject.spec).?podManagementPolicy &&
+      dyn(object.spec).?serviceName == dyn(oldObject.spec).?serviceName &&
+      dyn(object.spec).?volumeClaimTemplates == dyn(oldObject.spec).?volumeClaimTemplates &&
+      dyn(object.spec).?persistentVolumeClaimRetentionPolicy == dyn(oldObject.spec).?persistentVolumeClaimRetentionPolicy &&
+      dyn(object.spec).?ordinals == dyn(oldObject.spec).?ordinals
     message: the operator may not change a workload's replicas, selector or update strategy
   # The API server changes this annotation of a DaemonSet when the pod template changes.
   - expression: >-

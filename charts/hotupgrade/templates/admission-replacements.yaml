@@ -43,19 +43,19 @@ spec:
   validations:
   {{- if $scales }}
   - expression: >-
-      request.operation == 'DELETE' || object.spec.?replicas == oldObject.spec.?replicas ||
+      request.operation == 'DELETE' || dyn(object.spec).?replicas == dyn(oldObject.spec).?replicas ||
       'hotupgrade.io/held' in params.metadata.?labels.orValue({}) &&
-      (object.spec.replicas <= params.spec.replicas || object.spec.replicas < oldObject.spec.replicas)
+      (dyn(object.spec).replicas <= params.spec.replicas || dyn(object.spec).replicas < dyn(oldObject.spec).replicas)
     message: the operator may not scale a ReplicaSet, except up to the replicas of a held Deployment
   {{- end }}
   - expression: >-
       request.operation != 'DELETE' || 'hotupgrade.io/held' in params.metadata.?labels.orValue({}) ||
       {{- if $scales }}
-      !oldObject.spec.?initContainers.orValue([]).exists(each, each.name == 'hotupgrade-agent') ||
+      !dyn(oldObject.spec).?initContainers.orValue([]).exists(each, each.name == 'hotupgrade-agent') ||
       {{- end }}
-      oldObject.?status.?phase.orValue('') == 'Pending' && oldObject.?status.?initContainerStatuses.orValue([]).exists(each,
+      dyn(oldObject).?status.?phase.orValue('') == 'Pending' && dyn(oldObject).?status.?initContainerStatuses.orValue([]).exists(each,
         each.name == 'hotupgrade-agent' && each.?state.?waiting.?reason.orValue('').matches('Image|CrashLoopBackOff')) ||
-      oldObject.?status.?containerStatuses.orValue([]).exists(each, !each.?state.?running.hasValue() &&
+      dyn(oldObject).?status.?containerStatuses.orValue([]).exists(each, !each.?state.?running.hasValue() &&
         [each.?state.?waiting.?message, each.?state.?terminated.?message, each.?lastState.?terminated.?message].exists(
           text, text.orValue('').contains('/hotupgrade/store/bin/hotupgrade-launcher')))
     message: the operator may delete pods of a {{ $kind }} only while its rollout is held

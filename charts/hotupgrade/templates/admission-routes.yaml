@@ -180,8 +180,8 @@ spec:
   {{- include "hotupgrade.noMetadata" "a Service's" | nindent 2 }}
   - expression: >-
       dyn(object.spec).all(key, value, key == 'selector' ||
-        key in oldObject.spec && value == oldObject.spec[key]) &&
-      dyn(oldObject.spec).all(key, key in object.spec) &&
+        key in dyn(oldObject.spec) && value == dyn(oldObject.spec)[key]) &&
+      dyn(oldObject.spec).all(key, key in dyn(object.spec)) &&
       object.?status == oldObject.?status
     message: &revisionOfSelector the operator may change of a Service only hotupgrade.io/revision of its selector
   - expression: >-
