@@ -44,7 +44,7 @@ RELEASED_ALERTS = [
 ]  # fmt: skip
 WORD = re.compile(r"([A-Z][a-z]+)+")
 # What gives a condition or an Event its reason.
-WITH_REASON = re.compile(r"true|false|unknown|ConditionContent|Event|Fallback|Refusal|Rejection")
+WITH_REASON = re.compile(r"true|false|unknown|ConditionContent|Event|Fallback|Invalid|Rejection")
 
 
 @pytest.mark.parametrize("reason", [r.value for r in FailureReason])

@@ -19,7 +19,7 @@ from hotupgrade_operator.objects.kube.pod_template import WorkloadSpec
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.wanted import AssessedPod
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.wanted.pods import assess
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -61,7 +61,7 @@ def assessed(wanted: HotUpgradeSpec, **changes: object) -> AssessedPod:
     pods = (msgspec.structs.replace(pod("web-1"), **changes),)
     seen = Observation("d", "web", "u", 1, wanted, HotUpgradeStatus(), pods)
     decided = delivery(facts_of(wanted, seen.workload))
-    return assess(seen, wanted, decided, NOW, missed_stay=False)[0]
+    return assess(seen, Release.NAMED, wanted, decided, NOW, missed_stay=False)[0]
 
 
 def template_of(*containers, init=(), within=None):

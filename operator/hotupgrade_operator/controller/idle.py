@@ -20,6 +20,7 @@ from hotupgrade_operator.release.model.agent_activity import is_idle
 from hotupgrade_operator.release.model.condition import ConditionType, Reason
 from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -98,13 +99,13 @@ def _is_idle(pod: PodObservation) -> bool:
 
 def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> float:
     """How often an idle HotUpgrade gets a full reconcile. hot_upgrades: how many are idle."""
-    missing = wanted.refusal is not None and wanted.refusal.reason in MISSING
+    invalid = wanted.resolution if isinstance(wanted.resolution, Invalid) else None
+    missing = invalid is not None and invalid.reason in MISSING
     unrollable = plan.replacement is Replacement.NEEDS_USER  # its rollouts may be paused
-    if wanted.seen.workload.held and (
-        wanted.refusal or not all(pod.started for pod in wanted.pods)
-    ):
+    is_waiting = not (wanted.is_accepted and all(pod.started for pod in wanted.pods))
+    if wanted.release.holds_rollout and is_waiting:
         return POLL_SECONDS  # the hold may end after a while
-    if wanted.refusal is not None and wanted.refusal.unwatched:
+    if invalid is not None and invalid.unwatched:
         return POLL_SECONDS
     if wrong_image.pods(wanted) and not wrong_image.why_kept(wanted):
         return POLL_SECONDS  # they are replaced after a while

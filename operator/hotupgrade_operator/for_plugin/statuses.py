@@ -20,7 +20,7 @@ from hotupgrade_operator.release.model.condition import (
 from hotupgrade_operator.release.model.image_source import followed_scope
 from hotupgrade_operator.release.model.metric_results import PAUSING
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
-from hotupgrade_operator.release.model.resolution import Refusal, Resolution
+from hotupgrade_operator.release.model.resolution import Invalid, Resolved
 from hotupgrade_operator.release.model.revisions import (
     entry,
     last_accepted,
@@ -38,7 +38,7 @@ from hotupgrade_operator.release.model.upgrade_records import (
     running,
     why_text,
 )
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
 from hotupgrade_operator.release.rollout.stable_versions import (
     StableVersion,
@@ -63,9 +63,10 @@ def why_refused(  # noqa: PLR0913
     """Empty if the operator would carry it out. invalid: why it has refused the spec, if it has."""
     resolved = msgspec.structs.replace(spec, artifact=wanted_artifact(spec.artifact, status))
     seen = Observation(*key, "", generation, resolved, status, request=str(request))
-    found = Resolution(refusal=Refusal(Reason.INVALID_SPEC, invalid) if invalid else None)
+    found = Invalid(invalid) if invalid else Resolved()
     target = last_accepted(status) if invalid else target_of(seen, resolved, status)
     scope = followed_scope(spec.artifact)
     decided = delivery(Facts.of_reconcile(seen, resolved, scope, "", ""))
-    wanted = Wanted(seen, resolved, status, target, found, decided, decided, scope=scope)
+    release = Release.LEFT_TO_WORKLOAD if scope else Release.NAMED
+    wanted = Wanted(seen, release, resolved, status, target, found, decided, decided, scope=scope)
     return handle(wanted, status, now).refused

@@ -40,7 +40,7 @@ def record(
 ) -> HotUpgradeStatus:
     """The analysis starts when the new revision can have users, or with a gate."""
     status, standings = begun.status, begun.standings
-    if wanted.refusal is not None or status.going_back or not has_begun(status, wanted):
+    if not wanted.is_accepted or status.going_back or not has_begun(status, wanted):
         return status
     spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
     serving = serving and not _awaits_route(wanted, status)

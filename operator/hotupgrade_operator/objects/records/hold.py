@@ -14,10 +14,10 @@ field of the spec changes, so deploy tools see an ordinary rollout that has not 
                         +-----------------------> STALE -----------------------------+
 
 Two functions choose the event: `_event` in admission/holds/changed_workload.py for a change of the
-workload, and `_event` in release/rollout/end_of_hold.py for a reconcile. A hold also ends with the
-operator's own rolling update (release/ways/rolling.py), and when a user removes the hold's label,
-the template's label or the HotUpgrade. None begins if `_rolls` in
-admission/holds/rollout_webhook.py finds an obstacle in the template.
+workload, and the table in release/rollout/end_of_hold.py for a reconcile. A hold also ends with the
+operator's own rolling update, which starts when no further pod can get the version hot, and when a
+user removes the hold's label, the template's label or the HotUpgrade. None begins if the checks of
+release/delivery find an obstacle in the template, unless steps or an unknown command need one.
 """
 
 from collections.abc import Mapping

@@ -1,18 +1,21 @@
-"""The table of all checks, and the functions that apply it.
+"""Decides whether a release goes hot, and so explains why one has rolled.
 
-A release goes hot only if no check excludes the hot way of its spec. Otherwise Kubernetes replaces
-the pods, unless spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes
-a reason and the check's message to status.upgrades:
+A hot upgrade must give users what a new pod would. So a release goes hot only if no check in the
+tables below excludes the hot way of its spec. Otherwise Kubernetes replaces the pods, unless
+spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes a reason and the
+check's message to status.upgrades:
 
     RequiresRestart   "needs new pods": a row of CHECKS or IMAGE_CHECKS. `required_restart` passes
                       on what a node found in a followed image (status.image.refused): files outside
-                      the copied path (ways/image_comparison.py), or another command or stop signal
+                      the copied path, or another command or stop signal
     NotHotCapable     a row of POD_CHECKS; also a pod that is older than a field of the spec, or
-                      cannot restart hot (`incapable` in wanted/pods.py)
-    ResourceShortage  a pod's last try (ways/rolling.py)
+                      cannot restart hot
+    ResourceShortage  a pod lacked processes, files or kernel memory in each of its tries
     another Cause     the row that has it
-    WorkloadRolling   no check: the rollout was not held to its end (MUST_ROLL in records/hold.py)
-    PodReplaced       no check: a single pod did not stay (`replaced_pod` in that file)
+    WorkloadRolling   no check: a MUST_ROLL rule of rollout/end_of_hold.py has ended the hold. Or
+                      none began: the template has changed in more than a hot upgrade brings, a
+                      rollout was paused or under way, or the webhook did not answer
+    PodReplaced       no check: a single pod did not stay (`replaced_pod`, beside `why_rolled`)
     ScaledToZero      no check: there were no pods
 
 tools/rolling_causes.py has the cause and the cure of each row, for the manual.
@@ -41,6 +44,7 @@ from hotupgrade_operator.release.model.delivery import (
     OVERLAPPING,
     STOPPING,
     Cause,
+    CheckResults,
     Delivery,
     Finding,
     Obstacle,
@@ -151,7 +155,7 @@ POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], st
 
 @lru_cache(maxsize=16)  # few reconciles of a release have other facts than the one before
 def delivery(facts: Facts) -> Delivery:
-    """The one decision. A reconcile makes it in wanted/find.py, and reads `wanted.delivery`."""
+    """A reconcile chooses the way once, in wanted/find.py, and reads `wanted.delivery`."""
     is_whole, of_overlap = facts.scope is OciScope.IMAGE, _found(facts, ALONE)
     hot = Way.TWIN if is_whole else Way.SIDE_BY_SIDE
     if reasons := tuple(each for each in of_overlap if not each.finding.warning):
@@ -176,6 +180,13 @@ def delivery(facts: Facts) -> Delivery:
         can_replace_pods=can_replace,
         can_roll_in_steps=can_replace and is_gated(facts.spec),
     )
+
+
+def forecast(
+    seen: Observation, spec: HotUpgradeSpec, scope: OciScope, refused: str = "", no_signal: str = ""
+) -> CheckResults:
+    """What would keep a new image of the workload from coming hot, before any pod has pulled it."""
+    return delivery(Facts.of_reconcile(seen, spec, scope, refused, no_signal))
 
 
 def _of_admitted_pod(facts: Facts, checks: Iterable[Check]) -> tuple[Obstacle, ...]:
@@ -244,7 +255,7 @@ def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> 
     """Why the image with this digest is to come in new pods, although it could come hot."""
     stable = (image_source(each.artifact) for each in seen.status.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
-    if digest in had or seen.workload.hold.has_good_image or not may_roll(spec):
+    if digest in had or not may_roll(spec):
         return ""
     present = (pod for pod in seen.pods if not pod.terminating)
     return next(filter(None, (check(p, digest) for p in present for check in NEW_IMAGE_CHECKS)), "")

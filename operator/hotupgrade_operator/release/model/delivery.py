@@ -76,28 +76,37 @@ Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
 
 
 @dataclass(frozen=True)
-class Delivery:
-    """way: None if the spec allows none that is possible. obstacles: to the spec's hot way."""
+class CheckResults:
+    """What the checks find in a release. A forecast has only this, and no way to act on."""
 
-    way: Way | None
-    scope: OciScope  # of the hot way
-    obstacles: tuple[Obstacle, ...]
+    obstacles: tuple[Obstacle, ...]  # to the spec's hot way
     warnings: tuple[Obstacle, ...]  # they include what could not be checked
     reasons: tuple[Obstacle, ...]  # why no second process may run
+    can_roll_in_steps: bool  # steps and analysis also apply if the pods are replaced
+
+    @property
+    def may_overlap(self) -> bool:
+        return not self.reasons
+
+    @property
+    def why_not_hot(self) -> str:
+        """The first obstacle; empty if the release goes hot."""
+        return self.obstacles[0].message if self.obstacles else ""
+
+
+@dataclass(frozen=True)
+class Delivery(CheckResults):
+    way: Way | None  # None: the spec allows none that is possible
+    scope: OciScope  # of the hot way
     rules: RolloutRules  # the workload's, unless the user lets one more pod stop
     reruns: Reruns
     goes_back: bool  # after a stop, the previous version starts again if the new one fails
     can_replace_pods: bool  # the operator can replace single pods while the rollout is held
-    can_roll_in_steps: bool  # steps and analysis also apply if the pods are replaced
 
     @property
     def keeps_data(self) -> bool:
         """Whether the previous version must not follow one that has started."""
         return not (self.may_overlap or self.goes_back)
-
-    @property
-    def may_overlap(self) -> bool:
-        return not self.reasons
 
     @property
     def stops_first(self) -> bool:
@@ -108,8 +117,3 @@ class Delivery:
     def has_peers(self) -> bool:
         """Whether other pods serve while one stops first."""
         return self.stops_first and self.rules.replicas > 1 and not self.rules.recreates
-
-    @property
-    def why_not_hot(self) -> str:
-        """Empty if it goes hot."""
-        return self.obstacles[0].message if self.obstacles else ""

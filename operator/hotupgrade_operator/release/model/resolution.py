@@ -1,4 +1,8 @@
-"""What is known about the image of a release, or what the release waits for."""
+"""Whether the present spec is accepted, with the digest of its image, or what it waits for.
+
+Only a `Resolved` spec is carried out. With any other result, the last accepted spec stays in force,
+so that a typing error or a registry that is down changes nothing that runs.
+"""
 
 from dataclasses import dataclass, field
 from itertools import combinations
@@ -11,18 +15,6 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import with_digest
 from hotupgrade_operator.release.model.observation import Observation
-
-
-@dataclass(frozen=True)
-class Refusal:
-    """Why the present spec cannot be carried out."""
-
-    reason: Reason
-    message: str  # what is wrong, where, and what it must be
-    temporary: bool = False  # it ends by itself
-    unwatched: bool = False  # a change of an object without a watch may end it
-    ends_hold: bool = False  # the held image is left to the workload's own rollout
-    obstacle: str = ""  # with ends_hold: why it cannot come hot, unless the template shows that
 
 
 @dataclass(frozen=True)
@@ -50,25 +42,63 @@ class Comparison:
 
 
 @dataclass(frozen=True)
-class Resolution:
-    """Either the image, or why the spec is not in force yet."""
+class Resolved:
+    """The spec is accepted. Pods that came later may still have to compare its image."""
 
     image: ResolvedImage = field(default_factory=ResolvedImage)
-    refusal: Refusal | None = None
-    check: ImageCheck | None = None  # without a result yet
-    comparisons: tuple[Comparison, ...] = ()  # the same
+    comparisons: tuple[Comparison, ...] = ()
     cannot_start: bool = False  # such an image is rejected, and never rolled out
 
 
-def pulling(seen: Observation, what: str) -> Refusal:
+@dataclass(frozen=True)
+class Unresolved:
+    """The spec is valid, but the containers that examine its image have no result."""
+
+    message: str
+    check: ImageCheck | None = None
+    comparisons: tuple[Comparison, ...] = ()
+
+
+class Pulling(Unresolved):
+    """A node pulls the image, or the first pod will. This ends by itself."""
+
+    reason = Reason.RESOLVING_IMAGE
+
+
+@dataclass(frozen=True)
+class PullingForRollout(Pulling):
+    """The workload's own rollout brings the image, as soon as a node has reported its command."""
+
+    obstacle: str = ""  # why it cannot come hot, unless the template shows that
+
+
+class Unavailable(Unresolved):
+    """The image cannot be pulled or used, until somebody repairs it or the spec."""
+
+    reason = Reason.IMAGE_UNAVAILABLE
+
+
+@dataclass(frozen=True)
+class Invalid:
+    """The spec is wrong, or names an object that does not exist."""
+
+    message: str  # what is wrong, where, and what it must be
+    reason: Reason = Reason.INVALID_SPEC
+    unwatched: bool = False  # a change of an object without a watch may end it
+
+
+Resolution = Resolved | Pulling | Unavailable | Invalid
+
+
+def pulling(seen: Observation, what: str) -> Pulling:
     text = f"{'a pod' if seen.pods else 'the first pod'} pulls the image {what}"
     if error := next((p.image_container_error for p in seen.pods if p.image_container_error), ""):
         text += f"; the last try failed: {error}"
-    return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
+    return Pulling(text)
 
 
-def unavailable(ref: str, why: str) -> Refusal:
-    return Refusal(Reason.IMAGE_UNAVAILABLE, f"cannot use the image {ref}: {why}")
+def unavailable(ref: str, why: str) -> Unavailable:
+    return Unavailable(f"cannot use the image {ref}: {why}")
 
 
 def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:

@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
+from enum import Enum, auto
 from functools import cached_property
 from types import MappingProxyType
 
@@ -10,14 +11,37 @@ from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.pod_template import Container
-from hotupgrade_operator.release.model.delivery import Delivery
+from hotupgrade_operator.release.model.delivery import CheckResults, Delivery
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.model.memory_headroom import Headroom, headroom_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.origin import other_images
-from hotupgrade_operator.release.model.resolution import Refusal, Resolution
+from hotupgrade_operator.release.model.resolution import Pulling, Resolution, Resolved
 from hotupgrade_operator.release.model.revisions import Target, entry, is_rejected
+
+
+class Release(Enum):
+    """What kind of release a reconcile has before it. `_classify` in wanted/find.py decides that.
+
+    A held rollout keeps its kind if the spec becomes invalid meanwhile, because an undo must still
+    work. So whether a valid spec follows the image is another question: `Wanted.follows_workload`.
+    """
+
+    NAMED = auto()  # the spec names the version, has no artifact, or is invalid
+    LEFT_TO_WORKLOAD = auto()  # new pods bring the followed image, or have brought it
+    CAME_HOT = auto()  # the followed image has come hot, and the rollout is no longer held
+    NEW_IMAGE = auto()  # the rollout is held for another image
+    RESTART = auto()  # the rollout is held for new settings, with the good image
+    UNDO = auto()  # the rollout is held, and the template has the good image and settings again
+
+    @property
+    def holds_rollout(self) -> bool:
+        return self is Release.NEW_IMAGE or self.has_good_image
+
+    @property
+    def has_good_image(self) -> bool:
+        return self in (Release.RESTART, Release.UNDO)
 
 
 class AssessedPod(PodObservation, frozen=True, dict=True):
@@ -90,14 +114,15 @@ class Wanted:
     """Functions take it as `wanted`."""
 
     seen: Observation
-    # In force: with the metrics of its templates, and its image's digest. While the present spec is
-    # refused, this is the last accepted one.
+    release: Release
+    # In force: with the metrics of its templates, and its image's digest. Until the present spec is
+    # accepted, this is the last accepted one.
     spec: HotUpgradeSpec
     status: HotUpgradeStatus  # that the plan begins with: a restart may have begun
     target: Target  # the revision that the spec asks for
     resolution: Resolution
     delivery: Delivery  # of the target
-    next_delivery: Delivery  # the same, except between two followed images
+    forecast: CheckResults  # for the next image; the delivery's, unless pods run their own image
     pods: tuple[AssessedPod, ...] = ()
     images: ImageView = NO_IMAGES
     scope: OciScope | None = None  # None: no valid spec follows the workload's image
@@ -106,18 +131,22 @@ class Wanted:
     unresolved_name: str = ""  # for people: the present spec's version, if its image has no digest
 
     @property
-    def refusal(self) -> Refusal | None:
-        return self.resolution.refusal
+    def is_accepted(self) -> bool:
+        return isinstance(self.resolution, Resolved)
+
+    @property
+    def is_pulling(self) -> bool:
+        return isinstance(self.resolution, Pulling)
 
     @property
     def generation(self) -> int:
-        """Of the spec in force."""
-        return self.status.accepted_generation if self.refusal else self.seen.generation
+        """The generation of the spec in force."""
+        return self.seen.generation if self.is_accepted else self.status.accepted_generation
 
     @property
     def image(self) -> ResolvedImage:
-        """Of the spec in force."""
-        return self.status.image if self.refusal else self.resolution.image
+        """The image of the spec in force."""
+        return self.resolution.image if isinstance(self.resolution, Resolved) else self.status.image
 
     @property
     def follows_workload(self) -> bool:
@@ -165,6 +194,11 @@ class Wanted:
                 return None
             image = known.image
         return None if image == pod.running_image else image
+
+    def is_held_image(self, target: Target) -> bool:
+        """Whether the target is the new image that the rollout is held for."""
+        record = self.seen.workload.hold.record
+        return self.release is Release.NEW_IMAGE and bool(record and target.image == record.image)
 
     def is_rejected(self, status: HotUpgradeStatus) -> bool:
         return is_rejected(status, self.target.revision, self.generation)

@@ -61,7 +61,7 @@ def decide(
         waits = _waits_for_rollout(wanted, status, target)
         goal = Goal.HALT if keeps_failed_version(wanted, status) else Goal.ROLL_BACK
         return Decision(goal, target, rejection, waits)
-    if wanted.refusal is not None:
+    if not wanted.is_accepted:
         return Decision(Goal.KEEP, wanted.target, waits_for_rollout=waits)
     analysis = result_of_upgrade(status, wanted)
     paused = wanted.spec.paused or status.paused or analysis.phase in metric_results.PAUSING
@@ -119,8 +119,8 @@ def advance_upgrade(
 def _needs_all(wanted: Wanted, goal: Goal) -> bool:
     """Whether one pod that cannot get the stable revision is a reason to replace all. A held
     rollout would never end without it. If its first image is gone, no such pod could restart."""
-    is_held = goal is Goal.UPGRADE and wanted.seen.workload.held
-    return is_held or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
+    ends_hold = goal is Goal.UPGRADE and wanted.release.holds_rollout
+    return ends_hold or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
 
 
 def _waits_for_rollout(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:

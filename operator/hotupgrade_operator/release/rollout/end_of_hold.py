@@ -1,8 +1,11 @@
-"""Decides when a hold ends, and what it reports until then. objects/records/hold.py has its states.
+"""Decides when the operator ends the hold of a rollout, and what the hold reports until then.
 
-A StartRollingUpdate of ways/rolling.py ends a hold too, in the same write.
+A hold that ends too early lets the workload roll out a version that is unproven or rejected. One
+that ends too late keeps a fix from the pods. `_event` has the table of rules. A StartRollingUpdate
+of ways/rolling.py ends a hold too, in the same write. objects/records/hold.py has the states.
 """
 
+from dataclasses import dataclass
 from datetime import datetime
 
 from hotupgrade_api.plain_text import one_line
@@ -14,9 +17,10 @@ from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHol
 from hotupgrade_operator.release.model.condition import DECIDED, ConditionType, Reason
 from hotupgrade_operator.release.model.image_process import process_change
 from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.resolution import Invalid, PullingForRollout, Unavailable
 from hotupgrade_operator.release.model.revisions import entry
-from hotupgrade_operator.release.model.standing import Standing, Standings
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import (
     AFTER_REJECTION,
     Decision,
@@ -40,7 +44,8 @@ def actions(
     if hold.state is HoldState.FREE:
         return []
     failure = one_line(_failure(wanted, decision, state))[:MAX_REASON_CHARACTERS]
-    event = _event(wanted, decision, state, failure, now)
+    rollout = _HeldRollout(wanted, hold, decision, state, failure, now)
+    event = _event(rollout) if wanted.release.holds_rollout else HoldEvent.NO_CHANGE
     after = next_state(hold.state, event)
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
@@ -55,70 +60,36 @@ def actions(
     return [ReportHold(hold.record.image, report)]
 
 
-def _event(
-    wanted: Wanted, decision: Decision, state: UpgradeState, failure: str, now: datetime
-) -> HoldEvent:
-    if not wanted.seen.workload.held:
-        return HoldEvent.NO_CHANGE
-    if decision.goal is Goal.HALT and _has_fix(wanted, state) and not _awaits_command(wanted):
-        return HoldEvent.MUST_ROLL
-    if failure:  # it stays held, whatever happens to the pods or to the rest of the template
-        return HoldEvent.REJECTED
-    needs_new_pods = _has_used_label(wanted) or _no_pod_starts(wanted, decision, state)
-    if needs_new_pods and not _awaits_command(wanted):
-        return HoldEvent.MUST_ROLL
-    if _cannot_be_pulled(wanted, now) or _steps_have_ended(wanted, decision, state, now):
-        return HoldEvent.MUST_ROLL
-    if not (_awaits_valid_spec(wanted) or _awaits_new_pod(wanted, state.standings)):
-        if _nothing_goes_hot(wanted):
-            return HoldEvent.MUST_ROLL
-        if _is_left_to_rollout(wanted, state.standings):
-            if not _awaits_command(wanted):
-                return HoldEvent.MUST_ROLL
-        elif _has_arrived(wanted, decision, state) and not wanted.images.open:
-            # The node may report another stop signal when the pods have the image already.
-            if process_change(wanted.image_facts, wanted.followed_image, wanted.image):
-                return HoldEvent.MUST_ROLL
-            return HoldEvent.NO_CHANGE if _old_pod_starts(wanted, now) else HoldEvent.DELIVERED
-    overdue = is_overdue(wanted, state.status, state.standings, now)
-    is_stuck = wanted.refusal is not None or (overdue and decision.goal is not Goal.WAIT)
-    if is_stuck:
-        return HoldEvent.STUCK
-    return HoldEvent.PAUSE if _is_paused(wanted, decision, state) else HoldEvent.PROGRESS
-
-
-def _has_used_label(wanted: Wanted) -> bool:
-    """It counts like any other edit, because a Service may already wait for the new value. Only a
-    Deployment rolls such a release in steps."""
-    in_steps = wanted.delivery.can_roll_in_steps and wanted.spec.workload_ref.kind == "Deployment"
-    return bool(wanted.seen.edit.used_label) and not in_steps
-
-
-def _has_fix(wanted: Wanted, state: UpgradeState) -> bool:
-    """Whether the template was edited during a halt. A version that an analysis or a person has
-    rejected reaches no further pod unless one is down."""
-    if not wanted.seen.workload.hold.is_edited:
-        return False
-    known = entry(state.status, state.status.rejected_revision)
-    is_down = any(pod.keeps_crashing or pod.is_down for pod in wanted.pods)
-    return is_down or not (known and known.reason in DECIDED)
-
-
-def _is_paused(wanted: Wanted, decision: Decision, state: UpgradeState) -> bool:
-    if decision.goal is not Goal.UPGRADE or not wanted.is_under_way(state.status):
-        return decision.goal is Goal.WAIT
-    steps, index = wanted.spec.strategy.steps, state.status.current_step_index
-    return index < len(steps) and bool(steps[index].pause or steps[index].analysis)
+def _event(rollout: "_HeldRollout") -> HoldEvent:
+    """The first rule that applies decides. MUST_ROLL and DELIVERED end the hold."""
+    stays = rollout.progress()
+    rules = (
+        (rollout.edit_may_fix_halt, HoldEvent.MUST_ROLL),
+        (rollout.is_rejected, HoldEvent.REJECTED),
+        (rollout.changes_used_label, HoldEvent.MUST_ROLL),
+        (rollout.no_pod_starts, HoldEvent.MUST_ROLL),
+        (rollout.cannot_be_pulled, HoldEvent.MUST_ROLL),
+        (rollout.steps_are_undone, HoldEvent.MUST_ROLL),
+        (rollout.steps_have_passed, HoldEvent.MUST_ROLL),
+        (rollout.awaits_valid_spec, stays),
+        (rollout.awaits_new_pod, stays),
+        (rollout.nothing_goes_hot, HoldEvent.MUST_ROLL),
+        (rollout.rolls_without_check, HoldEvent.MUST_ROLL),
+        (rollout.has_not_arrived, stays),
+        (rollout.changes_process, HoldEvent.MUST_ROLL),
+        (rollout.old_pod_starts, HoldEvent.NO_CHANGE),
+    )
+    return next((event for applies, event in rules if applies()), HoldEvent.DELIVERED)
 
 
 def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
-    """Why the held image was rejected; empty if it was not."""
+    """Why the image of the held rollout was rejected; empty if it was not."""
     new, image, status = decision.rejection, wanted.held_image, state.status
     known = entry(status, new.revision if new else status.rejected_revision)
     if decision.goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
         return ""
     # While the next image is checked, the rejection of the one before is still in force.
-    if not image or (known.image != image and wanted.refusal is not None):
+    if not image or (known.image != image and not wanted.is_accepted):
         return ""
     what = f"{image} with {status.restart.cause}" if restart_of(known.revision) else image
     outcome = (
@@ -129,133 +100,168 @@ def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
     return f"{what} {outcome}: {new.message if new else known.message}"
 
 
-def _steps_have_ended(
-    wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
-) -> bool:
-    """Of a rolling update: every pod is replaced and proven, or the workload's controller can take
-    an undo from here."""
-    if wanted.seen.workload.hold.has_good_image:
-        return not state.status.started.revision and bool(rolling_in_steps.unproven(wanted))
-    is_on_way = state.in_steps and decision.goal is Goal.UPGRADE
-    return is_on_way and window_is_over(wanted, state.status, now)
+@dataclass(frozen=True)
+class _HeldRollout:
+    """The conditions of the rules, in the order of the table."""
 
+    wanted: Wanted
+    hold: Hold
+    decision: Decision
+    state: UpgradeState
+    failure: str
+    now: datetime
 
-def _no_pod_starts(wanted: Wanted, decision: Decision, state: UpgradeState) -> bool:
-    """Whether every pod fails before its app runs, as in an init container, with the image that the
-    hold would also give its successor. No step and no hot upgrade brings the fix to such a pod."""
-    status = state.status
-    has_steps_left = status.current_step_index < len(wanted.spec.strategy.steps)
-    if decision.goal is not Goal.UPGRADE or has_steps_left or status.started.revision:
-        return False
-    return bool(state.standings) and all(
-        standing is Standing.ABSENT
-        and pod.keeps_crashing
-        and not (pod.started or pod.is_ending or pod.origin == wanted.held_image)
-        for pod, standing in state.standings
-    )
+    def progress(self) -> HoldEvent:
+        """What a hold that stays reports."""
+        wanted, goal, status = self.wanted, self.decision.goal, self.state.status
+        overdue = is_overdue(wanted, status, self.state.standings, self.now)
+        if not wanted.is_accepted or (overdue and goal is not Goal.WAIT):
+            return HoldEvent.STUCK
+        steps, index = wanted.spec.strategy.steps, status.current_step_index
+        step_waits = index < len(steps) and (steps[index].pause or steps[index].analysis)
+        is_paused = step_waits and goal is Goal.UPGRADE and wanted.is_under_way(status)
+        return HoldEvent.PAUSE if is_paused or goal is Goal.WAIT else HoldEvent.PROGRESS
 
+    def edit_may_fix_halt(self) -> bool:
+        """The template was edited during a halt. A version that an analysis or a person has
+        rejected reaches no further pod unless one is down."""
+        if self.decision.goal is not Goal.HALT or not self.hold.is_edited or self.awaits_command:
+            return False
+        known = entry(self.state.status, self.state.status.rejected_revision)
+        is_down = any(pod.keeps_crashing or pod.is_down for pod in self.wanted.pods)
+        return is_down or not (known and known.reason in DECIDED)
 
-def _awaits_new_pod(wanted: Wanted, standings: Standings) -> bool:
-    """Whether no pod runs, because the only one is replaced: by a step, or after a failure."""
-    workload = wanted.seen.workload
-    if (
-        wanted.status.started.revision
-        and wanted.follows_workload
-        and workload.replicas != 0
-        and not workload.hold.is_edited
-        and all(pod.is_ending or not pod.started or pod.keeps_crashing for pod in wanted.pods)
-    ):
-        return True
-    if any(standing is not Standing.ABSENT for _, standing in standings) or workload.replicas == 0:
-        return False
-    has_begun = workload.hold.replaced > 0 or workload.hold.state.goes_on
-    is_followed = bool(wanted.followed_image) and not _is_edited_since(workload.hold)
-    return has_begun and is_followed and wanted.delivery.can_roll_in_steps
+    def is_rejected(self) -> bool:
+        """The rollout stays held, whatever happens to the pods or to the rest of the template."""
+        return bool(self.failure)
 
+    def changes_used_label(self) -> bool:
+        """A Service may already wait for the label's new value. Only a Deployment rolls such a
+        release in steps."""
+        wanted, kind = self.wanted, self.wanted.spec.workload_ref.kind
+        in_steps = wanted.delivery.can_roll_in_steps and kind == "Deployment"
+        return bool(wanted.seen.edit.used_label) and not (in_steps or self.awaits_command)
 
-def _awaits_valid_spec(wanted: Wanted) -> bool:
-    """Whether the refused spec has steps or an analysis, which the workload's own rollout would
-    skip. Helm creates routes and analysis templates after the HotUpgrade."""
-    seen, refusal = wanted.seen, wanted.refusal
-    if refusal is None or not wanted.pods:
-        return False
-    is_invalid = refusal.reason in (Reason.INVALID_SPEC, Reason.ROUTE_NOT_FOUND)
-    hold = seen.workload.hold
-    is_undone = hold.has_good_image and not hold.new_settings
-    follows = seen.can_follow and follows_workload(seen.spec.artifact)
-    return refusal.unwatched or (is_invalid and follows and is_gated(seen.spec) and not is_undone)
+    def no_pod_starts(self) -> bool:
+        """Every pod fails before its app runs, as in an init container, with the image that the
+        hold would also give its successor. No step and no hot upgrade brings the fix to it."""
+        status, standings = self.state.status, self.state.standings
+        has_steps_left = status.current_step_index < len(self.wanted.spec.strategy.steps)
+        if self.decision.goal is not Goal.UPGRADE or has_steps_left or status.started.revision:
+            return False
+        return bool(standings and not self.awaits_command) and all(
+            standing is Standing.ABSENT
+            and pod.keeps_crashing
+            and not (pod.started or pod.is_ending or pod.origin == self.wanted.held_image)
+            for pod, standing in standings
+        )
 
+    def cannot_be_pulled(self) -> bool:
+        """New pods may get the image all the same: from a mirror that a webhook sets, or because
+        their nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
+        wanted = self.wanted
+        is_unavailable = isinstance(wanted.resolution, Unavailable)
+        if not (is_unavailable and wanted.release is Release.NEW_IMAGE and may_roll(wanted.spec)):
+            return False
+        return any(
+            (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
+            and seconds_since(each.last_transition_time, self.now) >= PULL_SECONDS
+            for each in wanted.status.conditions
+        )
 
-def _old_pod_starts(wanted: Wanted, now: datetime) -> bool:
-    """After the release it would count as updated, and serve the old version for a while."""
-    restart = wanted.status.restart.number if wanted.seen.workload.hold.new_settings else 0
-    return any(
-        not (pod.started or pod.terminating)
-        and (pod.origin != wanted.held_image or pod.restart < restart)
-        and seconds_since(pod.created, now) < START_SECONDS
-        for pod in wanted.pods
-    )
+    def steps_are_undone(self) -> bool:
+        """The user has undone a release that rolls in steps, before it has touched data. The
+        workload's controller can replace its pods from here."""
+        is_safe = self.wanted.release.has_good_image and not self.state.status.started.revision
+        return is_safe and bool(rolling_in_steps.unproven(self.wanted))
 
+    def steps_have_passed(self) -> bool:
+        """A release that rolls in steps has replaced every pod, and its rollback window is over."""
+        is_on_way = self.state.in_steps and self.decision.goal is Goal.UPGRADE
+        is_new = self.wanted.release is Release.NEW_IMAGE
+        return is_new and is_on_way and window_is_over(self.wanted, self.state.status, self.now)
 
-def _cannot_be_pulled(wanted: Wanted, now: datetime) -> bool:
-    """New pods may get the image all the same: from a mirror that a webhook sets, or because their
-    nodes have it. If they do not, the rollout waits as it would without hotupgrade."""
-    if wanted.refusal is None or wanted.refusal.reason is not Reason.IMAGE_UNAVAILABLE:
-        return False
-    if not may_roll(wanted.spec) or wanted.seen.workload.hold.has_good_image:
-        return False
-    return any(
-        (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
-        and seconds_since(each.last_transition_time, now) >= PULL_SECONDS
-        for each in wanted.status.conditions
-    )
+    def awaits_valid_spec(self) -> bool:
+        """The invalid spec has steps or an analysis, which the workload's own rollout would skip.
+        Helm creates routes and analysis templates after the HotUpgrade."""
+        seen, found = self.wanted.seen, self.wanted.resolution
+        if not (isinstance(found, Invalid) and self.wanted.pods):
+            return False
+        has_gates = seen.can_follow and follows_workload(seen.spec.artifact) and is_gated(seen.spec)
+        return found.unwatched or (has_gates and self.wanted.release is not Release.UNDO)
 
+    def awaits_new_pod(self) -> bool:
+        """No pod runs, because the only one is being replaced: after a failure, or by a step."""
+        wanted, hold = self.wanted, self.hold
+        if wanted.seen.workload.replicas == 0:
+            return False
+        has_started = wanted.status.started.revision and wanted.follows_workload
+        are_down = all(p.is_ending or not p.started or p.keeps_crashing for p in wanted.pods)
+        if has_started and are_down and not hold.is_edited:
+            return True
+        if any(standing is not Standing.ABSENT for _, standing in self.state.standings):
+            return False
+        has_begun = hold.replaced > 0 or hold.state.goes_on
+        is_followed = bool(wanted.followed_image) and not self.is_edited
+        return has_begun and is_followed and wanted.delivery.can_roll_in_steps
 
-def _nothing_goes_hot(wanted: Wanted) -> bool:
-    """Without a followed image, the HotUpgrade names another artifact, or its spec is refused."""
-    hold = wanted.seen.workload.hold
-    restarts = wanted.follows_workload and hold.record and hold.record.good_settings
-    return not wanted.pods or not (wanted.followed_image or restarts) or _is_edited_since(hold)
+    def nothing_goes_hot(self) -> bool:
+        """There is no pod, the template has changed too much, or no valid spec follows it."""
+        wanted, record = self.wanted, self.hold.record
+        restarts = wanted.follows_workload and record and record.good_settings
+        return not wanted.pods or self.is_edited or not (wanted.followed_image or restarts)
 
+    def rolls_without_check(self) -> bool:
+        """No running pod will check the image: two processes must not overlap, no pod runs, or none
+        has a launcher that responds. The image may be the fix for that."""
+        if not self.wanted.is_pulling or self.awaits_command:
+            return False
+        started = [pod for pod, where in self.state.standings if where is not Standing.ABSENT]
+        if isinstance(self.wanted.resolution, PullingForRollout) or not started:
+            return True
+        if not may_roll(self.wanted.spec) or any(pod.responds for pod in started):
+            return False
+        return any(not pod.injected or pod.needs_replacement for pod in started)
 
-def _is_edited_since(hold: Hold) -> bool:
-    """Whether the template has a change that neither a hot upgrade nor the steps bring."""
-    return hold.is_edited and not hold.rolls
+    def has_not_arrived(self) -> bool:
+        """Some pod lacks the template's image or settings, or those are not stable yet."""
+        wanted, target, settings = self.wanted, self.decision.target, self.hold.new_settings
+        present = {standing for _, standing in self.state.standings} - {Standing.ABSENT}
+        is_stable = target.revision == self.state.status.stable_revision
+        if present != {Standing.DONE} or not is_stable or wanted.is_pulling or wanted.images.open:
+            return True
+        restart = wanted.status.restart
+        is_restarted = restart_of(target.revision) == restart.number
+        if settings and not (is_restarted and settings.digest == restart.template):
+            return True
+        if wanted.is_accepted:
+            return self.decision.goal is not Goal.UPGRADE or target.image != wanted.followed_image
+        # The way back needs no registry: the pods run this image already.
+        return not (wanted.release.has_good_image and target.image in ("", wanted.held_image))
 
+    def changes_process(self) -> bool:
+        """A node may report another stop signal only when the pods have the image already."""
+        wanted = self.wanted
+        return bool(process_change(wanted.image_facts, wanted.followed_image, wanted.image))
 
-def _awaits_command(wanted: Wanted) -> bool:
-    """New pods need the image's command to get a launcher."""
-    may_wait = wanted.status.ready_pods or (wanted.refusal and wanted.refusal.ends_hold)
-    return bool(may_wait) and any(each.of_command for each in wanted.images.open)
+    def old_pod_starts(self) -> bool:
+        """After the hold, such a pod would count as updated, and serve the old version."""
+        restart = self.wanted.status.restart.number if self.hold.new_settings else 0
+        return any(
+            not (pod.started or pod.terminating)
+            and (pod.origin != self.wanted.held_image or pod.restart < restart)
+            and seconds_since(pod.created, self.now) < START_SECONDS
+            for pod in self.wanted.pods
+        )
 
+    @property
+    def is_edited(self) -> bool:
+        """The template has a change that neither a hot upgrade nor the steps bring."""
+        return self.hold.is_edited and not self.hold.rolls
 
-def _has_arrived(wanted: Wanted, decision: Decision, state: UpgradeState) -> bool:
-    """Whether every pod runs the template's image with its settings, and that is stable."""
-    hold, target, restart = wanted.seen.workload.hold, decision.target, wanted.status.restart
-    present = {standing for _, standing in state.standings} - {Standing.ABSENT}
-    if present != {Standing.DONE} or target.revision != state.status.stable_revision:
-        return False
-    is_restarted = restart_of(target.revision) == restart.number
-    if hold.new_settings and not (is_restarted and hold.new_settings.digest == restart.template):
-        return False
-    if wanted.refusal is None:
-        return decision.goal is Goal.UPGRADE and target.image == wanted.followed_image
-    # The way back needs no registry: the pods run this image already.
-    is_back = hold.has_good_image and target.image in ("", wanted.held_image)
-    return is_back and not wanted.refusal.temporary
-
-
-def _is_left_to_rollout(wanted: Wanted, standings: Standings) -> bool:
-    """Whether an image that no pod has checked yet comes by the workload's own rollout. That is so
-    if two processes must not overlap, or if no pod has a launcher that responds: it may be the
-    fix for that."""
-    if wanted.refusal is None or not wanted.refusal.temporary:
-        return False
-    if wanted.refusal.ends_hold:
-        return True
-    started = [(pod, where) for pod, where in standings if where is not Standing.ABSENT]
-    if not started:
-        return True
-    if not may_roll(wanted.spec) or any(pod.responds for pod, _ in started):
-        return False
-    return any(not pod.injected or pod.needs_replacement for pod, _ in started)
+    @property
+    def awaits_command(self) -> bool:
+        """New pods need the image's command to get a launcher, so their rollout waits for it."""
+        wanted = self.wanted
+        may_wait = wanted.status.ready_pods or isinstance(wanted.resolution, PullingForRollout)
+        return bool(may_wait) and any(each.of_command for each in wanted.images.open)

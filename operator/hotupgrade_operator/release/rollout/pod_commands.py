@@ -92,9 +92,7 @@ def roll_back(
     it before it replaces others. That does not apply where a second process could damage data."""
     obstacles = pod_obstacles(wanted, standings)
     alone = not wanted.delivery.may_overlap
-    if (
-        wanted.seen.workload.held and not alone
-    ):  # no rolling update can take the rejected image away
+    if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image
         obstacles = {name: o for name, o in obstacles.items() if o.cause not in OF_RELEASES}
     actions: list[PodAction] = []
     for pod, standing in standings:

@@ -15,6 +15,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import became_stable, rejected
+from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import (
     Target,
     current_base,
@@ -178,8 +179,8 @@ def _read(text: str, wanted: Wanted) -> Request:
             f"cannot read the request {text[:80]!r}: must be VERB/TOKEN; the verbs are "
             f"{', '.join(Verb)}"
         )
-    if wanted.refusal is not None and request.verb in NEEDS_VALID_SPEC:
-        raise CannotDo(f"cannot {request.verb}: {wanted.refusal.message}")
+    if not isinstance(wanted.resolution, Resolved) and request.verb in NEEDS_VALID_SPEC:
+        raise CannotDo(f"cannot {request.verb}: {wanted.resolution.message}")
     return request
 
 

@@ -49,7 +49,7 @@ def was_stable(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool
 
 def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
     """To the image from before the hold. It is not recorded if one of its pods was never ready."""
-    if not wanted.seen.workload.hold.has_good_image or restart_of(target.revision):
+    if not wanted.release.has_good_image or restart_of(target.revision):
         return False
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
 
@@ -69,7 +69,8 @@ def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) 
     # Nodes may report different digests of one image, so the first one stays.
     is_last = known and known[-1].ref == ref and known[-1].digest in digests
     last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
-    if OF_TEMPLATE & {*wanted.spec.restart_on} and not (workload.held or workload.rolling):
+    has_template = not (wanted.release.holds_rollout or workload.rolling)
+    if has_template and OF_TEMPLATE & {*wanted.spec.restart_on}:
         last = msgspec.structs.replace(last, settings=workload.settings_digest)
     images = [*(each for each in known if each.ref != ref), last]
     most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.ways.stop_first import misses_pods, with_unnote
 
 def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     status = wanted.status
-    if wanted.refusal is not None:
+    if not wanted.is_accepted:
         return status
     status = _forget_other_image(wanted, status, wanted.target)
     status = with_unnoted_start(wanted, status)
@@ -71,7 +71,7 @@ def _forget_other_image(
     known = entry(status, status.rejected_revision)
     images = {container.image for container in wanted.seen.workload.containers}
     was_halted = status.started.revision == status.rejected_revision  # an edit may be its fix
-    if known and known.image in images and not (wanted.seen.workload.held or was_halted):
+    if known and known.image in images and not (wanted.release.holds_rollout or was_halted):
         return status  # a user ended the hold: pods run the rejected image
     return msgspec.structs.replace(status, rejected_revision="", rejected_generation=0)
 

@@ -136,7 +136,7 @@ def _left_behind(wanted: Wanted) -> int:
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
     """Whether the held image is being resolved, pods are being replaced, or one is new and its
     agent has not answered yet."""
-    if wanted.seen.workload.held and wanted.refusal and wanted.refusal.temporary:
+    if wanted.release.holds_rollout and wanted.is_pulling:
         return True
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
         return True

@@ -66,11 +66,10 @@ def conditions(
     rejected = rejected_entry(wanted, after)
     ready = ready_condition(wanted, after, plan, complete)
     stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
-    waits = wanted.refusal is not None and wanted.refusal.temporary
-    refused = wanted.refusal is not None and not waits
+    refused = not (wanted.is_accepted or wanted.is_pulling)
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in MOVES_PODS and not (complete or stuck)
-    moving = (waits or changes_pods) and not is_scaled_to_zero(wanted)
+    moving = (wanted.is_pulling or changes_pods) and not is_scaled_to_zero(wanted)
     ends_rollout = complete and ready.reason in (Reason.WORKLOAD_ROLLING, Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
     progress = progress_text(wanted, after, plan)
@@ -103,8 +102,7 @@ def conditions(
 def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
     is_fix = plan.goal is Goal.HALT and found[ConditionType.STALLED].status != "True"
     if plan.goal is Goal.KEEP or is_fix:
-        temporary = wanted.refusal is not None and wanted.refusal.temporary
-        return Phase.PENDING if temporary else Phase.INVALID
+        return Phase.PENDING if wanted.is_pulling else Phase.INVALID
     if plan.goal in AFTER_REJECTION:
         return Phase.ABORTED if complete or plan.goal is Goal.HALT else Phase.ROLLING_BACK
     if complete:
@@ -117,7 +115,7 @@ def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], comple
 def delivery_status(
     wanted: Wanted, after: HotUpgradeStatus, plan: Plan, found: dict[str, ConditionContent]
 ) -> DeliveryStatus:
-    fallback, decided = plan.fallback, wanted.next_delivery
+    fallback, expected = plan.fallback, wanted.forecast
     capable, checked = found[ConditionType.HOT_CAPABLE], found[ConditionType.PREFLIGHT]
     unable = DeliveryWay.ROLLING if may_roll(wanted.spec) else DeliveryWay.BLOCKED
     last = open_record(after.upgrades)
@@ -127,16 +125,16 @@ def delivery_status(
         way, why = DeliveryWay.ROLLING, last.message
     elif fallback or (replaces_pods(wanted) and not awaits_controller(wanted)):
         way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message
-    elif decided.obstacles and (
-        decided.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused
+    elif expected.obstacles and (
+        expected.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused
     ):
-        way, why = unable, decided.why_not_hot
+        way, why = unable, expected.why_not_hot
     elif checked.status == "False":
         way, why = DeliveryWay.BLOCKED if checked.reason in WAITED_FOR else unable, checked.message
     elif capable.status != "True":
         way, why = unable if capable.status == "False" else DeliveryWay.UNKNOWN, capable.message
-    elif decided.reasons:
-        way, why = DeliveryWay.STOP_FIRST, decided.reasons[0].finding.fact
+    elif expected.reasons:
+        way, why = DeliveryWay.STOP_FIRST, expected.reasons[0].finding.fact
     else:
         way, why = DeliveryWay.SIDE_BY_SIDE, ""
     return DeliveryStatus(way=way.value, message=plain(why))

@@ -10,8 +10,9 @@ from hotupgrade_api.resource import AutoscalingMode
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.release.model.condition import PreflightCheck, Reason
-from hotupgrade_operator.release.model.delivery import Delivery, Finding
+from hotupgrade_operator.release.model.delivery import CheckResults, Finding
 from hotupgrade_operator.release.model.image_process import uses_signal_of_image
+from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -36,9 +37,8 @@ def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     findings = [*_misreadings(plan), *pod_findings(wanted, plan)]
     findings += [*_network(plan), *_routes(wanted)]
     findings += _autoscalers(wanted, plan)
-    findings += template_findings(
-        wanted.seen.workload.spec.app(wanted.spec.container), wanted.next_delivery
-    )
+    app = wanted.seen.workload.spec.app(wanted.spec.container)
+    findings += template_findings(app, wanted.forecast)
     findings += _stop_signal(wanted)
     findings += _unchecked_injection(wanted)
     findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
@@ -66,7 +66,7 @@ def route_finding(problem: str) -> PreflightFinding:
     return PreflightFinding(check=PreflightCheck.ROUTES, level=PASSED.value, message=text)
 
 
-def template_findings(app: Container, found: Delivery) -> list[PreflightFinding]:
+def template_findings(app: Container, found: CheckResults) -> list[PreflightFinding]:
     levels = ((PreflightLevel.BLOCK, found.obstacles), (PreflightLevel.WARN, found.warnings))
     findings = [
         _finding(each.check, level, each.finding)
@@ -109,10 +109,10 @@ def _network(plan: Plan) -> Iterator[PreflightFinding]:
 
 
 def _routes(wanted: Wanted) -> Iterator[PreflightFinding]:
-    if wanted.refusal is not None:
-        if wanted.refusal.reason == Reason.ROUTE_NOT_FOUND:
-            yield route_finding(wanted.refusal.message)
-    elif wanted.spec.traffic_routing is not None:
+    found = wanted.resolution
+    if isinstance(found, Invalid) and found.reason is Reason.ROUTE_NOT_FOUND:
+        yield route_finding(found.message)
+    elif wanted.is_accepted and wanted.spec.traffic_routing is not None:
         yield route_finding("")
 
 

@@ -19,6 +19,7 @@ from hotupgrade_operator.release.model.condition import (
 )
 from hotupgrade_operator.release.model.image_process import moved_tag
 from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import entry, is_rejected, version_name
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -54,11 +55,12 @@ def ready_condition(
     progress = progress_text(wanted, after, plan)
     if (rejected := rejected_entry(wanted, after)) is not None:
         return false(rejected.reason, _rolled_back(wanted, rejected, after, plan, progress))
-    if wanted.refusal is not None and _waits_for_first_pod(wanted):
+    found = wanted.resolution
+    if not isinstance(found, Resolved):
+        if not _waits_for_first_pod(wanted):
+            return false(found.reason, found.message)
         missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
-        return false(missing.reason, f"{missing.message}; {wanted.refusal.message}")
-    if wanted.refusal is not None:
-        return false(wanted.refusal.reason, wanted.refusal.message)
+        return false(missing.reason, f"{missing.message}; {found.message}")
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
     if arrived and plan.standings and not after.ready_pods and not replaces_pods(wanted):
         return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
@@ -102,10 +104,10 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
     if not is_rejected(after, after.rejected_revision, wanted.generation):
         return None
     known = entry(after, after.rejected_revision)
-    if known is None or wanted.refusal is None:
+    if known is None or wanted.is_accepted:
         return known
     # A pipeline that waits for the next image must not fail because of the one before.
-    is_named = wanted.refusal.temporary and wanted.seen.generation != wanted.generation
+    is_named = wanted.is_pulling and wanted.seen.generation != wanted.generation
     return None if is_named or wanted.followed_image not in ("", known.image) else known
 
 
@@ -143,7 +145,7 @@ def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
 def _waits_for_first_pod(wanted: Wanted) -> bool:
     """Only a pod can check the image in the spec. Ready must say that there is none: a tool that
     waits for the check may be the one that would create the pods."""
-    return wanted.refusal is not None and wanted.refusal.temporary and not wanted.pods
+    return wanted.is_pulling and not wanted.pods
 
 
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
@@ -168,7 +170,7 @@ def _waits_for_workload(
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_rolled = is_new or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
     starts = has_rolled and after.ready_pods < (workload.replicas or 0)
-    if wanted.follows_workload and (workload.held or starts):
+    if wanted.follows_workload and (wanted.release.holds_rollout or starts):
         reason = Reason.WORKLOAD_ROLLING if starts else Reason.UPGRADING
         return false(reason, f"{progress}; the workload's rollout has not ended yet")
     return None
@@ -228,19 +230,19 @@ def _rolled_back(
         )
     elif restart_of(rejected.revision):
         text += _configuration_stays(wanted, after)
-    elif wanted.seen.workload.held:
+    elif wanted.release.holds_rollout:
         text += "; the workload's rollout is held: undo it, set another image, or ask to `retry`"
         text += ", which applies the template's edit" if wanted.seen.workload.hold.is_edited else ""
-    elif wanted.follows_workload and wanted.refusal is None:
+    elif wanted.follows_workload and wanted.is_accepted:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
     if rejected.reason in NOT_STARTED and wanted.delivery.may_overlap:
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
         seen = wanted.seen
         command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"
         text += f"; if it only fails beside the old process, stop that one first: {command}"
-    if wanted.refusal is not None:
-        now = "waits" if wanted.refusal.temporary else "is refused"
-        text += f"; the current spec {now}: {wanted.refusal.message}"
+    if not isinstance(wanted.resolution, Resolved):
+        now = "waits" if wanted.is_pulling else "is refused"
+        text += f"; the current spec {now}: {wanted.resolution.message}"
     if plan.overdue and plan.fallback is not None:
         # A StatefulSet replaces no pod while one before it is not ready.
         text += f"; {plan.fallback.message}: if this pod blocks the rolling update, delete it"
@@ -250,7 +252,7 @@ def _rolled_back(
 def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
     """After a restart that was rolled back."""
     text = f"; the restart was for {after.restart.cause}" if after.restart.cause else ""
-    if wanted.seen.workload.held:
+    if wanted.release.holds_rollout:
         text += "; the workload's rollout is held, and new pods get the template from before it"
     if wanted.seen.workload.objects.get(wanted.app.name):
         text += (

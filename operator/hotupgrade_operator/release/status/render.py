@@ -72,7 +72,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         updated_pods=flipped(plan.standings),
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
         accepted_generation=wanted.generation,
-        accepted_spec=before.accepted_spec if wanted.refusal else encode_spec(wanted.spec),
+        accepted_spec=encode_spec(wanted.spec) if wanted.is_accepted else before.accepted_spec,
         update_version=_update_version(before, plan),
         image=wanted.image,
         image_configs=list(wanted.images.configs),
@@ -164,7 +164,7 @@ def _stable_name(status: HotUpgradeStatus) -> str:
 
 def _wanted_name(wanted: Wanted, status: HotUpgradeStatus) -> str:
     """While the spec is invalid, that of the last accepted one."""
-    if wanted.refusal is None:
+    if wanted.is_accepted:
         artifact, own = wanted.spec.artifact, tag_of(wanted.app.image) or status.image_version
         return (artifact.version if artifact else own) or revision_of(artifact)
     accepted = last_accepted(status)

@@ -12,9 +12,10 @@ from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_source import tag_of
+from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.revisions import entry, stable
 from hotupgrade_operator.release.model.upgrade_records import running
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.ways.rolling import STARTED, Replacement
@@ -32,7 +33,7 @@ def image_version(wanted: Wanted) -> str:
     template = tag_of(wanted.app.image)
     images = {pod.first_image for pod in wanted.pods if pod.first_image and not pod.is_ending}
     tags = set(map(tag_of, images))
-    if wanted.seen.workload.held or not wanted.app.image:
+    if wanted.release.holds_rollout or not wanted.app.image:
         return tags.pop() if len(tags) == 1 else ""
     return template if tags <= {template} else ""
 
@@ -55,7 +56,7 @@ def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | 
         return replace(found, version=version) if workload.found else None
     if workload.hold.record is not None:
         image = workload.hold.record.good_image
-    elif workload.held or workload.rolling or not wanted.pods:
+    elif wanted.release.holds_rollout or workload.rolling or not wanted.pods:
         image = status.stable_images[-1].ref if status.stable_images else ""
     else:
         image = wanted.app.image
@@ -73,7 +74,7 @@ def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> Upgr
         return UpgradeRecord(number=0, revision=target.revision, version=version)
     image, rejected = wanted.app.image, entry(status, status.rejected_revision)
     is_rejected = plan.goal in AFTER_REJECTION and rejected is not None and rejected.image == image
-    is_invalid = wanted.refusal is not None and wanted.refusal.reason is Reason.INVALID_SPEC
+    is_invalid = isinstance(wanted.resolution, Invalid)
     if not image or is_rejected or is_invalid:
         return None
     is_checked = plan.goal in (Goal.UPGRADE, Goal.WAIT)
@@ -111,13 +112,11 @@ def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[st
     fallback = plan.fallback
     if fallback and (fallback.state in STARTED or status.fallback_revision == plan.target.revision):
         return fallback.reason, fallback.message
-    restarts = wanted.seen.workload.held or (
-        restart_of(plan.target.revision) and not wanted.seen.workload.rolling
-    )
+    restarts = restart_of(plan.target.revision) and not wanted.seen.workload.rolling
     # Pods go back to their own program hot if the spec had an artifact before.
     before = running(status.upgrades)
     has_new_image = wanted.seen.workload.rolling or before is None or before.image
-    if wanted.follows_workload and not wanted.followed_image and not restarts and has_new_image:
+    if wanted.release is Release.LEFT_TO_WORKLOAD and has_new_image and not restarts:
         if wanted.image.refused and wanted.image.ref == wanted.app.image:
             return Cause.REQUIRES_RESTART.value, with_edit(wanted, wanted.image.refused)
         return Reason.WORKLOAD_ROLLING.value, wanted.seen.edit.text or NOT_HELD

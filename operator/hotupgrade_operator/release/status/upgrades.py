@@ -9,6 +9,7 @@ from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.resolution import PullingForRollout
 from hotupgrade_operator.release.model.upgrade_records import records_of, running
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
@@ -96,8 +97,9 @@ class _Change:
             return records
         revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
-        if wanted.seen.workload.held and not last.method:
-            obstacle = wanted.refusal.obstacle if wanted.refusal else ""
+        if wanted.release.holds_rollout and not last.method:
+            found = wanted.resolution
+            obstacle = found.obstacle if isinstance(found, PullingForRollout) else ""
             last = _with_obstacle(last, obstacle or wanted.seen.edit.used_label)
         if (
             restart_of(revision) == after.restart.number

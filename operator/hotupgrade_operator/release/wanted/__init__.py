@@ -1,6 +1,6 @@
 """Observation -> Wanted: the spec in force, the revision that it asks for, and the pods' state.
 
-find.py           `find_wanted`. Start here
+find.py           `find_wanted` classifies the release, and chooses its delivery. Start here
 spec_in_force.py  accepts or refuses the spec
 image.py          follows the workload's image, and resolves its tag
 inspections.py    learns the commands and stop signals of images

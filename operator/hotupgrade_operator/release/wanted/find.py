@@ -1,4 +1,7 @@
-"""Observation -> Wanted. Each step returns a value, and none changes the observation."""
+"""Observation -> Wanted: classifies the release, and chooses its delivery.
+
+Each happens once, here, so that no two parts of a plan can disagree about them.
+"""
 
 from dataclasses import replace
 from datetime import datetime
@@ -10,13 +13,12 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
-from hotupgrade_operator.release.delivery.table import delivery
-from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.delivery.table import delivery, forecast, may_roll
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Refusal, Resolution, pinned_spec
+from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, pinned_spec
 from hotupgrade_operator.release.model.revisions import (
     current_base,
     entry,
@@ -24,7 +26,7 @@ from hotupgrade_operator.release.model.revisions import (
     last_accepted,
     target_of,
 )
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.wanted import image, lost_status, pods, restart
 from hotupgrade_operator.release.wanted.injection import next_injection
 from hotupgrade_operator.release.wanted.inspections import inspected
@@ -43,70 +45,81 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
 
 
 def _find(seen: Observation, now: datetime) -> Wanted:
-    # 1. The spec, and the image that it names or follows.
-    checked, refusal = checked_spec(seen)
-    scope = None if refusal else followed_scope(checked.artifact)
+    # 1. The spec, the image that it names or follows, and the kind of release.
+    named, invalid = checked_spec(seen)
+    scope, followed = None if invalid else followed_scope(named.artifact), ""
     if scope and (why := image.why_not_followed(seen, scope)):
-        refusal = Refusal(Reason.INVALID_SPEC, why)
-    followed = image.followed_image(seen) if scope and not refusal else ""
-    named = image.spec_with_ref(checked, followed) if scope and not refusal else checked
-    # 2. The image's digest, command and stop signal. The spec is not in force without them.
-    expected = delivery(Facts.of_reconcile(seen, named, scope, "", "")) if scope else None
-    found = Resolution(refusal=refusal) if refusal else image.resolve(seen, named, expected)
+        invalid = Invalid(why)
+    elif scope:
+        followed = image.followed_image(seen)
+        named = image.spec_with_ref(named, followed)
+    release = _classify(seen, follows=scope is not None, came_hot=bool(followed))
+    # 2. The image's digest, command and stop signal. The spec is not accepted without them.
+    found = invalid or image.resolve(seen, release, named, scope)
     spec, resolved = _in_force(seen, named, found)
     facts = ImageFacts(seen.stored_images, spec, seen.workload, seen.pods)
     images = inspected(seen, facts, resolved, now)
-    if followed:
+    if followed and release.holds_rollout and isinstance(found, Resolved):
         found = image.after_inspection(seen, replace(facts, images=images), found)
         spec, resolved = _in_force(seen, named, found)
+    is_accepted = isinstance(found, Resolved)
     # 3. Whether a restart begins, and the revision.
     rolls = _rolls_out_image(seen, is_left=scope is not None and not followed)
     status = seen.status
-    if not found.refusal:
+    if is_accepted:
         status = _for_new_image(seen, restart.next_status(seen, spec, now), rolls, now)
     status = msgspec.structs.replace(status, injection=next_injection(seen, now))
-    target = last_accepted(status) if found.refusal else target_of(seen, spec, status, followed)
-    # 4. The delivery, now with what the nodes have found in the image.
+    target = target_of(seen, spec, status, followed) if is_accepted else last_accepted(status)
+    # 4. The delivery, with what the nodes have found in the image.
     of_image = (resolved.refused, images.unknown_stop_signal)
     known = Facts.of_reconcile(seen, spec, scope if followed else None, *of_image)
-    decided = of_next = delivery(known)
-    if scope and not followed:
-        of_next = delivery(replace(known, scope=scope, changes_image=True))
-    # 5. The pods.
-    all_roll = bool(scope and of_next.way) and any(each.check for each in of_next.obstacles)
+    decided = delivery(known)
+    of_next = forecast(seen, spec, scope, *of_image) if scope and not followed else decided
+    # 5. The pods. Those without a launcher may stay if the next image replaces them anyway.
+    all_roll = may_roll(spec) and any(each.check for each in of_next.obstacles)
     has_rolled = status.fallback_revision or missed_injection.may_stay(seen, status.rollout)
-    stay = all_roll or bool(scope and has_rolled)
-    assessed = pods.assess(seen, _as_chosen(spec, images), decided, now, missed_stay=stay)
+    stay = bool(scope and (all_roll or has_rolled))
+    assessed = pods.assess(seen, release, _as_chosen(spec, images), decided, now, missed_stay=stay)
     if status.restart.number:
-        goal = status.update_revision if found.refusal else target.revision
-        goal = status.stable_revision if is_rejected(status, goal, seen.generation) else goal
-        assessed = pods.for_restart(
-            assessed, known, decided.why_not_hot, goal, status.stable_revision
-        )
-    name = _name(named) if found.refusal and not refusal else ""
+        stable = status.stable_revision
+        goal = target.revision if is_accepted else status.update_revision
+        goal = stable if is_rejected(status, goal, seen.generation) else goal
+        assessed = pods.for_restart(assessed, known, decided.why_not_hot, goal, stable)
     return Wanted(
-        seen,
-        spec,
-        status,
-        target,
-        found,
-        decided,
-        of_next,
-        assessed,
-        images,
-        scope,
-        followed,
-        rolls,
-        name,
+        seen=seen,
+        release=release,
+        spec=spec,
+        status=status,
+        target=target,
+        resolution=found,
+        delivery=decided,
+        forecast=of_next,
+        pods=assessed,
+        images=images,
+        scope=scope,
+        followed_image=followed,
+        rolls_out_image=rolls,
+        unresolved_name="" if is_accepted or invalid else _name(named),
     )
+
+
+def _classify(seen: Observation, *, follows: bool, came_hot: bool) -> Release:
+    hold = seen.workload.hold
+    if hold.has_good_image:
+        return Release.RESTART if hold.new_settings else Release.UNDO
+    if hold.state.is_held:
+        return Release.NEW_IMAGE
+    if not follows:
+        return Release.NAMED
+    return Release.CAME_HOT if came_hot else Release.LEFT_TO_WORKLOAD
 
 
 def _in_force(
     seen: Observation, spec: HotUpgradeSpec, found: Resolution
 ) -> tuple[HotUpgradeSpec, ResolvedImage]:
-    if found.refusal:
-        return accepted_spec(seen.status) or spec, seen.status.image
-    return pinned_spec(spec, found.image), found.image
+    if isinstance(found, Resolved):
+        return pinned_spec(spec, found.image), found.image
+    return accepted_spec(seen.status) or spec, seen.status.image
 
 
 def _name(spec: HotUpgradeSpec) -> str:
@@ -115,7 +128,7 @@ def _name(spec: HotUpgradeSpec) -> str:
 
 
 def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
-    """Without a command that only repeats an image's: a pod with another one is not outdated."""
+    """Drops a command that only repeats an image's: a pod with another one is not outdated."""
     is_chosen = images.own_command(spec) == spec.command
     return spec if is_chosen else msgspec.structs.replace(spec, command=[])
 

@@ -1,4 +1,4 @@
-"""Which image the spec asks for, and its digest.
+"""Decides which image the spec asks for, and finds its digest.
 
 An artifact without a ref follows the image of the workload. While the webhook holds a rollout, the
 template's image is the artifact, and its way of delivery resolves it. Afterwards new pods have that
@@ -20,9 +20,8 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
-from hotupgrade_operator.release.delivery.table import new_image_obstacle
-from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import Cause, Delivery, Way
+from hotupgrade_operator.release.delivery.table import forecast, may_roll, new_image_obstacle
+from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
 from hotupgrade_operator.release.model.image_source import (
     image_source,
@@ -32,8 +31,12 @@ from hotupgrade_operator.release.model.image_source import (
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import (
     ImageCheck,
-    Refusal,
+    Invalid,
+    Pulling,
+    PullingForRollout,
     Resolution,
+    Resolved,
+    Unavailable,
     pinned_spec,
     pulling,
     unavailable,
@@ -41,6 +44,7 @@ from hotupgrade_operator.release.model.resolution import (
 from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.upgrade_records import open_record
+from hotupgrade_operator.release.model.wanted import Release
 from hotupgrade_operator.release.validation.workload import replaced_path
 from hotupgrade_operator.release.wanted.lost_status import pods_with_good_image
 from hotupgrade_operator.release.ways import rolling
@@ -65,7 +69,7 @@ def why_not_followed(seen: Observation, scope: OciScope) -> str:
 
 
 def followed_image(seen: Observation) -> str:
-    """The template's image, if it is held or has come hot. Else pods run their own image."""
+    """The template's image, if the rollout is held for it or it has come hot. Else it is empty."""
     image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
     # Pods that a partition or OnDelete leaves behind must not follow the others.
@@ -85,47 +89,60 @@ def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
     return changed(spec, artifact=changed(artifact, source=source))
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, expected: Delivery | None) -> Resolution:
-    """spec: names the image, also a followed one. expected: the delivery of a followed image,
-    unless a node finds an obstacle in it."""
+def resolve(
+    seen: Observation, release: Release, spec: HotUpgradeSpec, scope: OciScope | None
+) -> Resolution:
+    """spec names the image, also a followed one. scope is None unless the image is followed."""
     source = image_source(spec.artifact)
     if source is None:
-        return Resolution(_rolled_out(seen, spec, expected)) if expected else Resolution()
-    if expected:
-        return _of_followed(seen, spec, source, expected)
-    if is_resolved(source, seen.status.image):
-        return Resolution(seen.status.image)
-    return _bounded(seen, spec, _of_named(seen, spec, source))
+        return Resolved(_rolled_out(seen, release, spec, scope)) if scope else Resolved()
+    is_known = is_resolved(source, seen.status.image)
+    if scope:
+        found = _of_followed(seen, release, spec, source)
+    else:
+        found = Resolved(seen.status.image) if is_known else _of_named(seen, spec, source)
+    is_new = not is_known and release in (Release.NAMED, Release.NEW_IMAGE)
+    if is_new and isinstance(found, Resolved) and not (found.image.refused or found.cannot_start):
+        digest = image_digest(found.image.image)
+        return _with_obstacle(found, new_image_obstacle(seen, spec, digest))
+    return found
 
 
-def after_inspection(seen: Observation, facts: ImageFacts, found: Resolution) -> Resolution:
-    """A held image waits until its command is known, also for a rolling update. Its stop signal is
-    needed only before the hold ends."""
-    if found.refusal or not seen.workload.held or _is_rejected(seen, facts.spec):
+def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> Resolution:
+    """The image of a held rollout waits until its command is known, also for a rolling update. Its
+    stop signal is needed only before the hold ends."""
+    if _is_rejected(seen, facts.spec):
         return found
     ref = found.image.ref
     if seen.status.image.ref != ref and any(each.of_command for each in facts.images.open):
-        return replace(found, refusal=pulling(seen, f"{ref} and reports its command"))
+        waits = pulling(seen, f"{ref} and reports its command")
+        return replace(waits, comparisons=found.comparisons)
     if found.image.refused or found.cannot_start:
         return found
-    why = process_change(facts, ref, found.image)
+    return _with_obstacle(found, process_change(facts, ref, found.image))
+
+
+def _with_obstacle(found: Resolved, why: str) -> Resolved:
     return replace(found, image=msgspec.structs.replace(found.image, refused=why))
 
 
-def _rolled_out(seen: Observation, spec: HotUpgradeSpec, expected: Delivery) -> ResolvedImage:
+def _rolled_out(
+    seen: Observation, release: Release, spec: HotUpgradeSpec, scope: OciScope
+) -> ResolvedImage:
     """The status says why the template's image did not come hot, also if the webhook did not hold
-    it. Any other image is forgotten, so that its tag is resolved again later."""
+    its rollout. Any other image is forgotten, so that its tag is resolved again later."""
     known, stable_images, workload = seen.status.image, seen.status.stable_images, seen.workload
     if known.refused and any(each.image == known.ref for each in workload.containers):
         return known
-    image = workload.app(spec.container).image
-    is_new = bool(stable_images) and stable_images[-1].ref != image and not workload.held
-    why = (expected.why_not_hot if is_new else "") or _recorded_obstacle(seen, image)
+    image, why = workload.app(spec.container).image, ""
+    if release is Release.LEFT_TO_WORKLOAD and stable_images and stable_images[-1].ref != image:
+        why = forecast(seen, spec, scope).why_not_hot
+    why = why or _recorded_obstacle(seen, image)
     return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
 
 
 def _recorded_obstacle(seen: Observation, image: str) -> str:
-    """From the end of the hold. The old pods that showed it may be gone by now."""
+    """The obstacle that has ended the hold. The old pods that showed it may be gone by now."""
     last = open_record(seen.status.upgrades)
     if last is None or last.method or last.image != image:
         return ""
@@ -133,36 +150,31 @@ def _recorded_obstacle(seen: Observation, image: str) -> str:
 
 
 def _of_followed(
-    seen: Observation, spec: HotUpgradeSpec, source: OciSource, expected: Delivery
+    seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolution:
+    """No running pod pulls an image that only new pods can get."""
     if source.path and not source.path.startswith("/"):
-        return Resolution(refusal=_without_path(seen, source))
-    if seen.workload.hold.rolls and not (expected.may_overlap or expected.can_roll_in_steps):
-        return _left_to_workload(seen, source)
-    if is_resolved(source, known := seen.status.image):
-        if _is_rejected(seen, pinned_spec(spec, known)):
-            return Resolution(known)  # no obstacle may lead to a rolling update with this image
-    elif seen.workload.held and expected.way is Way.ROLLING:
-        if expected.may_overlap or spec.strategy.steps or expected.can_roll_in_steps:
-            return rolling.resolve(seen, spec, source, expected.why_not_hot)
-        return _left_to_workload(seen, source, expected.why_not_hot)
-    found = HOT_WAYS[expected.scope].resolve(seen, spec, source)
-    is_new = seen.workload.held and not is_resolved(source, known)
-    return _bounded(seen, spec, found) if is_new else found
+        return _without_path(seen, source)
+    known, is_edited = seen.status.image, seen.workload.hold.rolls
+    is_new = release.holds_rollout and not is_resolved(source, known)
+    if is_new or is_edited:
+        expected = forecast(seen, spec, source.scope)
+        can_go_back = expected.may_overlap or expected.can_roll_in_steps
+        if is_edited and not can_go_back:
+            return _left_to_workload(seen, source)
+        if is_new and expected.obstacles and may_roll(spec):
+            if can_go_back or spec.strategy.steps:
+                return rolling.resolve(seen, spec, source, expected.why_not_hot)
+            return _left_to_workload(seen, source, expected.why_not_hot)
+    if is_resolved(source, known) and _is_rejected(seen, pinned_spec(spec, known)):
+        return Resolved(known)  # no obstacle may lead to a rolling update with this image
+    return HOT_WAYS[source.scope].resolve(seen, release, spec, source)
 
 
-def _bounded(seen: Observation, spec: HotUpgradeSpec, found: Resolution) -> Resolution:
-    """found: of an image that no pod has begun."""
-    if found.refusal or found.image.refused or found.cannot_start:
-        return found
-    why = new_image_obstacle(seen, spec, image_digest(found.image.image))
-    return replace(found, image=msgspec.structs.replace(found.image, refused=why))
-
-
-def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Resolution:
+def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Pulling:
     """The image gets no revision, so nothing rolls it back: it may change the data."""
     waits = pulling(seen, f"{source.ref} and reports its command")
-    return Resolution(refusal=replace(waits, ends_hold=True, obstacle=obstacle))
+    return PullingForRollout(waits.message, obstacle=obstacle)
 
 
 def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:
@@ -172,7 +184,7 @@ def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:
 def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
     ref, path = source.ref, source.path or replaced_path(spec, seen.workload)
     if not path.startswith("/"):
-        return Resolution(refusal=_without_path(seen, source))
+        return _without_path(seen, source)
     # An edited spec gets a new container: the tag may have moved, or the image was repaired.
     digest = hashlib.sha256(f"{seen.uid} {seen.generation} {ref} {path}".encode()).hexdigest()
     check = ImageCheck(f"{PREFIX}check-{digest[:16]}", ref, path)
@@ -187,8 +199,8 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
             why += "; name the image by its digest, so that a rolling update can bring it"
     elif done := next((each for each in found if each.passed), None):
         if name := name_with_digest(ref, done.image):
-            return Resolution(ResolvedImage(ref=ref, image=name, path=path))
-        return Resolution(refusal=unavailable(ref, "its node reports no digest: name one in ref"))
+            return Resolved(ResolvedImage(ref=ref, image=name, path=path))
+        return unavailable(ref, "its node reports no digest: name one in ref")
     elif why := next((each.problem for each in found if each.outdated), ""):
         if image_digest(ref):
             return rolling.resolve(seen, spec, source, why)
@@ -196,11 +208,10 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     else:
         errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]
         why = next(filter(None, errors), "")
-    refusal = unavailable(ref, why) if why else _not_checked_yet(seen, check)
-    return Resolution(refusal=refusal, check=check)
+    return replace(unavailable(ref, why) if why else _not_checked_yet(seen, check), check=check)
 
 
-def _not_checked_yet(seen: Observation, check: ImageCheck) -> Refusal:
+def _not_checked_yet(seen: Observation, check: ImageCheck) -> Pulling | Unavailable:
     """The launcher's file checks the image. The status names the pods without one, or some of them
     in a large workload."""
     reason = Standing.NOT_INJECTED.value
@@ -210,21 +221,18 @@ def _not_checked_yet(seen: Observation, check: ImageCheck) -> Refusal:
         advice = "replace the pods (kubectl rollout restart)"
         return unavailable(check.ref, f"no pod has a launcher that could check it: {advice}")
     pod = "a pod" if seen.pods else "the first pod"
-    text = f"{pod} pulls the image {check.ref} and checks {check.path}"
-    return Refusal(Reason.RESOLVING_IMAGE, text, temporary=True)
+    return Pulling(f"{pod} pulls the image {check.ref} and checks {check.path}")
 
 
-def _without_path(seen: Observation, source: OciSource) -> Refusal:
+def _without_path(seen: Observation, source: OciSource) -> Pulling | Invalid:
     field = "spec.artifact.source.oci.path"
     if source.path:
-        why = f"{field} is {source.path!r}: must be an absolute path in the image"
-        return Refusal(Reason.INVALID_SPEC, why)
+        return Invalid(f"{field} is {source.path!r}: must be an absolute path in the image")
     problem = (
         f"{field} is not set, and the container's command does not name the program by an "
         "absolute path"
     )
     if seen.pods or (seen.spec.artifact and seen.spec.artifact.replaces):
-        return Refusal(Reason.INVALID_SPEC, f"{problem}: must be the program's path in the image")
+        return Invalid(f"{problem}: must be the program's path in the image")
     # The change of the template that brings the pods may also bring the command.
-    why = f"{problem}: one of them must name it when the first pod starts"
-    return Refusal(Reason.RESOLVING_IMAGE, why, temporary=True)
+    return Pulling(f"{problem}: one of them must name it when the first pod starts")

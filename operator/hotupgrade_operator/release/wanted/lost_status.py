@@ -116,7 +116,7 @@ def _majority(wanted: Wanted) -> list[AssessedPod]:
     """The pods of the revision that more than half of the agents report, unless that is the target:
     it must still prove itself."""
     pods = [pod for pod in wanted.pods if pod.agent and not pod.terminating]
-    if wanted.refusal is not None or not pods:
+    if not (wanted.is_accepted and pods):
         return []
     revision, count = Counter(pod.committed_revision for pod in pods).most_common(1)[0]
     if revision == wanted.target.revision or 2 * count <= len(pods):

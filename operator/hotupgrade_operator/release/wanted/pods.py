@@ -18,7 +18,7 @@ from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.release.model.origin import origin
 from hotupgrade_operator.release.model.standing import Standing, has_restart
-from hotupgrade_operator.release.model.wanted import AssessedPod
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode
 
 AGENT_START_SECONDS = 15.0
@@ -27,7 +27,13 @@ KUBELET_SECONDS = 60  # it resizes a container within a few seconds, or says why
 
 
 def assess(
-    seen: Observation, spec: HotUpgradeSpec, delivery: Delivery, now: datetime, *, missed_stay: bool
+    seen: Observation,
+    release: Release,
+    spec: HotUpgradeSpec,
+    delivery: Delivery,
+    now: datetime,
+    *,
+    missed_stay: bool,
 ) -> tuple[AssessedPod, ...]:
     """missed_stay: the workload's image is followed, and no release waits for pods that missed the
     webhook."""
@@ -55,7 +61,7 @@ def assess(
                 not_enlarged=pod.resize_refused or _late_resize(pod, now),
             )
             pods.append(assessed)
-    return _with_timeouts(seen, spec, delivery.rules, pods, now)
+    return _with_timeouts(seen, release, spec, delivery.rules, pods, now)
 
 
 def for_restart(
@@ -111,6 +117,7 @@ def _late_resize(pod: PodObservation, now: datetime) -> str:
 
 def _with_timeouts(
     seen: Observation,
+    release: Release,
     spec: HotUpgradeSpec,
     rules: RolloutRules,
     pods: list[AssessedPod],
@@ -127,11 +134,11 @@ def _with_timeouts(
     serves = any(pod.ready and not pod.is_ending for pod in pods)
     waits_for_nodes = rules.is_ordered or rules.recreates  # as the workload's own rollout does
     # A held rollout can replace the pods without their agents.
-    rollout_waits = seen.workload.held and not any(pod.responds for pod in pods)
+    rollout_waits = release.holds_rollout and not any(pod.responds for pod in pods)
 
     def assessed(pod: AssessedPod) -> AssessedPod:
         if pod.node_is_lost and not (pod.terminating or waits_for_nodes):
-            rolls = not serves or _must_lose_pod(seen, spec, pod)
+            rolls = not serves or _must_lose_pod(seen, release, spec, pod)
             return replace(
                 pod, needs_replacement=rolls, is_left_out=not rolls, upgrade_has_ended=True
             )
@@ -155,11 +162,12 @@ def _with_timeouts(
     return tuple(pod if pod.responds else assessed(pod) for pod in pods)
 
 
-def _must_lose_pod(seen: Observation, spec: HotUpgradeSpec, pod: AssessedPod) -> bool:
+def _must_lose_pod(
+    seen: Observation, release: Release, spec: HotUpgradeSpec, pod: AssessedPod
+) -> bool:
     """A Deployment counts the pod of a lost node as unavailable. That keeps a held rollout from
     ending, and other pods from stopping. Only a rolling update removes it before its eviction."""
-    hold = seen.workload.hold
-    goes_forward = hold.state.is_held and not (hold.has_good_image and not hold.new_settings)
+    goes_forward = release in (Release.NEW_IMAGE, Release.RESTART)
     is_under_way = seen.status.update_revision not in ("", seen.status.stable_revision)
     is_blocked = is_under_way and (goes_forward or not pod.may_overlap)
     return spec.workload_ref.kind == "Deployment" and is_blocked

@@ -11,23 +11,23 @@ from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Refusal
+from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.validation.spec import spec_problem
 from hotupgrade_operator.release.validation.workload import missing_workload, workload_problem
 
 
-def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Refusal | None]:
+def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
     """The present spec with the metrics of its templates, and why it is refused."""
     spec, analysis = seen.spec, seen.analysis
     if seen.unreadable:
-        return spec, Refusal(Reason.INVALID_SPEC, seen.unreadable)
+        return spec, Invalid(seen.unreadable)
     if analysis.template_problem:
-        return spec, Refusal(Reason.INVALID_SPEC, analysis.template_problem, unwatched=True)
+        return spec, Invalid(analysis.template_problem, unwatched=True)
     if analysis.expanded:
         spec = msgspec.structs.replace(spec, analysis=analysis.expanded)
     if why := spec_problem(spec) or analysis.problem or workload_problem(spec, seen.workload):
-        return spec, Refusal(Reason.INVALID_SPEC, why)
-    return spec, _cluster_refusal(seen)
+        return spec, Invalid(why)
+    return spec, _cluster_problem(seen)
 
 
 def accepted_spec(status: HotUpgradeStatus) -> HotUpgradeSpec | None:
@@ -44,16 +44,15 @@ def encode_spec(spec: HotUpgradeSpec) -> str:
     return msgspec.json.encode(spec).decode()
 
 
-def _cluster_refusal(seen: Observation) -> Refusal | None:
+def _cluster_problem(seen: Observation) -> Invalid | None:
     if seen.spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
         why = (
             "spec.autoscaling.mode is Hold, and the operator may not change autoscalers: must be "
             "Ignore, or install the chart with autoscaling.enabled: true"
         )
-        return Refusal(Reason.INVALID_SPEC, why)
+        return Invalid(why)
     if not seen.workload.found:
-        why = missing_workload(seen.spec, seen.namespace)
-        return Refusal(Reason.WORKLOAD_NOT_FOUND, why)
+        return Invalid(missing_workload(seen.spec, seen.namespace), Reason.WORKLOAD_NOT_FOUND)
     if seen.route.problem:
-        return Refusal(Reason.ROUTE_NOT_FOUND, seen.route.problem)
+        return Invalid(seen.route.problem, Reason.ROUTE_NOT_FOUND)
     return None

@@ -19,7 +19,7 @@ from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.revisions import STABLE, entry
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
 MOST_FAILURES = 2
 PATIENCE_SECONDS = 30.0  # the kubelet starts a container four times meanwhile
@@ -121,10 +121,9 @@ def _is_due(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
 
 def _can_replace(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
     """Whether its successor would have the held template, which this pod was not created with."""
-    hold = wanted.seen.workload.hold
-    is_undone = hold.has_good_image and not hold.new_settings
-    is_held = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
-    return is_held and (is_undone or _has_started(status, pod)) and not _is_fresh(wanted, pod)
+    hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
+    may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
+    return may_delete and (is_undone or _has_started(status, pod)) and not _is_fresh(wanted, pod)
 
 
 def _has_started(status: HotUpgradeStatus, pod: AssessedPod) -> bool:

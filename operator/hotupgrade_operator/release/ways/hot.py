@@ -1,6 +1,6 @@
 """What the plan asks of each scope: how the new version gets into a running pod.
 
-A `Delivery` answers three questions, and each has its own modules:
+A delivery answers three questions, and each has its own modules:
 
     scope         how the files arrive: the modules in HOT_WAYS
     may_overlap   if not, stop_first.py orders the stops, in either scope
@@ -18,7 +18,7 @@ from hotupgrade_operator.release.model.actions import Action, PlanSoFar
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolution
 from hotupgrade_operator.release.model.revisions import Target
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import side_by_side, twin
 
 
@@ -26,7 +26,9 @@ class HotWay(Protocol):
     """A module. A pod keeps the way that it began, so the plan calls the last three functions of
     every way, and each acts only on its own pods."""
 
-    def resolve(self, seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+    def resolve(
+        self, seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
+    ) -> Resolution:
         """Finds the digest of the followed image, or why running pods cannot get it."""
 
     def prepare(self, wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:

@@ -29,7 +29,9 @@ from hotupgrade_operator.release.model.image_source import (
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.resolution import (
     Comparison,
-    Resolution,
+    Pulling,
+    Resolved,
+    Unavailable,
     pulling,
     unavailable,
 )
@@ -46,12 +48,14 @@ class _Result:
     unavailable: str = ""
 
 
-def compare(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+def compare(
+    seen: Observation, spec: HotUpgradeSpec, source: OciSource
+) -> Resolved | Pulling | Unavailable:
     """source: names the followed image."""
     known, asked = seen.status.image, _asked(spec, source)
     if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
         first = _compare_all(seen, source.ref, asked)
-        if first.refusal:
+        if not isinstance(first, Resolved):
             return first
         known = first.image
     return _compare_others(seen, spec, known, asked)
@@ -63,7 +67,9 @@ def _asked(spec: HotUpgradeSpec, source: OciSource) -> AppContainer:
     return AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
 
 
-def _compare_all(seen: Observation, ref: str, asked: AppContainer) -> Resolution:
+def _compare_all(
+    seen: Observation, ref: str, asked: AppContainer
+) -> Resolved | Pulling | Unavailable:
     """All first images are compared at once, and the widest path is brought. Pods that are not
     ready are not waited for: their node may be gone."""
     able = _able(seen.pods)
@@ -72,19 +78,19 @@ def _compare_all(seen: Observation, ref: str, asked: AppContainer) -> Resolution
     results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.status.attempt}")
     refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
     if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
-        return Resolution(msgspec.structs.replace(refused, refused=obstacle))
+        return Resolved(msgspec.structs.replace(refused, refused=obstacle))
     needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
     waiting = [each for each in results if each.brought is None]
     found = [(each.brought, each) for each in results if each.brought is not None]
     if not found or any(each.comparison.first_image in needed for each in waiting):
         why = next((each.unavailable for each in waiting if each.unavailable), "")
         what = f"{ref} and compares it with its own"
-        refusal = unavailable(ref, why) if why else pulling(seen, what)
-        return Resolution(refusal=refusal, comparisons=tuple(each.comparison for each in waiting))
+        waits = unavailable(ref, why) if why else pulling(seen, what)
+        return replace(waits, comparisons=tuple(each.comparison for each in waiting))
     brought, widest = min(found, key=lambda each: len(each[0].path))
     if not (name := name_with_digest(ref, widest.image)):
         why = f"the node reports no digest of {ref}"
-        return Resolution(msgspec.structs.replace(refused, refused=why))
+        return Resolved(msgspec.structs.replace(refused, refused=why))
     same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
     image = ResolvedImage(
         ref=ref,
@@ -94,15 +100,15 @@ def _compare_all(seen: Observation, ref: str, asked: AppContainer) -> Resolution
         differences=brought.differences,
         compared=sorted(each.comparison.first_image for each in same),
     )
-    return Resolution(image)
+    return Resolved(image)
 
 
 def _compare_others(
     seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
-) -> Resolution:
+) -> Resolved:
     """The path is chosen. These pods came later, or found another one. They wait for the result."""
     if known.refused or is_uncompared(known):
-        return Resolution(known)
+        return Resolved(known)
     revision = revision_of(with_digest(spec.artifact, known))
     pods = [
         pod
@@ -119,7 +125,7 @@ def _compare_others(
         refused=next((why for r in results if (why := r.obstacle or r.unavailable)), ""),
     )
     waiting = tuple(each.comparison for each in results if each.brought is None)
-    return Resolution(image, comparisons=() if image.refused else waiting)
+    return Resolved(image, comparisons=() if image.refused else waiting)
 
 
 def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:

@@ -131,7 +131,7 @@ def _change_images(
     version = from_history(status, pod.committed_revision, "")
     is_own = program_of(version.revision) == IMAGE_REVISION
     ref, image = pod.first_image if is_own else version.image, _image(pod, version, by_tag)
-    if not image or not (wanted.seen.workload.held or ref == wanted.app.image):
+    if not image or not (wanted.release.holds_rollout or ref == wanted.app.image):
         return []  # an earlier release changed only the app's image
     images = {
         name: image

@@ -69,7 +69,7 @@ def actions(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAct
 
 def reads_settings_itself(wanted: Wanted, pod: PodObservation, target: Target) -> bool:
     """Whether the app's container restarts for the target, and so gets today's values."""
-    is_release = wanted.seen.workload.held and target.revision == wanted.target.revision
+    is_release = wanted.release.holds_rollout and target.revision == wanted.target.revision
     return is_release and pod.record.stop_first and _lacks_image(pod, target)
 
 
@@ -119,8 +119,8 @@ def _needs_check(wanted: Wanted, pod: PodObservation | None, name: str) -> bool:
         return True
     if not name.startswith(check_name(wanted.followed_image, "")):
         return False
-    is_due = wanted.seen.workload.held and not wanted.is_rejected(wanted.status)
-    return wanted.refusal is not None or (is_due and _lacks_image(pod, wanted.target))
+    is_due = wanted.release.holds_rollout and not wanted.is_rejected(wanted.status)
+    return not wanted.is_accepted or (is_due and _lacks_image(pod, wanted.target))
 
 
 def _lacks_image(pod: PodObservation, target: Target) -> bool:

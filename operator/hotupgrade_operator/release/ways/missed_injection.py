@@ -137,7 +137,7 @@ def attachments(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> list
     if is_late and _has_begun(last):  # the ReplicaSet would delete an unready peer
         peers = (pod for pod in wanted.pods if pod.uid in others and not pod.ready)
         is_late = all(pod.created > _newest_before(last) for pod in peers)
-    is_released = workload.held or wanted.is_under_way(status)
+    is_released = wanted.release.holds_rollout or wanted.is_under_way(status)
     return [AttachPods(pods)] if is_done or is_late or is_released or not _has_begun(last) else []
 
 
@@ -252,10 +252,10 @@ def _lack(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
 
 
 def _may_replace_any(wanted: Wanted) -> bool:
-    workload = wanted.seen.workload
-    is_in_vain = wanted.next_delivery.obstacles or wanted.status.injection.problem
+    is_in_vain = wanted.forecast.obstacles or wanted.status.injection.problem
     is_kept = wanted.spec.missed_injection is MissedInjection.KEEP or not may_roll(wanted.spec)
-    return not (workload.held or workload.unrollable or is_kept or is_in_vain)
+    cannot_roll = wanted.release.holds_rollout or wanted.seen.workload.unrollable
+    return not (cannot_roll or is_kept or is_in_vain)
 
 
 def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:

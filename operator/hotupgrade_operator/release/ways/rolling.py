@@ -27,7 +27,7 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause, Finding, Obstacle
 from hotupgrade_operator.release.model.image_process import moved_tag
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Resolution
+from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import (
     FINISHED,
@@ -37,7 +37,7 @@ from hotupgrade_operator.release.model.standing import (
     lacked_resources,
 )
 from hotupgrade_operator.release.model.standings import attempt, stable_target
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.validation.workload import replaced_path
 
 # A pod may have memory or kernel resources again a moment later.
@@ -83,10 +83,10 @@ class Fallback:
         return f"{self.what}: {self.message}"
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str) -> Resolution:
-    """For an image that only new pods can get. Their nodes resolve its tag."""
+def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str) -> Resolved:
+    """Accepts an image that only new pods can get. Their nodes resolve its tag."""
     path = source.path or replaced_path(spec, seen.workload)
-    return Resolution(ResolvedImage(ref=source.ref, image=source.ref, path=path, refused=why))
+    return Resolved(ResolvedImage(ref=source.ref, image=source.ref, path=path, refused=why))
 
 
 def find_fallback(
@@ -101,7 +101,7 @@ def find_fallback(
     left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
     if not left or not may_roll(wanted.spec):
         return None
-    if rollback and wanted.seen.workload.held:
+    if rollback and wanted.release.holds_rollout:
         return None  # a rolling update would bring the rejected image
     token = token_of(wanted.seen.uid, status, target)
     rollout = current(wanted.seen.workload, status.rollout, token)
@@ -127,7 +127,7 @@ def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
     """Replaces pods that got the command of the tag's former image. The webhook could not know."""
     workload, spec = wanted.seen.workload, wanted.spec
     stays = spec.paused or not may_roll(spec)
-    if stays or workload.held or workload.unrollable or wanted.images.open:
+    if stays or wanted.release.holds_rollout or workload.unrollable or wanted.images.open:
         return []
     token = moved_tag(wanted.image_facts)
     return [] if token in ("", workload.token) else [StartRollingUpdate(token)]
@@ -135,9 +135,8 @@ def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
 
 def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
     """Whether its container cannot restart, and a new pod would have another image."""
-    if not pod.lacks_image or not wanted.followed_image or wanted.seen.workload.held:
-        return False
-    return pod.origin != wanted.followed_image
+    came_hot = wanted.release is Release.CAME_HOT
+    return came_hot and pod.lacks_image and pod.origin != wanted.followed_image
 
 
 def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:

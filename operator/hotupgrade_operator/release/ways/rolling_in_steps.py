@@ -24,14 +24,11 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 def applies(wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings) -> bool:
     """Whether no pod can get the held image hot. Once pods are replaced, that stays so."""
-    hold = wanted.seen.workload.hold
-    if hold.record is None or hold.has_good_image or target.image != hold.record.image:
+    if not (wanted.is_held_image(target) and wanted.delivery.can_roll_in_steps):
         return False
     if status.going_back or target.revision == status.stable_revision:
         return False
-    if not wanted.delivery.can_roll_in_steps:
-        return False
-    return hold.replaced > 0 or bool(obstacles(wanted, standings))
+    return wanted.seen.workload.hold.replaced > 0 or bool(obstacles(wanted, standings))
 
 
 def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:

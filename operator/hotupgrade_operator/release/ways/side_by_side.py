@@ -29,13 +29,16 @@ from hotupgrade_operator.release.model.image_source import (
 )
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import (
+    Invalid,
     Resolution,
+    Resolved,
+    Unresolved,
     digests_are_of_one_platform,
     pinned_spec,
 )
 from hotupgrade_operator.release.model.revisions import Target, entry
 from hotupgrade_operator.release.model.standing import Standing, needs_no_copy
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.validation.workload import runner
 from hotupgrade_operator.release.ways import rolling
 from hotupgrade_operator.release.ways.image_comparison import compare
@@ -43,11 +46,14 @@ from hotupgrade_operator.release.ways.image_comparison import compare
 PULL_SECONDS = 60.0  # the node tries again; artifact servers get as long
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+def resolve(
+    seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
+) -> Resolution:
     found = compare(seen, spec, source)
     if found.comparisons and (why := forbidden_container(seen.pods)):
         return rolling.resolve(seen, spec, source, f"{MAY_NOT_ADD}: {why}")
-    if found.refusal or found.image.refused or not (seen.workload.held and may_roll(spec)):
+    may_still_roll = release.holds_rollout and may_roll(spec)
+    if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
         return found
     why = image_obstacle(pinned_spec(spec, found.image), seen.pods)
     return rolling.resolve(seen, spec, source, why) if why else found
@@ -98,7 +104,7 @@ def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
 def _check_image(wanted: Wanted) -> list[AddImageContainer]:
     """In the first pod that can run it, unless one has it already. That needs the launcher's file,
     not one that responds: the image may be the fix for an app that crashes."""
-    check = wanted.resolution.check
+    check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None or check.whole:
         return []
     pods = [pod for pod in wanted.pods if pod.injected and pod.started and pod.is_at_hand]
@@ -113,7 +119,7 @@ def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
     """For each first image in one pod, unless one has the container already. The best pod has the
     listing from an earlier upgrade."""
     actions = []
-    for each in wanted.resolution.comparisons:
+    for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
         pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_at_hand]
         if any(pod.image_container(each.container) for pod in pods):
             continue

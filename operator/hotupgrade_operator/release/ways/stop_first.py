@@ -35,7 +35,7 @@ from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.standing import Standing, Standings, runs_its_image
 from hotupgrade_operator.release.model.standings import find_rollback_standings, stable_target
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import keeper
 
 START_SECONDS = 120.0  # a pod that takes longer may never find a node
@@ -104,7 +104,7 @@ def stored_first(
 def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
     """Whether the target is the pod's first image, which is older than its data. That is so if a
     rolling update takes over from a hot upgrade."""
-    is_left = wanted.follows_workload and not (wanted.followed_image or wanted.seen.workload.held)
+    is_left = wanted.release is Release.LEFT_TO_WORKLOAD
     is_other = program_of(pod.committed_revision) != program_of(target.revision)
     return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
 
@@ -147,13 +147,12 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     """Includes the pods that stop now, because the status is written before they get that
     permit. From then on, a new sandbox may start the version."""
     status, target, before = so_far.status, so_far.target, so_far.status.started
-    hold = wanted.seen.workload.hold
     is_stable = target.revision == status.stable_revision
-    is_undone = hold.has_good_image and before.image != before.replaces
+    is_undone = wanted.release.has_good_image and before.image != before.replaces
     if before.revision != target.revision and (is_stable or status.going_back or is_undone):
         before = StartedVersion()
     if is_stable:
-        return before if hold.state.is_held else StartedVersion()
+        return before if wanted.release.holds_rollout else StartedVersion()
     names = _leaving(
         a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
     )
@@ -174,10 +173,10 @@ def with_unnoted_start(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeSt
 
 def _having(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> set[str]:
     """The names of the pods that start this version by themselves."""
-    hold, pods = wanted.seen.workload.hold, wanted.pods
+    pods = wanted.pods
     if not wanted.delivery.keeps_data:
         return set()
-    if hold.record and target.image == hold.record.image and not hold.has_good_image:
+    if wanted.is_held_image(target):
         without_agent = {p.name for p in pods if not p.injected and p.origin == target.image}
         return without_agent | {pod.name for pod in pods if runs_its_image(pod, target.image)}
     is_restart = program_of(target.revision) == program_of(status.stable_revision)

@@ -6,6 +6,7 @@ hotupgrade_api/twin.py has the order. To the rest of the plan, this is one upgra
 An app that stops first never runs in the twin: keeper.py changes its image.
 """
 
+from dataclasses import replace
 from datetime import datetime
 
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, FailureReason, Progress
@@ -37,6 +38,8 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 from hotupgrade_operator.release.model.resolution import (
     ImageCheck,
     Resolution,
+    Resolved,
+    Unresolved,
     digests_are_of_one_platform,
     pulling,
     unavailable,
@@ -44,7 +47,7 @@ from hotupgrade_operator.release.model.resolution import (
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import keeper
 from hotupgrade_operator.release.ways.whole_image import (
     Image,
@@ -60,29 +63,31 @@ MOST_CHECKS = 3  # before the return: an image that has passed once fails only b
 FIRST_CHANGE_SECONDS = 30.0  # the other pods wait no longer for the first one: its node may be gone
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
+def resolve(
+    seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
+) -> Resolution:
     """An image that cannot start is accepted, and then fails in a pod as any bad version does."""
     known, ref = seen.status.image, source.ref
     if is_resolved(source, known) and known.refused:
-        return Resolution(known)
-    if seen.workload.held and (why := image_obstacle(spec, seen.pods)):
-        return Resolution(ResolvedImage(ref=ref, image=ref, refused=why))
+        return Resolved(known)
+    if release.holds_rollout and (why := image_obstacle(spec, seen.pods)):
+        return Resolved(ResolvedImage(ref=ref, image=ref, refused=why))
     tried = (each for pod in seen.pods for each in checks_of(pod, ref)[-1:])
-    cannot_start = seen.workload.held and any(each.cannot_start for each in tried)
+    cannot_start = release.holds_rollout and any(each.cannot_start for each in tried)
     if is_resolved(source, known):
-        return Resolution(known, cannot_start=cannot_start)
+        return Resolved(known, cannot_start=cannot_start)
     # A tag may have moved since an earlier upgrade to it.
     name = check_name(ref, f"{seen.uid} {seen.generation} {seen.status.attempt}")
     found = [c for pod in seen.pods if not pod.terminating and (c := pod.image_container(name))]
     ended = next((each for each in found if each.finished_at or each.cannot_start), None)
     if ended is None:
         why = next((each.problem for each in found if each.problem), "")
-        refusal = unavailable(ref, why) if why else pulling(seen, ref)
-        return Resolution(refusal=refusal, check=ImageCheck(name, ref, "", whole=True))
+        waits = unavailable(ref, why) if why else pulling(seen, ref)
+        return replace(waits, check=ImageCheck(name, ref, "", whole=True))
     pinned = name_with_digest(ref, ended.image)
     refused = "" if pinned or ended.cannot_start else f"the node reports no digest of {ref}"
     image = ResolvedImage(ref=ref, image=pinned or ref, refused=refused)
-    return Resolution(image, cannot_start=cannot_start)
+    return Resolved(image, cannot_start=cannot_start)
 
 
 def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
@@ -123,7 +128,7 @@ def cpu_to_give_back(twin: TwinPod, agent: AgentStatus) -> dict[str, int]:
 
 def _check_image(wanted: Wanted) -> list[CheckImage]:
     """Resolves the tag: in one pod, or with earlyStart in all, which then need no other check."""
-    check = wanted.resolution.check
+    check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None or not check.whole:
         return []
     pods = [pod for pod in wanted.pods if pod.twin and pod.started and pod.is_at_hand]

@@ -11,7 +11,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
 WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the other
 
@@ -24,9 +24,9 @@ def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
     """Empty also if a hot upgrade or the workload brings the image, or a user keeps the pod."""
     workload = wanted.seen.workload
-    if not wanted.follows_workload or wanted.followed_image or not pod.is_at_hand:
+    if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_at_hand:
         return ""
-    if workload.held or workload.rolling or workload.unrollable or not _runs_first_image(pod):
+    if workload.rolling or workload.unrollable or not _runs_first_image(pod):
         return ""
     if pod.record.container not in ("", wanted.app.name):
         return ""  # spec.container has changed, and the first image is that of the former one

@@ -132,8 +132,7 @@ async def test_pods_are_judged_by_the_last_accepted_spec_while_a_later_one_is_re
     before = HotUpgradeStatus(accepted_spec=encode_spec(spec(None, container="web")))
     for wrong in ({"container": "wbe"}, {"container": "web", "command": 7}):
         wanted = await observed(made, status=before, **wrong)
-        assert wanted.refusal is not None
-        assert wanted.refusal.reason == "InvalidSpec"
+        assert wanted.resolution.reason == "InvalidSpec"
         (found,) = wanted.pods
         assert (found.injected, found.outdated) == (True, "")
 
@@ -152,6 +151,6 @@ async def test_pod_shows_what_a_custom_workload_asks_for():
     volumes = [{"name": "data", "persistentVolumeClaim": {"claimName": "data-web-a"}}]
     ref = {"apiVersion": "apps.kruise.io/v1alpha1", "kind": "CloneSet", "name": "web"}
     wanted = await observed(pod("web-a", containers=[app], volumes=volumes), workloadRef=ref)
-    delivery = wanted.next_delivery
+    delivery = wanted.delivery
     assert delivery.stops_first
     assert "keeps data in /data" in str(delivery.reasons)

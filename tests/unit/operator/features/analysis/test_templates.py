@@ -76,9 +76,9 @@ def test_arguments_change_no_address_and_are_filled_in_once() -> None:
     ],
 )
 def test_problem_refuses_the_spec(w, templates, why) -> None:
-    refusal = with_templates(w.world.seen, templates).refusal
-    assert why in refusal.message
-    assert (refusal.reason, refusal.unwatched) == ("InvalidSpec", True)
+    invalid = with_templates(w.world.seen, templates).resolution
+    assert why in invalid.message
+    assert (invalid.reason, invalid.unwatched) == ("InvalidSpec", True)
 
 
 def test_upgrade_keeps_its_metrics_if_their_template_is_deleted() -> None:
@@ -89,6 +89,6 @@ def test_upgrade_keeps_its_metrics_if_their_template_is_deleted() -> None:
         return with_templates(w.world.seen, {"shared": "it does not exist"})
 
     w.run(5)
-    assert (without_template().refusal, without_template().spec) == (None, w.world.wanted.spec)
+    assert (without_template().is_accepted, without_template().spec) == (True, w.world.wanted.spec)
     w.run(WINDOW + 40)
-    assert without_template().refusal is not None
+    assert not without_template().is_accepted
