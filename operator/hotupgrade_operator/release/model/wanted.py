@@ -111,7 +111,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
 @dataclass(frozen=True)
 class Wanted:
-    """Functions take it as `wanted`."""
+    """What one reconcile wants. Functions take it as `wanted`."""
 
     seen: Observation
     release: Release
@@ -154,6 +154,7 @@ class Wanted:
 
     @property
     def held_image(self) -> str:
+        """The image that the rollout is held for, or else the followed one."""
         record = self.seen.workload.hold.record
         return record.image if record else self.followed_image
 

@@ -119,8 +119,8 @@ def advance_upgrade(
 def _needs_all(wanted: Wanted, goal: Goal) -> bool:
     """Whether one pod that cannot get the stable revision is a reason to replace all. A held
     rollout would never end without it. If its first image is gone, no such pod could restart."""
-    ends_hold = goal is Goal.UPGRADE and wanted.release.holds_rollout
-    return ends_hold or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
+    hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout
+    return hold_waits or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
 
 
 def _waits_for_rollout(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:

@@ -26,7 +26,7 @@ def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
     status = wanted.status
     if not wanted.is_accepted:
         return status
-    status = _forget_other_image(wanted, status, wanted.target)
+    status = _forget_other_image(wanted, status)
     status = with_unnoted_start(wanted, status)
     status = resumed(wanted, status, now)
     status = _recover_attempt(wanted, status)
@@ -61,12 +61,10 @@ def _complete_previous_upgrade(
     return history.became_stable(status, previous, format_time(now), limit)
 
 
-def _forget_other_image(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target
-) -> HotUpgradeStatus:
+def _forget_other_image(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
     """Another image in a followed workload is like an edit of the spec: if the one that was rolled
     back comes again, it is tried again."""
-    if not wanted.follows_workload or status.rejected_revision in ("", target.revision):
+    if not wanted.follows_workload or status.rejected_revision in ("", wanted.target.revision):
         return status
     known = entry(status, status.rejected_revision)
     images = {container.image for container in wanted.seen.workload.containers}

@@ -74,11 +74,9 @@ def template_findings(app: Container, found: CheckResults) -> list[PreflightFind
         for each in of_level
         if each.check is not None
     ]
-    findings += [
-        _finding(PreflightCheck.STOP_FIRST, PreflightLevel.PASSED, _stops_first(each.finding))
-        for each in found.reasons
-        if each.check is not None
-    ]
+    for reason in (each.finding for each in found.reasons if each.check is not None):
+        alone = Finding(reason.field, f"{reason.message}, so no second process starts")
+        findings.append(_finding(PreflightCheck.STOP_FIRST, PreflightLevel.PASSED, alone))
     if not app.name:
         return findings  # nothing of the container was checked
     reported = {each.check for each in findings}
@@ -87,10 +85,6 @@ def template_findings(app: Container, found: CheckResults) -> list[PreflightFind
         for check, text in WITHOUT_FINDINGS.items()
         if check not in reported
     ]
-
-
-def _stops_first(reason: Finding) -> Finding:
-    return Finding(reason.field, f"{reason.message}, so no second process starts")
 
 
 def _key(finding: PreflightFinding) -> tuple[str, str, str, int]:

@@ -66,10 +66,9 @@ def ready_condition(
         return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
     if complete:
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
-        return waits or true(
-            _complete_reason(plan),
-            progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted),
-        )
+        otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
+        text = progress + _brought(wanted, plan) + _gap(wanted, after) + _missed(wanted)
+        return waits or true(Reason.UPGRADED if plan.count(Standing.DONE) else otherwise, text)
     is_paused = plan.goal is Goal.WAIT or step_waits(wanted, after)
     takes_steps = plan.replacement is Replacement.IN_STEPS and not (is_paused or plan.overdue)
     if plan.fallback and (plan.replacement in BY_CONTROLLER or takes_steps):
@@ -292,12 +291,6 @@ def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
     if gap.longest_milliseconds > (limit := wanted.spec.handoff.max_wait_seconds) * 1000:
         return f"; {gap.pod} did not serve for {seconds}, and refused clients after {limit} s"
     return f"; {gap.waited_clients} clients waited, for at most {seconds}" if gap.pod else ""
-
-
-def _complete_reason(plan: Plan) -> str:
-    if plan.count(Standing.DONE):
-        return Reason.UPGRADED
-    return Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
 
 
 def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:

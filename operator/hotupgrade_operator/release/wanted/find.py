@@ -85,6 +85,8 @@ def _find(seen: Observation, now: datetime) -> Wanted:
         goal = target.revision if is_accepted else status.update_revision
         goal = stable if is_rejected(status, goal, seen.generation) else goal
         assessed = pods.for_restart(assessed, known, decided.why_not_hot, goal, stable)
+    source = None if is_accepted or invalid else image_source(named.artifact)
+    name = (version_of(named.artifact) or source.ref) if source else ""
     return Wanted(
         seen=seen,
         release=release,
@@ -99,7 +101,7 @@ def _find(seen: Observation, now: datetime) -> Wanted:
         scope=scope,
         followed_image=followed,
         rolls_out_image=rolls,
-        unresolved_name="" if is_accepted or invalid else _name(named),
+        unresolved_name=name[:MOST_NAME_CHARACTERS],
     )
 
 
@@ -120,11 +122,6 @@ def _in_force(
     if isinstance(found, Resolved):
         return pinned_spec(spec, found.image), found.image
     return accepted_spec(seen.status) or spec, seen.status.image
-
-
-def _name(spec: HotUpgradeSpec) -> str:
-    source = image_source(spec.artifact)
-    return (version_of(spec.artifact) or source.ref)[:MOST_NAME_CHARACTERS] if source else ""
 
 
 def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:

@@ -28,19 +28,15 @@ def with_started(seen: Observation) -> HotUpgradeStatus:
     named = seen.workload.data_version
     # `kubectl rollout undo` brings back earlier annotations of the same HotUpgrade.
     if named and named.hot_upgrade != seen.uid and not follows_workload(seen.spec.artifact):
-        status = _with_named_stable(status, named.stable)
+        lacks_stable = status.stable_revision == IMAGE_REVISION
+        if lacks_stable and named.stable and not entry(status, named.stable.revision):
+            status = _with_stable(status, _entry_of(named.stable))
         if named.started:
             started = StartedVersion(revision=named.started.revision, pods=named.pods)
             added = [_entry_of(named.started)]
     if not started.revision or status.started.revision or entry(status, started.revision):
         return status
     return replace(status, started=started, history=[*status.history, *added])
-
-
-def _with_named_stable(status: HotUpgradeStatus, stable: BootConfig | None) -> HotUpgradeStatus:
-    if not stable or status.stable_revision != IMAGE_REVISION or entry(status, stable.revision):
-        return status
-    return _with_stable(status, _entry_of(stable))
 
 
 def _entry_of(config: BootConfig) -> HistoryEntry:

@@ -17,7 +17,7 @@ from hotupgrade_operator.release.validation.workload import missing_workload, wo
 
 
 def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
-    """The present spec with the metrics of its templates, and why it is refused."""
+    """The present spec with the metrics of its templates, and why it is invalid."""
     spec, analysis = seen.spec, seen.analysis
     if seen.unreadable:
         return spec, Invalid(seen.unreadable)
@@ -27,7 +27,14 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
         spec = msgspec.structs.replace(spec, analysis=analysis.expanded)
     if why := spec_problem(spec) or analysis.problem or workload_problem(spec, seen.workload):
         return spec, Invalid(why)
-    return spec, _cluster_problem(seen)
+    if spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
+        return spec, Invalid(
+            "spec.autoscaling.mode is Hold, and the operator may not change autoscalers: must be "
+            "Ignore, or install the chart with autoscaling.enabled: true"
+        )
+    if not seen.workload.found:
+        return spec, Invalid(missing_workload(spec, seen.namespace), Reason.WORKLOAD_NOT_FOUND)
+    return spec, Invalid(seen.route.problem, Reason.ROUTE_NOT_FOUND) if seen.route.problem else None
 
 
 def accepted_spec(status: HotUpgradeStatus) -> HotUpgradeSpec | None:
@@ -40,19 +47,5 @@ def accepted_spec(status: HotUpgradeStatus) -> HotUpgradeSpec | None:
 
 
 def encode_spec(spec: HotUpgradeSpec) -> str:
-    """For status.acceptedSpec."""
+    """The value of status.acceptedSpec."""
     return msgspec.json.encode(spec).decode()
-
-
-def _cluster_problem(seen: Observation) -> Invalid | None:
-    if seen.spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:
-        why = (
-            "spec.autoscaling.mode is Hold, and the operator may not change autoscalers: must be "
-            "Ignore, or install the chart with autoscaling.enabled: true"
-        )
-        return Invalid(why)
-    if not seen.workload.found:
-        return Invalid(missing_workload(seen.spec, seen.namespace), Reason.WORKLOAD_NOT_FOUND)
-    if seen.route.problem:
-        return Invalid(seen.route.problem, Reason.ROUTE_NOT_FOUND)
-    return None

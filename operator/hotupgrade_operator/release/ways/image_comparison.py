@@ -52,19 +52,15 @@ def compare(
     seen: Observation, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolved | Pulling | Unavailable:
     """source: names the followed image."""
-    known, asked = seen.status.image, _asked(spec, source)
+    known, replaces = seen.status.image, spec.artifact.replaces if spec.artifact else ""
+    path = source.path or (replaces if replaces.startswith("/") else "")
+    asked = AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
     if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
         first = _compare_all(seen, source.ref, asked)
         if not isinstance(first, Resolved):
             return first
         known = first.image
     return _compare_others(seen, spec, known, asked)
-
-
-def _asked(spec: HotUpgradeSpec, source: OciSource) -> AppContainer:
-    replaces = spec.artifact.replaces if spec.artifact else ""
-    path = source.path or (replaces if replaces.startswith("/") else "")
-    return AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
 
 
 def _compare_all(

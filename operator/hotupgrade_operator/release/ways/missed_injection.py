@@ -24,7 +24,7 @@ from hotupgrade_operator.objects.records.single_pod import (
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.pod_checks import missing_twin
 from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model.actions import AttachPods, ReplaceMissed
+from hotupgrade_operator.release.model.actions import AttachPods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.observation import Observation
@@ -76,29 +76,27 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
     last = status.rollout
     if _is_under_way(wanted, last):
         text = "a successor is not ready yet"
-        running = Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, text, last.token)
-        return running.told_as(REPLACES)
+        reason = Reason.ROLLOUT_UNDER_WAY
+        return Fallback(Replacement.RUNNING, reason, text, last.token, what=REPLACES)
     allowed = replaceable(wanted, now)
     if not allowed or _why_given_up(wanted, last, now):
         return None
     pods, (pod, why) = [pod for pod, _ in allowed], allowed[0]
     what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
-
-    def found(state: Replacement, token: str = "", step: ReplaceMissed | None = None) -> Fallback:
-        return Fallback(state, Cause.NOT_INJECTED.value, f"{pod.name}: {why}", token, single=step)
-
+    cause, message = Cause.NOT_INJECTED.value, f"{pod.name}: {why}"
+    later = Fallback(Replacement.BACKING_OFF, cause, message, what=what)
     if _waits(wanted, status, pod, now):
-        return found(Replacement.BACKING_OFF).told_as(what)
+        return later
     if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
-        return found(Replacement.DUE, last.token if last.token.startswith(TOKEN) else token)
+        token = last.token if last.token.startswith(TOKEN) else token
+        return Fallback(Replacement.DUE, cause, message, token)
     step = next_pods(wanted, pods, _available(wanted, now), is_first=not _has_begun(last))
     if isinstance(step, str):
-        may_pass = _is_changing(wanted, last, now)
-        return found(Replacement.BACKING_OFF).told_as(what) if may_pass else None
+        return later if _is_changing(wanted, last, now) else None
     newest = _newest_before(last) if _has_begun(last) else max(p.created for p in wanted.pods)
     token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
-    return found(Replacement.DUE, token, step).told_as(what)
+    return Fallback(Replacement.DUE, cause, message, token, single=step, what=what)
 
 
 def why_kept(wanted: Wanted) -> str:

@@ -9,10 +9,9 @@ Another controller may write the pod template, too, and remove the annotation. T
 rolling update. status.rollout counts the starts, so that this does not repeat forever.
 """
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
-from typing import Self
 
 import msgspec
 
@@ -74,9 +73,6 @@ class Fallback:
     why_stuck: str = ""
     single: ReplaceMissed | None = None  # what is due in the place of a rolling update
     what: str = "a rolling update replaces the pods"
-
-    def told_as(self, what: str) -> Self:
-        return replace(self, what=what)
 
     @property
     def text(self) -> str:
@@ -236,7 +232,7 @@ def _for_obstacle(
         why = f"cannot start a rolling update of {ref.kind} {ref.name}: {workload.unrollable}"
     elif _is_undone(workload, rollout):
         reason, message = Reason.ROLLOUT_UNDONE, _undone_message(wanted, rollout)
-        if _is_last(rollout):
+        if rollout.count > len(PAUSES_SECONDS):
             state, why = Replacement.IMPOSSIBLE, f"{message}; edit the spec to try again"
     return Fallback(state, reason, message, rollout.token, why)
 
@@ -283,10 +279,6 @@ def _is_undone(workload: Workload, rollout: Rollout) -> bool:
     return bool(rollout.count) and not (
         under_way or rollout.ended or had_no_effect(workload, rollout)
     )
-
-
-def _is_last(rollout: Rollout) -> bool:
-    return rollout.count > len(PAUSES_SECONDS)
 
 
 def _undone_message(wanted: Wanted, rollout: Rollout) -> str:

@@ -17,7 +17,7 @@ WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the o
 
 
 def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
-    """Each with its problem."""
+    """The pods with a wrong image, each with its problem."""
     return [(pod, why) for pod in wanted.pods if (why := problem(wanted, pod))]
 
 
