@@ -3,5 +3,5 @@
 1. `observe` reads the cluster and the agents into an Observation, which never changes.
 2. The core makes a Wanted from it, and then a Plan, which the features complete.
 3. The status is written first, so that an operator that is killed loses no decision.
-4. `act` carries out the plan. image_inspector.py and injection_checker.py run short-lived pods.
+4. `act` carries out the plan.
 """

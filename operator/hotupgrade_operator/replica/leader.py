@@ -15,8 +15,8 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
 from hotupgrade_operator.clients.outbound.sender import Sender
 from hotupgrade_operator.controller.act.executor import Executor
-from hotupgrade_operator.controller.image_inspector import ImageInspector
-from hotupgrade_operator.controller.injection_checker import InjectionChecker
+from hotupgrade_operator.controller.observe.injection_observer import InjectionChecker
+from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
 from hotupgrade_operator.controller.observe.observer import Observer
 from hotupgrade_operator.controller.observe.selection_reader import SelectionReader
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver

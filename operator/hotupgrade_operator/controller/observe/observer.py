@@ -14,10 +14,10 @@ from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.controller.image_inspector import ImageInspector
-from hotupgrade_operator.controller.injection_checker import InjectionChecker
 from hotupgrade_operator.controller.observe.admission_observer import AdmissionObserver
 from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
+from hotupgrade_operator.controller.observe.injection_observer import InjectionChecker
+from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
 from hotupgrade_operator.controller.observe.pod_observer import PodObserver
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
 from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver

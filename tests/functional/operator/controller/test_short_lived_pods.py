@@ -9,7 +9,7 @@ from msgspec.structs import replace as changed
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.controller.image_inspector import ImageInspector
+from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
 from hotupgrade_operator.objects.records.inspection import ANNOTATION_IMAGE, LABEL, SIGNAL, Question
 from hotupgrade_operator.runtime.settings import Settings
 from tests.functional.operator.operator_parts import embedded_api
