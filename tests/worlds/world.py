@@ -18,6 +18,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.actions import (
     Action,
     AttachPods,
+    DeleteStuckPod,
     HoldAutoscaler,
     MoveTraffic,
     ReleaseAutoscaler,
@@ -79,7 +80,7 @@ class World(SimulatedAgents, SimulatedWorkload):
         self.stored = merge(self.stored, json.loads(msgspec.json.encode(whole(after))))
         self.seen = replace(self.seen, status=msgspec.convert(self.stored, HotUpgradeStatus))
 
-    def carry_out(self, action: Action) -> None:
+    def carry_out(self, action: Action) -> None:  # noqa: PLR0912  (one for each kind)
         match action:
             case MoveTraffic():
                 self.patched.append(action.patch)
@@ -106,6 +107,8 @@ class World(SimulatedAgents, SimulatedWorkload):
                 self.replace_in_step(action)
             case ReplaceMissed():
                 self.replace_missed(action)
+            case DeleteStuckPod():
+                self.replace_pod(action.pod)
             case AttachPods():
                 self.attach(action)
             case HoldAutoscaler() | ReleaseAutoscaler():

@@ -1,4 +1,7 @@
-"""One reconcile of one HotUpgrade: observe, find what is wanted, plan, write the status, act."""
+"""Reconciles one HotUpgrade: observe, decide, write the status, act.
+
+The status is written before any action, so an operator that is killed loses no decision.
+"""
 
 from datetime import datetime
 
@@ -18,13 +21,11 @@ from hotupgrade_operator.controller.observe.observer import Observer
 from hotupgrade_operator.features.analysis.measurements import due_queries
 from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
 from hotupgrade_operator.features.controllers import Features
-from hotupgrade_operator.features.plan import make_plan
+from hotupgrade_operator.features.plan import Views, make_plan
 from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.features.reporting.reporter import Reporter
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.resource import ObjectKey
-from hotupgrade_operator.release.model.actions import AgentCommand, PublishRevision
-from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -34,10 +35,9 @@ from hotupgrade_operator.release.rollout.waves import first_wave_left
 from hotupgrade_operator.release.status.render import render
 from hotupgrade_operator.release.status.second_hot_upgrade import is_second, second_status
 from hotupgrade_operator.release.wanted.find import find_wanted
+from hotupgrade_operator.release.wanted.injection import next_check_seconds
 from hotupgrade_operator.release.wanted.inspections import command_is_due
-from hotupgrade_operator.release.ways.keeper import unused_checks
 from hotupgrade_operator.release.ways.missed_injection import replaceable
-from hotupgrade_operator.release.ways.side_by_side import inspection_waits
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 
@@ -82,7 +82,7 @@ class Reconciler:
                 changing = await self._clean_up(key)
             else:
                 with self._executor.labels_wait(resource.key):
-                    return self._sooner(key, await self._reconcile(resource))
+                    return await self._reconcile(resource)
         if changing is None:
             metrics.HOT_UPGRADES.forget(*key)
             self._idle.reset(key)
@@ -113,57 +113,64 @@ class Reconciler:
             return BLOCKED_SECONDS
         return CHANGING_SECONDS if changing else self._idle.next_seconds(seen.key)
 
-    def _sooner(self, key: ObjectKey, seconds: float) -> float:
-        """No watch reports the end of a trial, or a change of a policy or a quota."""
-        checker = self._observer.injection
-        if checker is None or (pause := checker.next_seconds(key)) is None:
-            return seconds
-        self._idle.reset(key)
-        return min(seconds, pause)
-
     async def _reconcile(self, resource: HotUpgradeObject) -> float:
         """Returns the seconds until the next reconcile."""
+        # 1. Observe.
         observed, views, addresses = await self._observer.observe(resource)
-        now = clock.now()
+        now, version = clock.now(), resource.metadata.resource_version
         if is_second(observed):
-            return await self._report_second(observed, resource.metadata.resource_version, now)
+            return await self._report_second(observed, version, now)
+        # 2. Decide.
         wanted = await self._find_wanted(observed, now)
         plan = await self._network.prepare(wanted, make_plan(wanted, now, views))
         plan = with_held_autoscalers(wanted, views.autoscalers, plan)
         status = self._reporter.amend(wanted, plan, render(wanted, plan, now), now)
+        # 3. Write the status.
         if status != observed.status:  # `wanted.seen` also has what a lost status knew
-            await self._write(wanted.seen, plan, status, resource.metadata.resource_version, now)
+            await self._write(wanted.seen, plan, status, version, now)
         self._reporter.written(wanted, status)
         _update_metrics(wanted, plan, status)
+        # 4. Act.
         for query in due_queries(wanted, plan, now):
             self._queries.start(resource.key, query, now)
-        watched = await self._act(wanted, plan, addresses)
-        if self._observer.injection is not None:
-            await self._observer.injection.act(wanted)
-        if (unused := unused_checks(wanted)) and self._observer.inspector is not None:
-            await self._observer.inspector.delete(wanted, unused)
-        if wanted.images.is_busy and self._observer.inspector is not None:
-            if not inspection_waits(wanted, plan.actions):
-                await self._observer.inspector.act(wanted)
-            self._idle.reset(resource.key)
-            pause = _changing_seconds(wanted, status)  # no watch reports those pods
+        poller = self._observer.agents
+        are_watched = await self._executor.execute(plan.stages, wanted, addresses, poller)
+        seconds = self._next_seconds(wanted, views, plan, status, now, are_watched)
+        if (sooner := next_check_seconds(wanted)) is None:
+            return seconds
+        self._idle.reset(resource.key)
+        return min(seconds, sooner)
+
+    def _next_seconds(
+        self,
+        wanted: Wanted,
+        views: Views,
+        plan: Plan,
+        status: HotUpgradeStatus,
+        now: datetime,
+        are_watched: bool,
+    ) -> float:
+        """Also notes whether the HotUpgrade is idle. are_watched: no agent has to be called."""
+        key, stages = wanted.seen.key, plan.stages
+        if not wanted.images.is_busy and nothing_to_do(wanted, plan, status, now):
+            self._idle.record(wanted, views, plan)
+            return self._idle.next_seconds(key)
+        self._idle.reset(key)
+        if wanted.images.is_busy:
+            pause = _changing_seconds(wanted, status)  # no watch reports the pods that inspect
             if command_is_due(wanted.seen.inspection_pods, now):
                 pause = min(pause, COMMAND_SECONDS + len(wanted.pods) * POD_SECONDS)
             return pause
-        if nothing_to_do(wanted, plan, status, now):
-            self._idle.record(wanted, views, plan)
-            return self._idle.next_seconds(resource.key)
-        self._idle.reset(resource.key)
         if waits_for_pods(wanted, plan, status):
-            return self._idle.next_seconds(resource.key)
-        changing = any(not isinstance(action, PublishRevision) for action in plan.actions)
-        reported = watched and plan.route is None  # nothing reports that proxies know a change
+            return self._idle.next_seconds(key)
+        changing = len(plan.actions) > len(stages.labels) + len(stages.short_lived_pods)
+        reported = are_watched and plan.route is None  # nothing reports that proxies know a change
         work = len(wanted.pods) * POD_SECONDS + len(self._changing) * OTHER_SECONDS
         least = min(work, MAX_WATCHED_SECONDS) if reported else 0.0
         if is_reconciling(status) or changing or plan.route is not None:
-            self._changing.add(resource.key)
+            self._changing.add(key)
             return max(_changing_seconds(wanted, status), least)
-        return max(LABELS_SECONDS, least) if plan.actions else self._idle.next_seconds(resource.key)
+        return max(LABELS_SECONDS, least) if stages.labels else self._idle.next_seconds(key)
 
     async def _find_wanted(self, observed: Observation, now: datetime) -> Wanted:
         """Only the first result shows which images and budgets matter."""
@@ -174,20 +181,6 @@ class Reconciler:
             seen = await self._observer.observe_budgets(wanted.seen, pods)
             wanted = find_wanted(seen, now) if seen.budgets else wanted
         return wanted
-
-    async def _act(self, wanted: Wanted, plan: Plan, addresses: dict[str, str]) -> bool:
-        """Returns whether every agent is idle or watched afterwards."""
-        agents = self._observer.agents
-        commanded = [each.pod.uid for each in plan.actions if isinstance(each, AgentCommand)]
-        for uid in commanded:
-            agents.forget(uid)
-        answers = await self._executor.execute(plan.actions, wanted, addresses)
-        for uid in commanded:
-            agents.forget(uid)  # a call that was under way may have brought an earlier status
-        for name, answer in answers.items():
-            agents.commanded((wanted.seen.namespace, name), answer)
-        responding = (pod.uid for pod in wanted.pods if pod.agent is not None)
-        return agents.watch(responding, reports_fetch=acts_on_fetches(wanted))
 
     async def _write(
         self, seen: Observation, plan: Plan, status: HotUpgradeStatus, version: str, now: datetime

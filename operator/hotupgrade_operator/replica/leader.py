@@ -15,13 +15,14 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
 from hotupgrade_operator.clients.outbound.sender import Sender
 from hotupgrade_operator.controller.act.executor import Executor
-from hotupgrade_operator.controller.observe.injection_observer import InjectionChecker
-from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
+from hotupgrade_operator.controller.observe.injection_observer import InjectionObserver
+from hotupgrade_operator.controller.observe.inspection_observer import InspectionObserver
 from hotupgrade_operator.controller.observe.observer import Observer
 from hotupgrade_operator.controller.observe.selection_reader import SelectionReader
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
 from hotupgrade_operator.controller.queue import ReconcileQueue
 from hotupgrade_operator.controller.reconciler import Reconciler
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
 from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
 from hotupgrade_operator.features.controllers import Features
@@ -68,10 +69,11 @@ class Leader:
         if settings.follow_images:
             labels = settings.version_labels
             observer.edits = TemplateObserver(cluster, pods, SelectionReader(api), labels)
+        short_lived = ShortLivedPods(cluster, pods, settings)
         if settings.inspect_images:
-            observer.inspector = ImageInspector(cluster, pods, settings)
-            observer.injection = InjectionChecker(cluster, pods, settings)
-        self._executor = Executor(cluster, agents, pods, certificates, features)
+            observer.inspections = InspectionObserver(cluster, short_lived)
+            observer.injection = InjectionObserver(cluster, pods, short_lived, settings)
+        self._executor = Executor(cluster, agents, pods, certificates, features, short_lived)
         self._reporter = reporter = Reporter(
             EventRecorder(api),
             Notifier(self._secrets, Sender(settings.notifications_allowed)),

@@ -1,4 +1,6 @@
-"""The pods in which a node reports an image's command and stop signal. The app runs in neither.
+"""Makes the manifests of the short-lived pods. `_placement` decides where each of them runs.
+
+In two pods, a node reports an image's command and stop signal. The app runs in neither.
 
 1. The image starts with a variable that is too long for execve(2), and with an empty folder as its
    PATH and working directory. The runtime's error names the program.
@@ -7,8 +9,6 @@
    the stop signal.
 
 The stop signal alone needs only the second pod.
-
-A third kind of pod pulls and checks the next image of an app that stops first, on that app's node.
 """
 
 import hashlib
@@ -68,9 +68,9 @@ class Surroundings:
 
 
 def inspection_pod(
-    wanted: Wanted, asked: Question, program: Program | None, around: Surroundings
+    wanted: Wanted, asked: Question, program: Program | None, around: Surroundings, node: str = ""
 ) -> Object:
-    """program: the result of the first pod."""
+    """program: the result of the first pod, whose node has the same image."""
     own = around.template.get("containers") or [{}]
     app = next((each for each in own if each.get("name") == wanted.app.name), own[0])
     policy = app.get("imagePullPolicy") or AT_NEED
@@ -85,7 +85,8 @@ def inspection_pod(
         "terminationMessagePolicy": "FallbackToLogsOnError",
         "workingDir": EMPTY,
     }
-    spec = _spec(app, around) | {"affinity": _affinity(wanted.seen, around.template)}
+    node = program.node if program else node
+    spec = _spec(app, around) | _placement(wanted.seen, around.template, node)
     if asked.of_command and program is None:
         spec["containers"] = [{**common, "name": inspection.PROGRAM, "env": _env(TOO_LONG)}]
     else:
@@ -95,14 +96,24 @@ def inspection_pod(
     return _pod(metadata, spec)
 
 
+def trial_pod(wanted: Wanted, label: str, node: str, around: Surroundings) -> Object:
+    """To report a stop signal, a pod copies the launcher to an emptyDir, and runs it there. So the
+    inspection of the agent's own image shows whether an injected pod could start."""
+    asked = Question(around.agent_image, "", around.agent_image, of_command=False)
+    pod = inspection_pod(wanted, asked, None, around, node)
+    pod["metadata"]["name"] = f"hotupgrade-inspect-{label}"
+    pod["metadata"]["labels"][inspection.LABEL] = label
+    pod["spec"]["containers"][0]["imagePullPolicy"] = around.agent_pull_policy
+    return pod
+
+
 def check_pod(
     seen: Observation, pod: Object, app: Object, checker: Object, ranges: Sequence[Range]
 ) -> Object:
     """Runs the checker beside the pod. app: its container. checker: from `image_checker`."""
     own, uid = pod["spec"], pod["metadata"]["uid"]
     agent = next(each for each in own["initContainers"] if each["name"] == AGENT_CONTAINER)
-    secrets = [each["name"] for each in own.get("imagePullSecrets", ()) if each.get("name")]
-    around = Surroundings(own, secrets, agent["image"], AT_NEED)
+    around = Surroundings(own, pull_secrets(own), agent["image"], AT_NEED)
     resources = RESOURCES | {"requests": {"cpu": "0", "memory": "0"}}  # the node may be full
     common = {
         "securityContext": RESTRICTED,
@@ -112,10 +123,16 @@ def check_pod(
         "command": [LAUNCHER, *checker["command"][1:]],
         "volumeMounts": [{**MOUNT, "readOnly": True}],
     }
-    spec = _spec(app, around) | _copying_launcher(common, around)
+    spec = _spec(app, around) | _placement(seen, own) | _copying_launcher(common, around)
+    del spec["affinity"]  # the kubelet would refuse the pod if its node's labels have changed
     spec["containers"] = [checker | common | checks]
     metadata = _metadata(seen, f"{uid} {checker['name']}", {inspection.ANNOTATION_POD: uid})
     return _pod(metadata, spec)
+
+
+def pull_secrets(*specs: Object) -> list[str]:
+    named = (each for spec in specs for each in spec.get("imagePullSecrets", ()))
+    return [each["name"] for each in named if each.get("name")]
 
 
 def _pod(metadata: Object, spec: Object) -> Object:
@@ -151,15 +168,12 @@ def _with_launcher(common: Object, program: Program | None, around: Surroundings
         "volumeMounts": [{**each, "readOnly": True} for each in mounts],
         "lifecycle": {"postStart": {"exec": {"command": [LAUNCHER, VERB, "--stop"]}}},
     }
-    return {
-        **_copying_launcher(common, around),
-        "containers": [reports | part for part in parts],
-        **({"nodeName": program.node} if program else {}),  # it has the same image
-    }
+    return {**_copying_launcher(common, around), "containers": [reports | part for part in parts]}
 
 
-def _affinity(seen: Observation, template: Object) -> Object:
-    # Those nodes have most layers already, or will need them.
+def _placement(seen: Observation, template: Object, node: str = "") -> Object:
+    """The pod runs where a pod of the app could. Unless a node is named, it prefers the nodes of
+    the app, because those have most layers already, or will need them."""
     beside = {
         "labelSelector": {"matchLabels": {LABEL_NAME: seen.name}},
         "topologyKey": "kubernetes.io/hostname",
@@ -168,15 +182,15 @@ def _affinity(seen: Observation, template: Object) -> Object:
     affinity = {"podAffinity": {"preferredDuringSchedulingIgnoredDuringExecution": preferred}}
     if nodes := (template.get("affinity") or {}).get("nodeAffinity"):
         affinity["nodeAffinity"] = nodes
-    return affinity
+    placement = {key: template[key] for key in PLACEMENT if key in template}
+    return placement | {"affinity": affinity} | ({"nodeName": node} if node else {})
 
 
 def _spec(app: Object, around: Surroundings) -> Object:
-    """With the app's user: it can reach the program, and the namespace allows it."""
+    """The pod has the app's user, who can reach the program, and whom the namespace allows."""
     template = around.template
     security = (template.get("securityContext") or {}) | (app.get("securityContext") or {})
     return {
-        **{key: template[key] for key in PLACEMENT if key in template},
         "securityContext": {
             **{key: security[key] for key in USER if key in security},
             "seccompProfile": SECURITY["seccompProfile"],  # for the containers of other webhooks

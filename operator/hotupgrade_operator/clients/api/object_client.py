@@ -189,3 +189,8 @@ async def read_pod(pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:
     query = {"fieldSelector": f"metadata.name={meta.name}"}  # the right to list is enough
     found = await decode_answer(await pods.list(meta.namespace, query), _Pods)
     return await decode_answer(bytes(found.items[0]), kind) if found.items else None
+
+
+async def patch_containers(pods: ObjectClient, pod: Pod, body: Body, subresource: str = "") -> Pod:
+    """Returns the pod after that. A merge by name does not conflict with the kubelet's writes."""
+    return await decode_answer(await pods.patch(*pod.key, body, MERGE_BY_NAME, subresource), Pod)

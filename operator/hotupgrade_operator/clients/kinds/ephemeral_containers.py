@@ -5,8 +5,12 @@ from typing import Any
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError, decode_answer
-from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient, read_pod
+from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.object_client import (
+    ObjectClient,
+    patch_containers,
+    read_pod,
+)
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
@@ -34,8 +38,9 @@ class EphemeralContainers:
     async def add(self, pod: Pod, *containers: dict[str, Any]) -> Pod:
         """Returns the pod after that. Raises ApiError."""
         tries = [{**each, "name": name_of_try(each["name"], pod.all_tries)} for each in containers]
+        body = {"spec": {"ephemeralContainers": tries}}
         try:
-            return await self._patch(pod, tries)
+            return await patch_containers(self._pods, pod, body, "ephemeralcontainers")
         except ApiError as error:
             self.note(pod.metadata.uid, error)
             raise
@@ -62,12 +67,3 @@ class EphemeralContainers:
         """All its init containers, whole, by name."""
         found = await read_pod(self._pods, pod, _Pod) or _Pod()
         return {each["name"]: each for each in found.spec.init_containers}
-
-    async def _patch(self, pod: Pod, containers: list[dict[str, Any]]) -> Pod:
-        body = {"spec": {"ephemeralContainers": containers}}
-        meta = pod.metadata
-        # A merge does not conflict with the kubelet's writes.
-        raw = await self._pods.patch(
-            meta.namespace, meta.name, body, MERGE_BY_NAME, "ephemeralcontainers"
-        )
-        return await decode_answer(raw, Pod)

@@ -5,7 +5,11 @@ from kubernetes.aio import client
 
 from hotupgrade_api import clock
 from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError, decode_answer
-from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient, read_pod
+from hotupgrade_operator.clients.api.object_client import (
+    ObjectClient,
+    patch_containers,
+    read_pod,
+)
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
@@ -121,6 +125,4 @@ class Resizes:
             "metadata": {"resourceVersion": version},
             "spec": {"containers": [{"name": container, "resources": resources}]},
         }
-        meta = pod.metadata
-        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME, "resize")
-        return await decode_answer(raw, Pod)
+        return await patch_containers(self._pods, pod, body, "resize")

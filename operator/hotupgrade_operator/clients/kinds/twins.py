@@ -6,13 +6,11 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
-from hotupgrade_operator.clients.api.call import (
-    MOST_REFUSALS,
-    REFUSED_SECONDS,
-    ApiError,
-    decode_answer,
+from hotupgrade_operator.clients.api.call import MOST_REFUSALS, REFUSED_SECONDS, ApiError
+from hotupgrade_operator.clients.api.object_client import (
+    ObjectClient,
+    patch_containers,
 )
-from hotupgrade_operator.clients.api.object_client import MERGE_BY_NAME, ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
@@ -50,19 +48,18 @@ class Twins:
             spec["initContainers"] = [{"name": name, "image": change.image} for name in init]
         body = {"metadata": {"uid": meta.uid, "annotations": notes}, "spec": spec}
         try:
-            raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME)
+            changed = await patch_containers(self._pods, pod, body)
         except ApiError as error:
             self.note(meta.uid, error)
             raise
         self._refusals.forget(meta.uid)
-        return await decode_answer(raw, Pod)
+        return changed
 
     async def change_init_images(self, pod: Pod, images: Mapping[str, str]) -> Pod:
         """images: by the init container's name."""
         meta, changed = pod.metadata, [{"name": n, "image": to} for n, to in images.items()]
         body = {"metadata": {"uid": meta.uid}, "spec": {"initContainers": changed}}
-        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME)
-        return await decode_answer(raw, Pod)
+        return await patch_containers(self._pods, pod, body)
 
     async def request_cpu(self, pod: Pod, millicores: Mapping[str, int]) -> Pod:
         """millicores: by the container's name."""
@@ -70,6 +67,5 @@ class Twins:
             {"name": name, "resources": {"requests": {"cpu": f"{amount}m"}}}
             for name, amount in millicores.items()
         ]
-        body, meta = {"spec": {"containers": containers}}, pod.metadata
-        raw = await self._pods.patch(meta.namespace, meta.name, body, MERGE_BY_NAME, "resize")
-        return await decode_answer(raw, Pod)
+        body = {"spec": {"containers": containers}}
+        return await patch_containers(self._pods, pod, body, "resize")

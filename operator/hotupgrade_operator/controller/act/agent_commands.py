@@ -21,7 +21,6 @@ from hotupgrade_operator.release.model.actions import (
     CheckImage,
     Enlarge,
     GiveBack,
-    InitAction,
     PodAction,
     Promote,
     PublishRevision,
@@ -31,7 +30,6 @@ from hotupgrade_operator.release.model.actions import (
     SetPermit,
     SetWeight,
     StartUpgrade,
-    TwinAction,
 )
 from hotupgrade_operator.release.model.image_process import stop_signal
 from hotupgrade_operator.release.model.memory_headroom import mebibytes
@@ -122,34 +120,12 @@ def audit_text(action: PodAction, seen: Observation) -> str:  # noqa: PLR0912  (
             return "push the CA bundle"
         case PublishRevision():
             return f"publish revision {action.revision}"
+        case AddImageContainer() if action.comparison is not None:
+            return f"compare image {action.image} with {action.pod.first_image}"
+        case AddImageContainer() if action.settings:
+            return "read the values of its ConfigMaps and Secrets"
         case AddImageContainer():
-            return _container_text(action)
-        case CheckImage() | ChangeImage() | RequestCpu():
-            return _twin_text(action)
-        case AddInitContainers() | ChangeInitImages():
-            return _init_text(action)
-        case Enlarge():
-            return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
-        case GiveBack():
-            return "restore the memory limit"
-
-
-def _container_text(action: AddImageContainer) -> str:
-    if action.comparison is not None:
-        return f"compare image {action.image} with {action.pod.first_image}"
-    if action.settings:
-        return "read the values of its ConfigMaps and Secrets"
-    return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
-
-
-def _init_text(action: InitAction) -> str:
-    if isinstance(action, AddInitContainers):
-        return ", ".join(f"run init container {c.of} with {c.image}" for c in action.copies)
-    return ", ".join(f"set the image of {name} to {to}" for name, to in action.images.items())
-
-
-def _twin_text(action: TwinAction) -> str:
-    match action:
+            return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
         case CheckImage():
             return f"check image {action.image}"
         case ChangeImage():
@@ -157,6 +133,14 @@ def _twin_text(action: TwinAction) -> str:
         case RequestCpu():
             each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
             return f"request CPU: {', '.join(each)}"
+        case AddInitContainers():
+            return ", ".join(f"run init container {c.of} with {c.image}" for c in action.copies)
+        case ChangeInitImages():
+            return ", ".join(f"set the image of {n} to {to}" for n, to in action.images.items())
+        case Enlarge():
+            return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
+        case GiveBack():
+            return "restore the memory limit"
 
 
 def _attempt(

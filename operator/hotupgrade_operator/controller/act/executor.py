@@ -1,4 +1,4 @@
-"""Carries out a plan's actions: those of different pods at the same time."""
+"""Carries out the stages of a plan. release/rollout/action_stages.py says why in this order."""
 
 import asyncio
 from collections.abc import Iterator, Set
@@ -15,21 +15,15 @@ from hotupgrade_operator.controller.act.workload_actions import (
     MAX_CONCURRENT_LABELS,
     WorkloadActions,
 )
+from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.objects.records.single_pod import is_detached
-from hotupgrade_operator.release.model.actions import (
-    Action,
-    PodAction,
-    PublishRevision,
-    ReplacePods,
-    ReportHold,
-    RollBack,
-    SetPermit,
-    StoreVersion,
-    WorkloadAction,
-)
+from hotupgrade_operator.release.model.actions import AgentCommand, PodAction, PublishRevision
+from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.action_stages import ActionStages
 from hotupgrade_operator.runtime.tasks import for_each
 
 MAX_CONCURRENT = 50  # pods of one HotUpgrade
@@ -44,12 +38,14 @@ class Executor:
         pods: PodCache,
         certificates: CertificateRotation,
         features: Features,
+        short_lived_pods: ShortLivedPods,
     ) -> None:
         self._cluster = cluster
         self._agents = agents
         self._pods = pods
         self._features = features
-        self._pod_actions = PodActions(cluster, agents, pods, certificates)
+        self._short_lived_pods = short_lived_pods
+        self._pod_actions = PodActions(cluster, agents, pods, certificates, short_lived_pods)
         self._label_limit = asyncio.Semaphore(MAX_CONCURRENT_LABELS)
         self._workload_actions = WorkloadActions(cluster, pods, features, self._label_limit)
         self._orphans = OrphanCleanup(cluster, agents, pods)
@@ -75,34 +71,41 @@ class Executor:
             del self._reconciled[hot_upgrade]
 
     async def execute(
-        self, actions: tuple[Action, ...], wanted: Wanted, addresses: dict[str, str]
-    ) -> dict[str, AgentStatus]:
-        """addresses: of the agents, by the pod's name. Returns the status of those that answered
-        their last command with it, by the same.
-
-        The actions of one pod run in their order, the pods concurrently. Labels are written later:
-        the next observation, and so a rollback, does not wait for them. Raises nothing: an action
-        that failed is planned again from the next observation.
-        """
+        self, stages: ActionStages, wanted: Wanted, addresses: dict[str, str], poller: AgentPoller
+    ) -> bool:
+        """addresses: of the agents, by the pod's name. poller: learns what the agents answer.
+        Returns whether every agent is idle or watched afterwards. Raises nothing: an action that
+        failed is planned again from the next observation."""
         self._orphans.forget(*wanted.seen.key)
-        published = {each.pod.uid for each in actions if isinstance(each, PublishRevision)}
+        published = {each.pod.uid for each in stages.labels}
         self._give_up_labels({pod.uid for pod in wanted.pods} - published)
-        by_pod: dict[str, list[PodAction]] = {}
-        is_stored = True
-        for action in actions:
-            if not is_stored and isinstance(action, SetPermit | ReplacePods | ReportHold):
-                continue  # a new pod could still get the wrong version, so all is planned again
-            if isinstance(action, WorkloadAction):
-                is_done = await self._workload_actions.execute(action, wanted)
-                is_stored &= is_done or not isinstance(action, StoreVersion)
-                continue
-            if isinstance(action, PublishRevision):
-                self._publish(action, wanted, addresses[action.pod.name])
-                continue
-            by_pod.setdefault(action.pod.name, []).append(action)
-        if not by_pod:
-            return {}
+        for patch in (*stages.autoscalers, *stages.routes):
+            await self._workload_actions.execute(patch, wanted)
+        stored = [await self._workload_actions.execute(each, wanted) for each in stages.store]
+        if not all(stored):
+            stages = stages.after_failed_store()
+        for action in stages.workload:
+            await self._workload_actions.execute(action, wanted)
+        for label in stages.labels:  # only queued here; see `labels_wait`
+            self._publish(label, wanted, addresses[label.pod.name])
+        if stages.rollbacks or stages.pods:
+            await self._execute_on_pods(stages, wanted, addresses, poller)
+        responding = (pod.uid for pod in wanted.pods if pod.agent is not None)
+        are_watched = poller.watch(responding, reports_fetch=acts_on_fetches(wanted))
+        for each in stages.short_lived_pods:
+            await self._short_lived_pods.execute(each, wanted)
+        return are_watched
 
+    async def _execute_on_pods(
+        self, stages: ActionStages, wanted: Wanted, addresses: dict[str, str], poller: AgentPoller
+    ) -> None:
+        actions = (*stages.rollbacks, *stages.pods)
+        by_pod: dict[str, list[PodAction]] = {}
+        for each in actions:
+            by_pod.setdefault(each.pod.name, []).append(each)
+        commanded = [each.pod.uid for each in actions if isinstance(each, AgentCommand)]
+        for uid in commanded:
+            poller.forget(uid)
         answers: dict[str, AgentStatus] = {}
 
         async def execute(name: str) -> None:
@@ -113,14 +116,14 @@ class Executor:
                 answers[name] = answer
 
         # Rollbacks that need no handshake are all sent before the first answer is read.
-        first: list[str] = []
-        others: list[str] = []
-        for name, planned in by_pod.items():
-            is_urgent = isinstance(planned[0], RollBack)
-            is_first = is_urgent and self._agents.is_connected(addresses[name])
-            (first if is_first else others).append(name)
+        urgent = (each.pod.name for each in stages.rollbacks)
+        first = dict.fromkeys(name for name in urgent if self._agents.is_connected(addresses[name]))
+        others = [name for name in by_pod if name not in first]
         await asyncio.gather(*map(execute, first), for_each(others, execute, MAX_CONCURRENT))
-        return answers
+        for uid in commanded:
+            poller.forget(uid)  # a call that was under way may have brought an earlier status
+        for name, answer in answers.items():
+            poller.commanded((wanted.seen.namespace, name), answer)
 
     def _publish(self, action: PublishRevision, wanted: Wanted, address: str) -> None:
         uid, pod = action.pod.uid, self._pods.find(wanted.seen.namespace, action.pod.name)

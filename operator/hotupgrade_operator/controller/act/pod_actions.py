@@ -16,7 +16,6 @@ from hotupgrade_operator.admission.injection.file_containers import (
     variables_set_by_pod,
     with_store_memory,
 )
-from hotupgrade_operator.admission.injection.inspection_pod import check_pod
 from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
@@ -24,10 +23,10 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act import agent_commands
 from hotupgrade_operator.controller.act.refusals import Refusals
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import running_image, running_version
-from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.records.inspection import ANNOTATION_CHECK
 from hotupgrade_operator.release.model.actions import (
     AddImageContainer,
@@ -38,8 +37,8 @@ from hotupgrade_operator.release.model.actions import (
     CheckImage,
     Enlarge,
     GiveBack,
-    InitAction,
     PodAction,
+    PodChange,
     Promote,
     PublishRevision,
     PushTrust,
@@ -48,11 +47,9 @@ from hotupgrade_operator.release.model.actions import (
     SetPermit,
     SetWeight,
     StartUpgrade,
-    TwinAction,
 )
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.ways.keeper import checks_beside
 from hotupgrade_operator.release.ways.stop_first import version_to_restore
 from hotupgrade_operator.runtime import metrics
 
@@ -61,12 +58,18 @@ log = logging.getLogger("hotupgrade.operator")
 
 class PodActions:
     def __init__(
-        self, cluster: Cluster, agents: Agents, pods: PodCache, certificates: CertificateRotation
+        self,
+        cluster: Cluster,
+        agents: Agents,
+        pods: PodCache,
+        certificates: CertificateRotation,
+        short_lived_pods: ShortLivedPods,
     ) -> None:
         self._cluster = cluster
         self._agents = agents
         self._pods = pods
         self._certificates = certificates
+        self._short_lived_pods = short_lived_pods
         self._refusals = Refusals()
 
     async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
@@ -79,7 +82,8 @@ class PodActions:
         request = f"{action.pod.uid} {text}"
         if self._refusals.is_refused(request, clock.monotonic()):
             return None
-        log.info("audit: %s/%s: %s", wanted.seen.namespace, action.pod.name, text)
+        key = wanted.seen.namespace, action.pod.name
+        log.info("audit: %s/%s: %s", *key, text)
         try:
             answer = await self._send(action, wanted, address)
             self._refusals.note(request, None, clock.monotonic())
@@ -92,48 +96,68 @@ class PodActions:
             if not error.not_found:  # else the pod was deleted: nothing is left to do
                 result, why = "error", str(error)
         if why:
-            log.warning(
-                "%s/%s: %s: %s", wanted.seen.namespace, action.pod.name, action.command, why
-            )
+            log.warning("%s/%s: %s: %s", *key, action.command, why)
         metrics.COMMANDS.labels(action.command, result).inc()
         return answer
 
     async def _send(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
-        agents = self._agents
+        agents, seen = self._agents, wanted.seen
         match action:
             case StartUpgrade():
                 command = agent_commands.upgrade_command(action, wanted)
                 return await agents.put_upgrade(address, command)
             case RollBack():
                 return await agents.roll_back(
-                    address, agent_commands.rollback_request(action, wanted.seen)
+                    address, agent_commands.rollback_request(action, seen)
                 )
             case SetWeight():
-                return await agents.set_weight(
-                    address, agent_commands.weight_request(action, wanted.seen)
-                )
+                return await agents.set_weight(address, agent_commands.weight_request(action, seen))
             case SetPermit():
                 return await agents.permit(address, await self._prepare_permit(wanted, action))
             case Promote():
-                return await agents.promote(
-                    address, agent_commands.promote_request(action, wanted.seen)
-                )
+                return await agents.promote(address, agent_commands.promote_request(action, seen))
             case Adopt():
-                await agents.adopt(address, agent_commands.owner_update(action, wanted.seen))
+                await agents.adopt(address, agent_commands.owner_update(action, seen))
             case PushTrust():
                 ca_bundle = self._certificates.identity.bundle.decode()
                 await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
             case PublishRevision():
                 await self._publish_revision(wanted, action)
-            case AddImageContainer():
-                await self._add_image_container(wanted.seen.namespace, action)
-            case AddInitContainers() | ChangeInitImages():
-                await self._change_init_containers(wanted.seen.namespace, action)
-            case Enlarge() | GiveBack():
-                await self._resize(wanted.seen.namespace, action)
-            case CheckImage() | ChangeImage() | RequestCpu():
-                await self._change_twin(wanted.seen, action)
+            case _:
+                pod = self._pods.find_same((seen.namespace, action.pod.name), action.pod.uid)
+                changed = await self._change(seen, action, pod) if pod else None
+                if changed is not None:
+                    self._pods.update(changed)
         return None
+
+    async def _change(self, seen: Observation, action: PodChange, pod: Pod) -> Pod | None:
+        """Returns the pod after the change; None if it was deleted, or has not changed."""
+        twins, resizes = self._cluster.twins, self._cluster.resizes
+        containers, app = self._cluster.ephemeral_containers, action.pod.record.container
+        match action:
+            case AddImageContainer():
+                whole, volumes = Object(), set[str]()
+                if action.copy or action.comparison or action.settings:
+                    whole, volumes = await containers.read(pod, app)
+                if (action.comparison or action.settings) and not whole:
+                    return None
+                return await containers.add(pod, *_image_containers(action, pod, whole, volumes))
+            case AddInitContainers():
+                found = await containers.read_init(pod)
+                added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
+                return await containers.add(pod, *added) if found else None
+            case ChangeInitImages():
+                return await twins.change_init_images(pod, action.images)
+            case CheckImage():
+                return await self._check_image(seen, action, pod)
+            case ChangeImage():
+                return await twins.change_image(pod, action.change, action.init_containers)
+            case RequestCpu():
+                return await twins.request_cpu(pod, action.millicores)
+            case Enlarge():
+                return await resizes.enlarge(pod, app, action.limit_bytes)
+            case GiveBack():
+                return await resizes.give_back(pod, action.refused)
 
     async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
         """Before a stop, it publishes the next image or named version: a backup must have that
@@ -174,75 +198,23 @@ class PodActions:
                 await self._cluster.publish_revision(namespace, name, revision, version, notes)
             )
 
-    async def _add_image_container(self, namespace: str, action: AddImageContainer) -> None:
-        pod = self._pods.find(namespace, action.pod.name)
-        if pod is None:
-            return  # it was deleted
-        containers, app, volumes = self._cluster.ephemeral_containers, Object(), set[str]()
-        if action.copy or action.comparison or action.settings:
-            app, volumes = await containers.read(
-                pod, read_record(pod.metadata.annotations.injected).container
-            )
-        if (action.comparison or action.settings) and not app:
-            return  # it was deleted
-        self._pods.update(await containers.add(pod, *_image_containers(action, pod, app, volumes)))
-
-    async def _change_twin(self, seen: Observation, action: TwinAction) -> None:
-        pod = self._pods.find_same((seen.namespace, action.pod.name), action.pod.uid)
-        twins = self._cluster.twins
-        if pod is None or action.pod.twin is None:
-            return  # it was deleted
-        if isinstance(action, ChangeImage):
-            self._pods.update(await twins.change_image(pod, action.change, action.init_containers))
-        elif isinstance(action, RequestCpu):
-            self._pods.update(await twins.request_cpu(pod, action.millicores))
-        elif whole := await self._cluster.read_whole_pod(pod):
-            await self._check_image(seen, action, pod, whole)
-
-    async def _check_image(
-        self, seen: Observation, action: CheckImage, pod: Pod, whole: Object
-    ) -> None:
-        cluster, name = self._cluster, action.pod.record.container
+    async def _check_image(self, seen: Observation, action: CheckImage, pod: Pod) -> Pod | None:
+        whole = await self._cluster.read_whole_pod(pod) if action.pod.twin else None
+        if whole is None:
+            return None
+        name = action.pod.record.container
         app = next(each for each in whole["spec"]["containers"] if each["name"] == name)
         both = action.pod.agent.launchers if action.pod.agent else None
         known = both and (both.app or both.twin)
         files = known.mounted_files if known else []
         checker = image_checker(action.name, action.image, app, files)
-        if checks_beside(seen, action):
+        if action.beside:
             # After any change of a pod, the kubelet updates its ConfigMap and Secret volumes.
             await self._annotate(action, pod, {ANNOTATION_CHECK: action.name})
-            ranges = await cluster.read_limit_ranges(seen.namespace)
-            beside = check_pod(seen, whole, app, checker, ranges)
-            try:
-                await cluster.inspections.create(seen.namespace, beside)
-            except ApiError as error:
-                if not error.refused:
-                    raise
-                log.warning("%s/%s: checks the image in the pod itself: %s", *pod.key, error)
-            else:
-                return
-        self._pods.update(await cluster.ephemeral_containers.add(pod, checker))
-
-    async def _change_init_containers(self, namespace: str, action: InitAction) -> None:
-        pod = self._pods.find_same((namespace, action.pod.name), action.pod.uid)
-        containers = self._cluster.ephemeral_containers
-        if pod is None:
-            return  # it was deleted
-        if isinstance(action, ChangeInitImages):
-            self._pods.update(await self._cluster.twins.change_init_images(pod, action.images))
-        elif found := await containers.read_init(pod):
-            added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
-            self._pods.update(await containers.add(pod, *added))
-
-    async def _resize(self, namespace: str, action: Enlarge | GiveBack) -> None:
-        pod, resizes = self._pods.find(namespace, action.pod.name), self._cluster.resizes
-        if pod is None:
-            return  # it was deleted
-        if isinstance(action, GiveBack):
-            self._pods.update(await resizes.give_back(pod, action.refused))
-            return
-        app = read_record(pod.metadata.annotations.injected).container
-        self._pods.update(await resizes.enlarge(pod, app, action.limit_bytes))
+            is_created = await self._short_lived_pods.check(seen, whole, app, checker)
+            if is_created:
+                return None
+        return await self._cluster.ephemeral_containers.add(pod, checker)
 
 
 def _image_containers(

@@ -18,6 +18,7 @@ from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.actions import (
     AttachPods,
     AutoscalerAction,
+    DeleteStuckPod,
     HoldAutoscaler,
     MoveTraffic,
     ReleaseWorkload,
@@ -42,6 +43,7 @@ DESCRIPTIONS = {
     ReplacePods: "replace pods",
     ReplaceMissed: "replace pods that missed their injection",
     AttachPods: "attach pods to their ReplicaSet",
+    DeleteStuckPod: "delete a pod that cannot start",
     StoreVersion: "store the version for new pods",
     ReleaseWorkload: "release the held rollout",
     ReportHold: "write the state of the held rollout",
@@ -65,6 +67,8 @@ class WorkloadActions:
         what: object = action
         if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
             what = type(action), [pod.uid for pod in action.pods]
+        elif isinstance(action, DeleteStuckPod):
+            what = type(action), action.pod.uid
         request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
         if self._refusals.is_refused(request, clock.monotonic()):
             return False
@@ -84,10 +88,7 @@ class WorkloadActions:
         seen, ref, held = wanted.seen, wanted.spec.workload_ref, self._cluster.held_rollouts
         match action:
             case StartRollingUpdate():
-                log.info(
-                    "audit: %s/%s: roll %s %s", seen.namespace, action.token, ref.kind, ref.name
-                )
-                await self._start_rolling_update(action, wanted)
+                await self._start_rolling_update(action.token, wanted)
             case ReplacePods():
                 pods = {pod.name: pod.uid for pod in action.pods}
                 await held[ref.kind].replace_pods(
@@ -99,17 +100,12 @@ class WorkloadActions:
             case AttachPods():
                 for pod in action.pods:
                     await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
-            case StoreVersion(of_hold=False):
-                await self._cluster.store_data_version(seen.namespace, ref, action.named)
+            case DeleteStuckPod(pod):
+                log.info("audit: delete pod %s/%s, which cannot start", seen.namespace, pod.name)
+                await self._cluster.delete_pod((seen.namespace, pod.name), pod.uid)
             case StoreVersion():
                 await self._store_version(action, wanted)
             case ReleaseWorkload():
-                log.info(
-                    "audit: release the held rollout of %s %s/%s",
-                    ref.kind,
-                    seen.namespace,
-                    ref.name,
-                )
                 await self._release_workload(action, wanted)
             case ReportHold():
                 await held[ref.kind].report(seen.namespace, ref.name, action.image, action.hold)
@@ -139,6 +135,9 @@ class WorkloadActions:
     async def _store_version(self, action: StoreVersion, wanted: Wanted) -> None:
         """Without the right to write, a rolling update brings the version."""
         seen, ref = wanted.seen, wanted.spec.workload_ref
+        if not action.of_hold:
+            await self._cluster.store_data_version(seen.namespace, ref, action.named)
+            return
         held, hold = self._cluster.held_rollouts[ref.kind], seen.workload.hold
         try:
             await held.store(
@@ -162,16 +161,18 @@ class WorkloadActions:
                 await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
             raise
 
-    async def _start_rolling_update(self, action: StartRollingUpdate, wanted: Wanted) -> None:
+    async def _start_rolling_update(self, token: str, wanted: Wanted) -> None:
         seen, ref = wanted.seen, wanted.spec.workload_ref
+        log.info("audit: %s/%s: roll %s %s", seen.namespace, token, ref.kind, ref.name)
         if seen.workload.held:
             held = self._cluster.held_rollouts[ref.kind]
-            await held.release(seen.namespace, ref.name, action.token, seen.workload.generation)
+            await held.release(seen.namespace, ref.name, token, seen.workload.generation)
         else:
-            await self._cluster.start_rolling_update(seen.namespace, ref, action.token)
+            await self._cluster.start_rolling_update(seen.namespace, ref, token)
 
     async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
         seen, ref = wanted.seen, wanted.spec.workload_ref
+        log.info("audit: release the held rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held = self._cluster.held_rollouts[ref.kind]
         if action.upgraded and await self._label_pods(wanted):
             image, settings = wanted.held_image, seen.workload.hold.new_settings

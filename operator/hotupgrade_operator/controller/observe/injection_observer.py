@@ -1,34 +1,41 @@
-"""Makes the dry runs and the trials by which release/wanted/injection.py decides, and replaces pods
-that cannot start because of the injection."""
+"""Observes what release/wanted/injection.py decides by: dry runs, stuck pods and the trial's pod.
+
+A dry run changes nothing, so it is an observation. It calls every webhook of the cluster, so this
+module also decides how often one is made.
+"""
 
 import hashlib
-import logging
 from dataclasses import dataclass, field, replace
 
 from hotupgrade_api import clock
 from hotupgrade_api.injection_status import InjectionCheck
 from hotupgrade_operator.admission.injection.inject import is_injected
-from hotupgrade_operator.admission.injection.inspection_pod import Surroundings, inspection_pod
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_inject
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.injection_record import record_of
-from hotupgrade_operator.objects.records.inspection import LABEL, STUCK_SECONDS, Question
+from hotupgrade_operator.objects.records.inspection import (
+    LABEL,
+    STUCK_SECONDS,
+    trial_label,
+)
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.injection_view import InjectionView
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.wanted.injection import lacks_pods, refusal, stuck_pods
+from hotupgrade_operator.release.wanted.injection import (
+    CONFIRM_SECONDS,
+    lacks_pods,
+    refusal,
+    stuck_pods,
+)
 from hotupgrade_operator.runtime.settings import Settings
 
-log = logging.getLogger("hotupgrade.operator")
-
-CONFIRM_SECONDS, REST_SECONDS = 3.0, 240.0  # the shortest and the longest time between dry runs
+SHORTEST_SECONDS, REST_SECONDS = 0.5, 240.0  # the shortest and the longest wait for a dry run
 MISSING_SECONDS = 20.0  # the longest while pods are missing
-TRIAL_POLL_SECONDS = 0.5  # no watch reports that pod
 
 
 @dataclass
@@ -40,15 +47,17 @@ class _Memory:
     suspect_since: float = 0.0  # since then, pods are missing or refused
     failing_since: dict[str, float] = field(default_factory=dict)  # by the UID of a pod
     has_quota: bool = False
-    pause: float | None = None  # until the next reconcile
 
 
-class InjectionChecker:
-    """Only for followed images: a pod without a launcher could not run a named version."""
+class InjectionObserver:
+    """It observes only followed images: a pod without a launcher could not run a named version."""
 
-    def __init__(self, cluster: Cluster, pods: PodCache, settings: Settings) -> None:
+    def __init__(
+        self, cluster: Cluster, pods: PodCache, short_lived_pods: ShortLivedPods, settings: Settings
+    ) -> None:
         self._cluster = cluster
         self._pods = pods
+        self._short_lived_pods = short_lived_pods
         self._settings = settings
         self._memories: dict[ObjectKey, _Memory] = {}
 
@@ -67,45 +76,22 @@ class InjectionChecker:
             view = replace(view, failed_node=whole["spec"].get("nodeName", "") if whole else "")
         if seen.status.injection.checking != InjectionCheck.TRIAL:
             return view
-        label = _trial_label(seen, seen.status.injection.tried_at)
-        trial = next(iter(await self._cluster.inspections.list(seen.namespace, label)), None)
-        kernel = await self._kernel(trial.spec.node_name) if trial and trial.has_ended else ""
-        return replace(view, trial=trial, kernel=kernel)
-
-    async def act(self, wanted: Wanted) -> None:
-        """Call it after the status is written, which the webhook reads. Raises nothing."""
-        seen, status = wanted.seen, wanted.status.injection
-        if seen.injection is None:
-            return
-        memory, trial = self._memories[seen.key], seen.injection.trial
-        is_trial = status.checking == InjectionCheck.TRIAL
-        if is_trial:
-            memory.pause = TRIAL_POLL_SECONDS
-        elif status.cannot_start or any(pod.injection_problem for pod in seen.pods):
-            memory.pause = CONFIRM_SECONDS
-        try:
-            for pod in stuck_pods(seen.pods, seen.injection) if status.cannot_start else ():
-                log.info("audit: delete pod %s/%s, which cannot start", seen.namespace, pod.name)
-                await self._cluster.delete_pod((seen.namespace, pod.name), pod.uid)
-            if trial and (not is_trial or status.tried_at != seen.status.injection.tried_at):
-                await self._cluster.inspections.delete(seen.namespace, trial.metadata.name)
-        except ApiError as error:
-            log.warning("%s/%s: cannot delete a pod: %s", *seen.key, error)
-        # A quota may have room only for the pods that inspect the app's image.
-        starts = is_trial and trial is None and not (memory.has_quota and wanted.images.is_busy)
-        memory.view = replace(memory.view, no_trial=await self._try(wanted) if starts else "")
-
-    def next_seconds(self, key: ObjectKey) -> float | None:
-        """Until it needs another reconcile; None if it needs none."""
-        return memory.pause if (memory := self._memories.get(key)) else None
+        label = trial_label(seen.uid, seen.status.injection.tried_at)
+        trial = next(iter(await self._cluster.list_short_lived_pods(seen.namespace, label)), None)
+        if trial is None:
+            return replace(view, no_trial=self._short_lived_pods.why_no_trial(seen, label))
+        name = trial.spec.node_name if trial.has_ended else ""
+        node = await self._cluster.read_node(name) if name else None
+        return replace(view, trial=trial, kernel=node.kernel if node else "")
 
     def forget(self, key: ObjectKey) -> None:
         self._memories.pop(key, None)
 
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
-        """They are repeated while pods are missing or refused, and ever less often."""
+        """Dry runs are repeated while pods are missing or refused, and ever less often."""
         image = (self._settings.agent_image, *self._settings.agent_pull_secrets)
-        occasion, now = _digest(seen.uid, seen.generation, *image), clock.monotonic()
+        text, now = repr((seen.uid, seen.generation, *image)), clock.monotonic()
+        occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
         memory = self._memories.get(seen.key)
         if memory is None or memory.view.occasion != occasion:
             memory = _Memory(InjectionView(occasion, seen.status.injection.refused))
@@ -119,8 +105,8 @@ class InjectionChecker:
                 memory.view = replace(memory.view, unknown=str(error))
             memory.checked_at = now = clock.monotonic()
         left = _seconds_left(seen, memory, now)
-        memory.pause = max(left, TRIAL_POLL_SECONDS) if memory.suspect_since else None
-        return memory.view
+        pause = max(left, SHORTEST_SECONDS) if memory.suspect_since else None
+        return replace(memory.view, has_quota=memory.has_quota, next_dry_run_seconds=pause)
 
     async def _dry_runs(self, seen: Observation, memory: _Memory) -> InjectionView:
         client, last = self._cluster.dry_runs, memory.view
@@ -136,51 +122,12 @@ class InjectionChecker:
         if injected.admitted and not quotas:
             return InjectionView(last.occasion, "")
         selected = workload["spec"]["selector"].get("matchLabels")
-        trial = _trial_label(seen, seen.status.injection.tried_at)
+        trial = trial_label(seen.uid, seen.status.injection.tried_at)
         own = (selected or workload["spec"]["template"]["metadata"]["labels"], {LABEL: seen.uid})
         for labels in (*own, {LABEL: trial}) if quotas else ():
             replaced += await client.counted_pods(seen.namespace, labels)
         why = refusal(seen, injected, await client.create(seen.namespace, pod), quotas, replaced)
         return InjectionView(last.occasion, why, is_confirmed=bool(last.refused) or not why)
-
-    async def _try(self, wanted: Wanted) -> str:
-        """Creates the trial's pod. Returns why that is refused, or an empty text."""
-        seen, image = wanted.seen, self._settings.agent_image
-        label = _trial_label(seen, wanted.status.injection.tried_at)
-        try:
-            # To report a stop signal, a pod copies the launcher to an emptyDir, and runs it there.
-            asked = Question(image, "", image, of_command=False)
-            pod = inspection_pod(wanted, asked, None, await self._surroundings(wanted))
-            pod["metadata"]["name"] = f"hotupgrade-inspect-{label}"
-            pod["metadata"]["labels"][LABEL] = label
-            pod["spec"]["containers"][0]["imagePullPolicy"] = self._settings.agent_pull_policy
-            log.info("audit: %s/%s: try the image %s", *seen.key, image)
-            await self._cluster.inspections.create(seen.namespace, pod)
-        except ApiError as error:
-            log.warning("%s/%s: cannot try the agent's image: %s", *seen.key, error)
-            return f"cannot create a pod that tries it: {error}" if error.refused else ""
-        return ""
-
-    async def _surroundings(self, wanted: Wanted) -> Surroundings:
-        """Only an admitted pod has the pull secrets of its ServiceAccount."""
-        seen, settings = wanted.seen, self._settings
-        spec = await self._cluster.inspections.spec_of_template(
-            seen.namespace, seen.spec.workload_ref
-        )
-        known = (seen.workload, *(each.as_workload for each in seen.admission.pods))
-        secrets = [s.name for each in known for s in each.spec.template.spec.image_pull_secrets]
-        node = wanted.status.injection.node
-        return Surroundings(
-            spec | ({"nodeName": node} if node else {}),
-            [*filter(None, secrets), *settings.agent_pull_secrets],
-            settings.agent_image,
-            settings.agent_pull_policy,
-            await self._cluster.read_limit_ranges(seen.namespace),
-        )
-
-    async def _kernel(self, node: str) -> str:
-        found = await self._cluster.read_node(node) if node else None
-        return found.kernel if found else ""
 
 
 def _stuck(seen: Observation, memory: _Memory, now: float) -> frozenset[str]:
@@ -192,7 +139,7 @@ def _stuck(seen: Observation, memory: _Memory, now: float) -> frozenset[str]:
 
 
 def _seconds_left(seen: Observation, memory: _Memory, now: float) -> float:
-    """Until the next dry run. Also notes since when one is urgent."""
+    """Returns the time until the next dry run. Also notes since when one is urgent."""
     view = memory.view
     if not (lacks_pods(seen) or view.refused or view.unknown):
         memory.suspect_since = 0.0
@@ -210,11 +157,3 @@ def _why_unknown(injected: DryRun) -> str:
         return "" if injected.is_refused else injected.error
     has_answered = is_injected(pod) or record_of(pod).refused
     return "" if has_answered else "the API server does not reach the operator's webhook"
-
-
-def _trial_label(seen: Observation, began: str) -> str:
-    return f"trial-{_digest(seen.uid, began)}"
-
-
-def _digest(*parts: object) -> str:
-    return hashlib.sha256(repr(parts).encode()).hexdigest()[:10]

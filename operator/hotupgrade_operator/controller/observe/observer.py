@@ -16,8 +16,8 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.admission_observer import AdmissionObserver
 from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
-from hotupgrade_operator.controller.observe.injection_observer import InjectionChecker
-from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
+from hotupgrade_operator.controller.observe.injection_observer import InjectionObserver
+from hotupgrade_operator.controller.observe.inspection_observer import InspectionObserver
 from hotupgrade_operator.controller.observe.pod_observer import PodObserver
 from hotupgrade_operator.controller.observe.template_observer import TemplateObserver
 from hotupgrade_operator.features.autoscalers.observer import AutoscalerObserver
@@ -53,8 +53,8 @@ class Observer:
         self._certificates = certificates
         self._features = features
         self._autoscalers = AutoscalerObserver(features.autoscalers)
-        self.inspector: ImageInspector | None = None  # set if the operator may create pods
-        self.injection: InjectionChecker | None = None  # the same
+        self.inspections: InspectionObserver | None = None  # set if the operator may create pods
+        self.injection: InjectionObserver | None = None  # the same
         self.readings: ReadingObserver | None = None  # set if autoscalers are watched
         self.edits: TemplateObserver | None = None  # set if the operator may hold rollouts
         self._admission = AdmissionObserver(cluster, pods)
@@ -91,14 +91,14 @@ class Observer:
             request=meta.annotations.request,
             authors=resource.authors,
             trust=self._trust_digest(),
-            stored_images=ImageView.stored(resource, status, self.inspector is not None),
+            stored_images=ImageView.stored(resource, status, self.inspections is not None),
             can_follow=self._cluster.held_workloads.enabled,
             can_change_images=self._cluster.twins.enabled,
             can_hold_autoscalers=self._features.autoscalers.enabled,
         )
         analysis = await self._features.check_analysis(seen)
         traffic, pods = await self._features.routes.observe(seen), self._pod_observers[resource.key]
-        inspections = await self.inspector.observe(seen) if self.inspector else ()
+        inspections = await self.inspections.observe(seen) if self.inspections else ()
         admission = await self._admission.observe(seen)
         injection = await self.injection.observe(seen) if self.injection else None
         edit = await self.edits.observe(seen) if self.edits else NO_EDIT
@@ -113,7 +113,7 @@ class Observer:
 
     def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
         """The same observation with the answers that the operator has in memory."""
-        known = (self.inspector.known(seen, each) for each in asked if self.inspector)
+        known = (self.inspections.known(seen, each) for each in asked if self.inspections)
         return replace(seen, shared_images=tuple(filter(None, known)))
 
     async def observe_budgets(

@@ -74,7 +74,7 @@ def with_held_autoscalers(wanted: Wanted, view: AutoscalerView, plan: Plan) -> P
         return plan
     starts = any(isinstance(action, StartUpgrade) for action in plan.actions)
     patches = tuple(_patches(wanted, view, starts or any(map(has_two_processes, wanted.pods))))
-    return replace(plan, actions=(*patches, *plan.actions)) if patches else plan
+    return replace(plan, stages=replace(plan.stages, autoscalers=patches))
 
 
 def _patches(

@@ -32,6 +32,7 @@ from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.features import NetworkCondition
 from hotupgrade_operator.release.model.observation import UNREAD
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.action_stages import in_stages
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.runtime.settings import Settings
@@ -77,7 +78,7 @@ class NetworkPolicyController:
                 return replace(plan, network=NetworkCondition("Unknown", Reason.FORBIDDEN, message))
         starting = frozenset() if _is_ignored(wanted) else starting_pods(plan)
         condition = NetworkCondition("Unknown", Reason.CANNOT_LOOK, message, bool(starting))
-        return _without_starts(plan, starting, condition)
+        return _without_starts(wanted, plan, starting, condition)
 
     async def _prepare(self, wanted: Wanted, plan: Plan, pods: Sequence[Pod]) -> Plan:
         spec = wanted.spec.network_policy
@@ -100,7 +101,7 @@ class NetworkPolicyController:
             # For example, an admission webhook denies it.
             message = f"cannot create or delete a NetworkPolicy: {error}"
             condition = NetworkCondition("False", Reason.CANNOT_OPEN, message, bool(starting))
-            return _without_starts(plan, starting, condition)
+            return _without_starts(wanted, plan, starting, condition)
         view = replace(view, own=own)
         errors = await self._reach_errors(view, plan, starting, pods)
         held = blocked_paths.pods_to_hold(view, starting, errors)
@@ -111,7 +112,7 @@ class NetworkPolicyController:
         checks = blocked_paths.agent_checks(view, own, reached)
         checks += blocked_paths.fetch_checks(view, own, errors)
         condition = blocked_paths.condition(spec.mode, view, checks, own, bool(held))
-        return _without_starts(plan, held, condition)
+        return _without_starts(wanted, plan, held, condition)
 
     async def delete_policies(self, namespace: str, name: str) -> None:
         """Deletes the policies that the operator created for this HotUpgrade."""
@@ -175,14 +176,16 @@ def _is_ignored(wanted: Wanted) -> bool:
     return wanted.spec.network_policy.mode is NetworkPolicyMode.IGNORE
 
 
-def _without_starts(plan: Plan, held: frozenset[str], condition: NetworkCondition) -> Plan:
+def _without_starts(
+    wanted: Wanted, plan: Plan, held: frozenset[str], condition: NetworkCondition
+) -> Plan:
     """held: the pods whose upgrade must wait."""
     actions = tuple(
         action
         for action in plan.actions
         if not (isinstance(action, StartUpgrade | Enlarge) and action.pod.name in held)
     )
-    return replace(plan, actions=actions, network=condition)
+    return replace(plan, stages=in_stages(wanted, actions), network=condition)
 
 
 def _booting(pods: Sequence[Pod]) -> frozenset[str]:

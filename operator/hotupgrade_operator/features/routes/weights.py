@@ -23,7 +23,6 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 
 def with_route_patches(wanted: Wanted, view: TrafficView, plan: Plan) -> Plan:
-    """Routes come first: on an abort, requests leave the new revision before its pods do."""
     if plan.goal is Goal.KEEP and plan.target.revision != plan.status.stable_revision:
         return plan
     found: list[Patch] = []
@@ -32,7 +31,7 @@ def with_route_patches(wanted: Wanted, view: TrafficView, plan: Plan) -> Plan:
             found += _shift(wanted.seen, route, plan.traffic)
         else:
             found += restore(route, wanted.seen.name)
-    return replace(plan, actions=(*map(MoveTraffic, found), *plan.actions)) if found else plan
+    return replace(plan, stages=replace(plan.stages, routes=tuple(map(MoveTraffic, found))))
 
 
 def _shift(seen: Observation, route: ObservedRoute, desired: DesiredTraffic) -> list[Patch]:

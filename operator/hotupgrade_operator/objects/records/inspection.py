@@ -1,9 +1,10 @@
-"""Reads the pods in which a node reports an image's command and stop signal, or checks an image.
+"""Reads what a short-lived pod has found, and decides how long the operator waits for that.
 
-admission/injection/inspection_pod.py makes them, and says how they work. Other webhooks may add
-containers to them, in any place.
+Without a limit, a pod that cannot run would stop a release for ever. controller/short_lived_pods.py
+describes the three kinds. Other webhooks may add containers to them, in any place.
 """
 
+import hashlib
 import re
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -40,11 +41,13 @@ PROGRAM, COMMAND, ENTRYPOINT, SIGNAL = "program", "command", "entrypoint", "sign
 COPY = "copy"  # the init container
 ANNOTATION_POD = "hotupgrade.io/checks-for"  # the UID of the app's pod
 ANNOTATION_CHECK = "hotupgrade.io/check"  # on the app's pod: the name of its last check
-START_SECONDS = 120.0  # until a check's pod must have its network and the launcher
 KILLED = 137  # also the exit code of a container that the kubelet has lost
+# The waiting times. A trial also ends after TRIAL_SECONDS, which the plugin must know too.
+SCHEDULE_SECONDS = 15.0  # until a node must have taken the pod
+STUCK_SECONDS = 15.0  # the kubelet repeats a failed pull after 10 s
+START_SECONDS = 120.0  # until a check's pod must have its network and the launcher
 DEADLINE_SECONDS = 600  # for a large image
 DEADLINE_EXCEEDED = "DeadlineExceeded"
-STUCK_SECONDS = 15.0  # the kubelet repeats a failed pull after 10 s
 MAX_PROBLEM_CHARACTERS = 500  # a webhook may name its policy only after 250
 # The errors of runc, and then those of crun. A name with escapes is not read.
 NAMES_PROGRAM = re.compile(
@@ -178,6 +181,11 @@ def with_keys(pod: Object, labels: Iterable[str]) -> Object:
     return pod | {"metadata": pod["metadata"] | {"labels": added | pod["metadata"]["labels"]}}
 
 
+def trial_label(hot_upgrade_uid: str, began: str) -> str:
+    """The value of LABEL on the pod of the trial that began at this time."""
+    return f"trial-{hashlib.sha256(repr((hot_upgrade_uid, began)).encode()).hexdigest()[:10]}"
+
+
 def digest_of(image_id: str) -> str:
     """Also of an image that no registry has."""
     found = DIGEST.search(image_id)
@@ -261,6 +269,7 @@ def _problem(pod: InspectionPod, age: float) -> str:
             return waiting.message or waiting.reason
         if waiting.reason not in (*STARTING, "PostStartHookError"):
             return pull_problem(waiting.reason, waiting.message)
-    if why := next((c.message for c in status.conditions if c.type == "PodScheduled"), ""):
+    why = next((c.message for c in status.conditions if c.type == "PodScheduled"), "")
+    if why and age >= SCHEDULE_SECONDS:
         return f"no node takes a pod that inspects it: {why}"
     return f"no node has reported within {DEADLINE_SECONDS} s" if age > DEADLINE_SECONDS else ""

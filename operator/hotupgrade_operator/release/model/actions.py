@@ -1,4 +1,4 @@
-"""The actions of a plan.
+"""The actions of a plan. release/rollout/action_stages.py decides their order.
 
 `command` is the value of the label `command` in the metric hotupgrade_operator_commands_total.
 Dashboards and alerts of users contain these values, so they stay when a class is renamed.
@@ -16,6 +16,7 @@ from hotupgrade_operator.objects.kube.json_patch import Patch
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import NOT_STARTED, Hold
+from hotupgrade_operator.objects.records.inspection import Program, Question
 from hotupgrade_operator.objects.twin_pod import ImageChange
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import Comparison
@@ -146,12 +147,13 @@ class ChangeInitImages:
 @dataclass(frozen=True)
 class CheckImage:
     """Pull the image, and check that the app's container could start with it: in an ephemeral
-    container, or in a pod on the same node if the twin is a keeper."""
+    container, or, if `beside` is set, in a short-lived pod on the same node."""
 
     command: ClassVar[str] = "CheckImage"
     pod: PodObservation
     name: str
     image: str
+    beside: bool = False
 
 
 @dataclass(frozen=True)
@@ -253,6 +255,14 @@ class AttachPods:
 
 
 @dataclass(frozen=True)
+class DeleteStuckPod:
+    """DELETE a pod that cannot start with its injection. The next one is created without it."""
+
+    command: ClassVar[str] = "ReplacePods"
+    pod: PodObservation
+
+
+@dataclass(frozen=True)
 class StoreVersion:
     """Makes the objects from which a held workload would create these pods again lead to the held
     version, or to the good one. started: for the hold, as the same plan writes it to the status.
@@ -312,31 +322,51 @@ class ReleaseAutoscaler:
     patch: Object
 
 
+@dataclass(frozen=True)
+class InspectImage:
+    """POST a short-lived pod that reports on an image. program: the result of the first one."""
+
+    command: ClassVar[str] = "InspectImage"
+    asked: Question
+    program: Program | None = None
+
+
+@dataclass(frozen=True)
+class TryAgentImage:
+    """POST the short-lived pod of a trial. node: empty if any node will do."""
+
+    command: ClassVar[str] = "TryAgentImage"
+    label: str
+    node: str
+
+
+@dataclass(frozen=True)
+class DeleteShortLivedPod:
+    command: ClassVar[str] = "DeleteShortLivedPod"
+    name: str
+
+
 AgentCommand = StartUpgrade | SetPermit | SetWeight | Promote | RollBack | Adopt | PushTrust
 TwinAction = CheckImage | ChangeImage | RequestCpu
-InitAction = AddInitContainers | ChangeInitImages
-PodAction = (
-    AgentCommand
-    | PublishRevision
-    | AddImageContainer
-    | Enlarge
-    | GiveBack
-    | TwinAction
-    | InitAction
+PodChange = (
+    TwinAction | AddImageContainer | AddInitContainers | ChangeInitImages | Enlarge | GiveBack
 )
+PodAction = AgentCommand | PodChange | PublishRevision
 AutoscalerAction = HoldAutoscaler | ReleaseAutoscaler
 WorkloadAction = (
     StartRollingUpdate
     | ReplacePods
     | ReplaceMissed
     | AttachPods
+    | DeleteStuckPod
     | StoreVersion
     | ReleaseWorkload
     | ReportHold
     | MoveTraffic
     | AutoscalerAction
 )
-Action = PodAction | WorkloadAction
+ShortLivedPodAction = InspectImage | TryAgentImage | DeleteShortLivedPod
+Action = PodAction | WorkloadAction | ShortLivedPodAction
 
 
 @dataclass(frozen=True)

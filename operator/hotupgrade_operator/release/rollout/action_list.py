@@ -1,4 +1,7 @@
-"""Phase 6 of a plan: the actions, in the order in which the operator carries them out."""
+"""Phase 6 of a plan: decides the actions on the workload and its pods.
+
+The actions on one pod run in the order of this list, and so do those on the workload.
+"""
 
 from collections.abc import Mapping, Set
 from datetime import datetime
@@ -32,6 +35,7 @@ from hotupgrade_operator.release.rollout.decision import (
 )
 from hotupgrade_operator.release.rollout.stage import current_stage, wave_size
 from hotupgrade_operator.release.rollout.start_upgrade import with_readers
+from hotupgrade_operator.release.wanted import injection
 from hotupgrade_operator.release.ways import failed_start, init_runs, rolling_in_steps, stop_first
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
 from hotupgrade_operator.release.ways.missed_injection import attachments
@@ -80,7 +84,7 @@ def list_actions(
         actions += way.actions(wanted, PlanSoFar(status, target, state.standings, (*actions,)), now)
     actions += init_runs.actions(wanted, PlanSoFar(status, target, state.standings, ()))
     actions += resizes.give_back(actions, state.standings)
-    # Labels come last: a rollback does not wait for them.
+    actions += injection.stuck_pod_deletions(wanted)
     labels = tracks.labels(wanted, status, traffic, waiting)
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)

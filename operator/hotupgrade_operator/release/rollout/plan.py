@@ -4,7 +4,7 @@ A plan depends only on what is observed and on the time. An operator that restar
 a plan makes the rest of it again.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
@@ -23,6 +23,7 @@ from hotupgrade_operator.release.model.standings import find_standings
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import data_annotation, requests
 from hotupgrade_operator.release.rollout.action_list import list_actions
+from hotupgrade_operator.release.rollout.action_stages import ActionStages, in_stages
 from hotupgrade_operator.release.rollout.decision import (
     MOVES_PODS,
     Decision,
@@ -43,7 +44,7 @@ class Plan:
     target: Target  # the revision that the pods go to
     status: HotUpgradeStatus  # the observed one, as the phases changed it
     standings: Standings = ()  # of the pods on their way to the target
-    actions: tuple[Action, ...] = ()
+    stages: ActionStages = field(default_factory=ActionStages)
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
     fallback: Fallback | None = None  # the rolling update that some pods need
     waits_for_rollout: bool = False  # a rollout of another image comes first
@@ -53,6 +54,11 @@ class Plan:
     autoscalers: AutoscalerReport = NO_AUTOSCALER_REPORT
     network: NetworkCondition | None = None  # None: not checked
     route: int | None = None  # the new revision's share of requests; None: no route is changed
+
+    @cached_property
+    def actions(self) -> tuple[Action, ...]:
+        """All actions, in the order in which they run."""
+        return tuple(self.stages)
 
     def count(self, *kinds: Standing) -> int:
         return sum(self._standings.count(kind) for kind in kinds)
@@ -102,12 +108,13 @@ def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
     # 7. What a backup must say about named versions.
     so_far = PlanSoFar(state.status, decision.target, state.standings, actions)
     actions = data_annotation.stored_first(wanted, decision.goal, so_far)
+    # 8. The order of the actions, and the short-lived pods.
     return Plan(
         goal=decision.goal,
         target=decision.target,
         status=state.status,
         standings=state.standings,
-        actions=actions,
+        stages=in_stages(wanted, actions),
         rejection=decision.rejection,
         fallback=state.fallback,
         waits_for_rollout=decision.waits_for_rollout,

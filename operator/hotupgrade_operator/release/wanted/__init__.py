@@ -4,6 +4,7 @@ find.py           `find_wanted` classifies the release, and chooses its delivery
 spec_in_force.py  accepts or refuses the spec
 image.py          follows the workload's image, and resolves its tag
 inspections.py    learns the commands and stop signals of images
+injection.py      suspends the injection while it would keep new pods from starting
 restart.py        begins and ends restarts for new configuration
 lost_status.py    what a restored HotUpgrade learns from other objects
 pods.py           assesses each pod, with drift.py

@@ -1,6 +1,6 @@
-"""Whether new pods get the launcher and the agent. Only this module decides status.injection.
+"""Decides whether new pods get the launcher and the agent, and so status.injection.
 
-Injection is suspended while one of two problems lasts:
+The injection must not cost a workload its pods, so it is suspended while one of two problems lasts:
 
     refused      a dry run shows that a policy or a quota refuses the injected pod. It ends when a
                  later dry run passes.
@@ -24,11 +24,19 @@ from hotupgrade_operator.objects.kube.quota import Quota, shortage
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
-from hotupgrade_operator.objects.records.inspection import COPY, InspectionPod, outcome
+from hotupgrade_operator.objects.records.inspection import COPY, InspectionPod, outcome, trial_label
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    DeleteStuckPod,
+    TryAgentImage,
+)
 from hotupgrade_operator.release.model.injection_view import InjectionView
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.wanted import Wanted
 
 PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail
+TRIAL_POLL_SECONDS = 0.5  # no watch reports that pod
+CONFIRM_SECONDS = 3.0  # until a problem is looked at again
 MAX_CHARACTERS = 600
 PULL_REMEDY = (
     "check the chart's image.agent, and create the Secrets of its agent.imagePullSecrets in this "
@@ -59,8 +67,39 @@ def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
     return replace(status, checking=trial, tried_for=view.occasion, tried_at=time)
 
 
+def trial_actions(wanted: Wanted) -> list[TryAgentImage | DeleteShortLivedPod]:
+    """A trial has a pod for as long as the status names that trial."""
+    seen, view, status = wanted.seen, wanted.seen.injection, wanted.status.injection
+    is_running = status.checking == InjectionCheck.TRIAL
+    if view and view.trial:
+        is_current = is_running and status.tried_at == seen.status.injection.tried_at
+        return [] if is_current else [DeleteShortLivedPod(view.trial.metadata.name)]
+    # A quota may have room only for the pods that inspect the app's image.
+    if not (view and is_running) or (view.has_quota and wanted.images.is_busy):
+        return []
+    return [TryAgentImage(trial_label(seen.uid, status.tried_at), status.node)]
+
+
+def stuck_pod_deletions(wanted: Wanted) -> list[DeleteStuckPod]:
+    """The status is written first, so the webhook injects nothing into their successors."""
+    stuck = stuck_pods(wanted.seen.pods, wanted.seen.injection)
+    return [DeleteStuckPod(pod) for pod in stuck if wanted.status.injection.cannot_start]
+
+
+def next_check_seconds(wanted: Wanted) -> float | None:
+    """No watch reports the end of a trial, or a change of a policy or a quota. Returns the time
+    until a reconcile must look, or None if none has to."""
+    seen, status = wanted.seen, wanted.status.injection
+    if seen.injection is None:
+        return None
+    if status.checking == InjectionCheck.TRIAL:
+        return TRIAL_POLL_SECONDS
+    is_failing = status.cannot_start or any(pod.injection_problem for pod in seen.pods)
+    return CONFIRM_SECONDS if is_failing else seen.injection.next_dry_run_seconds
+
+
 def stuck_pods(pods: Sequence[PodObservation], view: InjectionView | None) -> list[PodObservation]:
-    """Those that cannot start because of the injection. A StatefulSet would never replace them."""
+    """These pods cannot start because of the injection. A StatefulSet would never replace them."""
     failing = (pod for pod in pods if pod.injection_problem and pod.is_at_hand)
     return [pod for pod in failing if view and pod.uid in view.stuck]
 

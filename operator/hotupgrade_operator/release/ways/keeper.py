@@ -95,8 +95,7 @@ def checks_beside(seen: Observation, action: CheckImage) -> bool:
 
 
 def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:
-    checks = (each for each in planned if isinstance(each, CheckImage))
-    return bool(seen.check_pods) or any(checks_beside(seen, each) for each in checks)
+    return bool(seen.check_pods) or any(isinstance(a, CheckImage) and a.beside for a in planned)
 
 
 def unused_checks(wanted: Wanted) -> list[str]:

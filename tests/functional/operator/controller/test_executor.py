@@ -20,6 +20,8 @@ from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act.executor import MAX_CONCURRENT, Executor
+from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.records.single_pod import DELETION_COST, is_detached
 from hotupgrade_operator.release.model.actions import (
@@ -32,6 +34,7 @@ from hotupgrade_operator.release.model.actions import (
     StoreVersion,
 )
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.action_stages import in_stages
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.runtime import metrics
 from tests.functional.operator.operator_parts import (
@@ -46,6 +49,10 @@ from tests.worlds.world import pod, world
 KEY, ADDRESSES = ("default", "web"), {"web-0": "127.0.0.1:1"}
 
 
+async def execute(acts: Executor, actions, wanted: Wanted, addresses) -> None:
+    await acts.execute(in_stages(wanted, actions), wanted, addresses, AgentPoller(None, None))
+
+
 @asynccontextmanager
 async def started(
     agents: Any = None, trouble: Trouble | None = None
@@ -57,7 +64,9 @@ async def started(
         uid = (await server.put(kind_of("pods"), "default", made))["metadata"]["uid"]
         pods, agents = PodCache(api), agents or Agents(TokenReviews(api))
         rotation = CertificateRotation(CertificateStore(api), chosen, lambda: datetime.now(UTC))
-        acts = Executor(Cluster(api), agents, pods, rotation, new_features(api, agents, pods))
+        cluster, features = Cluster(api), new_features(api, agents, pods)
+        short_lived = ShortLivedPods(cluster, pods, chosen)
+        acts = Executor(cluster, agents, pods, rotation, features, short_lived)
         watch = asyncio.create_task(pods.run())
         try:
             await until(pods.synced.is_set)
@@ -87,7 +96,7 @@ def publish(wanted: Wanted, revision: str) -> tuple[PublishRevision, ...]:
 async def test_label_is_written_after_the_reconcile() -> None:
     async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
+            await execute(acts, publish(wanted, "r2"), wanted, ADDRESSES)
             await asyncio.sleep(0.05)
             assert label(server) is None
         await until(lambda: label(server) == "r2")
@@ -96,7 +105,7 @@ async def test_label_is_written_after_the_reconcile() -> None:
 async def test_label_does_not_wait_for_an_agent_that_hangs() -> None:
     async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
+            await execute(acts, publish(wanted, "r2"), wanted, ADDRESSES)
             await until(lambda: label(server) == "r2")
 
 
@@ -104,12 +113,12 @@ async def test_label_of_an_earlier_plan_is_not_written_any_more() -> None:
     """The pod was rolled back before its label was written."""
     async with started() as (acts, server, wanted):
         with acts.labels_wait(KEY):
-            await acts.execute(publish(wanted, "r2"), wanted, ADDRESSES)
+            await execute(acts, publish(wanted, "r2"), wanted, ADDRESSES)
             await asyncio.sleep(0)
-            await acts.execute((), wanted, ADDRESSES)
+            await execute(acts, (), wanted, ADDRESSES)
         await asyncio.sleep(0.1)
         assert label(server) is None
-        await acts.execute(publish(wanted, "r1"), wanted, ADDRESSES)
+        await execute(acts, publish(wanted, "r1"), wanted, ADDRESSES)
         await until(lambda: label(server) == "r1")
 
 
@@ -118,7 +127,9 @@ async def test_requests_that_a_policy_refuses_come_to_an_end() -> None:
     async with started(trouble=trouble) as (acts, _, wanted):
         for _ in range(60):
             before = trouble.asked.total()
-            await acts.execute((*publish(wanted, "r2"), StartRollingUpdate("a")), wanted, ADDRESSES)
+            await execute(
+                acts, (*publish(wanted, "r2"), StartRollingUpdate("a")), wanted, ADDRESSES
+            )
             await asyncio.sleep(0.5)
             if trouble.asked.total() == before:
                 break
@@ -146,7 +157,7 @@ async def test_rollbacks_on_kept_connections_come_first_and_wait_for_no_answer()
     addresses = {f"{kind}-{number}": kind for kind in ("new", "kept") for number in range(many)}
     actions = tuple(RollBack(pod(name), "1", "r2", "it failed") for name in addresses)
     async with started(agents) as (acts, _, wanted):
-        executing = asyncio.create_task(acts.execute(actions, wanted, addresses))
+        executing = asyncio.create_task(execute(acts, actions, wanted, addresses))
         await until(lambda: len(agents.commanded) >= many + MAX_CONCURRENT)
         assert agents.commanded == ["kept"] * many + ["new"] * MAX_CONCURRENT
         agents.answer.set()
@@ -171,7 +182,7 @@ async def test_no_pod_stops_if_the_version_could_not_be_stored() -> None:
             StoreVersion(("web-0",), False),
             SetPermit(wanted.pods[0], "a", "r2", Permit.START),
         )
-        await acts.execute(actions, wanted, ADDRESSES)
+        await execute(acts, actions, wanted, ADDRESSES)
         assert (tried("StoreVersion"), tried("SetPermit")) == (before[0] + 1, before[1])
 
 
@@ -185,7 +196,7 @@ async def of_replica_set(server: ApiServer) -> None:
 async def test_detached_pod_keeps_its_owner_and_returns_when_its_hot_upgrade_is_deleted() -> None:
     async with started() as (acts, server, wanted):
         await of_replica_set(server)
-        await acts.execute((ReplaceMissed(wanted.pods, SingleWay.DETACH),), wanted, ADDRESSES)
+        await execute(acts, (ReplaceMissed(wanted.pods, SingleWay.DETACH),), wanted, ADDRESSES)
         meta = server.get("pods", "default", "web-0")["metadata"]
         assert is_detached(meta["labels"])
         assert [(o["uid"], o["controller"]) for o in meta["ownerReferences"]] == [("r", False)]

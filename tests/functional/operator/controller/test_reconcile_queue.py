@@ -22,6 +22,7 @@ from hotupgrade_operator.controller.queue import (
     ReconcileQueue,
 )
 from hotupgrade_operator.controller.reconciler import Reconciler
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from tests.functional.operator.operator_parts import (
     Trouble,
     embedded_api,
@@ -45,7 +46,8 @@ async def started(trouble: Trouble) -> AsyncIterator[tuple[ReconcileQueue, ApiSe
         agents = Agents(TokenReviews(api))
         features = new_features(api, agents, pods)
         observer = Observer(cluster, agents, pods, rotation, features)
-        executor = Executor(cluster, agents, pods, rotation, features)
+        short_lived = ShortLivedPods(cluster, pods, chosen)
+        executor = Executor(cluster, agents, pods, rotation, features, short_lived)
         reporter = new_reporter(api)
         reconciler = Reconciler(cluster, reporter, observer, executor, features)
         queue = ReconcileQueue(reconciler, pods)

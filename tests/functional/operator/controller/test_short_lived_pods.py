@@ -1,4 +1,4 @@
-"""Which HotUpgrades share what an inspection has found."""
+"""How short-lived pods are created, what follows a refusal, and who shares their results."""
 
 import json
 from dataclasses import replace
@@ -9,11 +9,40 @@ from msgspec.structs import replace as changed
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.controller.observe.inspection_observer import ImageInspector
+from hotupgrade_operator.controller.observe.inspection_observer import InspectionObserver
+from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.records.inspection import ANNOTATION_IMAGE, LABEL, SIGNAL, Question
-from hotupgrade_operator.runtime.settings import Settings
-from tests.functional.operator.operator_parts import embedded_api
+from hotupgrade_operator.objects.workload_reader import read_spec
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    InspectImage,
+    TryAgentImage,
+)
+from hotupgrade_operator.release.wanted.find import find_wanted
+from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.worlds.image_world import digest, image_world
+from tests.worlds.world import NOW
+
+ASKED = Question("app:2", "", "app:2", of_command=True)
+TEMPLATE = {
+    "metadata": {"labels": {"team": "shop"}},
+    "spec": {
+        "containers": [{"name": "web", "image": "app:1"}],
+        "nodeSelector": {"pool": "web"},
+        "imagePullSecrets": [{"name": "registry"}],
+    },
+}
+
+
+def short_lived_pods(api):
+    return ShortLivedPods(Cluster(api), PodCache(api), settings())
+
+
+async def with_workload(server, uid="u"):
+    seen = replace(image_world(None).seen, uid=uid, workload=read_spec({"template": TEMPLATE}))
+    made = {"metadata": {"name": seen.spec.workload_ref.name}, "spec": {"template": TEMPLATE}}
+    await server.put(kind_of("deployments"), seen.namespace, made)
+    return find_wanted(seen, NOW)
 
 
 @pytest.fixture
@@ -36,8 +65,58 @@ async def test_stop_signal_is_shared_only_within_its_namespace(served, signal, p
         "status": {"containerStatuses": [{"name": SIGNAL, "imageID": digest(1), "state": ended}]},
     }
     await server.put(kind_of("pods"), seen.namespace, pod)
-    inspector = ImageInspector(Cluster(api), PodCache(api), Settings.from_environment({}))
+    inspector = InspectionObserver(Cluster(api), short_lived_pods(api))
     await inspector.observe(seen)
     asked = Question("app:1", pinned, "app:1", of_command=False)
     assert inspector.known(replace(seen, uid="another"), asked).stop_signal == signal
     assert inspector.known(replace(seen, uid="another", namespace="other"), asked) is None
+
+
+@pytest.mark.parametrize(
+    ("action", "label", "node"),
+    [(InspectImage(ASKED), "u", None), (TryAgentImage("trial-1", "node-1"), "trial-1", "node-1")],
+)
+async def test_pod_runs_where_the_app_could_and_is_deleted(served, action, label, node):
+    server, api = served
+    wanted, pods, cluster = await with_workload(server), short_lived_pods(api), Cluster(api)
+    await pods.execute(action, wanted)
+    (created,) = await cluster.list_short_lived_pods("default", label)
+    spec = server.get("pods", "default", created.metadata.name)["spec"]
+    assert (spec["nodeSelector"], spec.get("nodeName")) == ({"pool": "web"}, node)
+    assert spec["imagePullSecrets"] == [{"name": "registry"}]
+    await pods.execute(DeleteShortLivedPod(created.metadata.name), wanted)
+    assert not await cluster.list_short_lived_pods("default", label)
+
+
+async def test_only_one_hot_upgrade_of_a_namespace_inspects_an_image(served):
+    server, api = served
+    pods = short_lived_pods(api)
+    for uid, count in (("first", 1), ("second", 0)):
+        await pods.execute(InspectImage(ASKED), await with_workload(server, uid))
+        assert len(await Cluster(api).list_short_lived_pods("default", uid)) == count
+
+
+async def test_refused_pod_is_tried_with_the_label_keys_of_the_app():
+    async with embedded_api(Trouble(failing={"pods": [403]})) as (server, api):
+        wanted, pods = await with_workload(server), short_lived_pods(api)
+        await pods.execute(TryAgentImage("trial-1", ""), wanted)
+        created = server.get("pods", "default", "hotupgrade-inspect-trial-1")
+        assert created["metadata"]["labels"]["team"] == "hotupgrade-inspection"
+        assert not pods.why_no_trial(wanted.seen, "trial-1")
+
+
+async def test_refusal_ends_a_trial_and_later_an_inspection():
+    async with embedded_api(Trouble(denied={"pods"})) as (server, api):
+        wanted, pods = await with_workload(server), short_lived_pods(api)
+        await pods.execute(TryAgentImage("trial-1", ""), wanted)
+        assert "denied the request" in pods.why_no_trial(wanted.seen, "trial-1")
+        await pods.execute(InspectImage(ASKED), wanted)
+        await until(lambda: "denied the request" in pods.why_no_inspection(wanted.seen, ASKED.ref))
+        assert not pods.why_no_inspection(wanted.seen, ASKED.ref)
+
+
+async def test_error_that_passes_ends_no_trial():
+    async with embedded_api(Trouble(failing={"pods": [500]})) as (server, api):
+        wanted, pods = await with_workload(server), short_lived_pods(api)
+        await pods.execute(TryAgentImage("trial-1", ""), wanted)
+        assert not pods.why_no_trial(wanted.seen, "trial-1")

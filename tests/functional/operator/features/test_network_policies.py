@@ -21,6 +21,7 @@ from hotupgrade_operator.features.network_policies.own_policies import MANAGED_B
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.actions import StartUpgrade
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
+from hotupgrade_operator.release.rollout.action_stages import ActionStages
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.wanted.find import find_wanted
@@ -149,7 +150,7 @@ async def test_egress_is_allowed_while_a_pod_fetches_and_ingress_always() -> Non
         await there.network.prepare(find_wanted(observed, world.NOW), made(observed))
         assert there.server.writes["networkpolicies"] == writes
         await there.network.prepare(
-            find_wanted(observed, world.NOW), replace(made(observed), actions=())
+            find_wanted(observed, world.NOW), replace(made(observed), stages=ActionStages())
         )
         assert there.ours() == ["Ingress"]
 

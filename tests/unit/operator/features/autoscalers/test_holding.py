@@ -17,6 +17,7 @@ from hotupgrade_operator.features.autoscalers.holding import (
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import PAUSED
 from hotupgrade_operator.release.model.actions import HoldAutoscaler, StartUpgrade
+from hotupgrade_operator.release.rollout.action_stages import ActionStages
 from tests.worlds.autoscaled_world import (
     HOLD,
     AutoscaledWorld,
@@ -181,7 +182,7 @@ def test_a_paused_upgrade_that_has_not_begun_holds_nothing() -> None:
 def test_an_upgrade_that_waits_for_the_network_holds_nothing() -> None:
     w = autoscaled(GOOD, horizontal())
     made = w.decide()
-    waiting = replace(made, actions=())
+    waiting = replace(made, stages=ActionStages())
     assert with_held_autoscalers(w.wanted, w.views.autoscalers, waiting).actions == ()
 
 

@@ -22,12 +22,11 @@ from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.pod_template import Container, Lifecycle
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.inspection import InspectionPod, outcome
-from hotupgrade_operator.release.model.actions import StartUpgrade
+from hotupgrade_operator.release.model.actions import InspectImage, StartUpgrade
 from hotupgrade_operator.release.model.image_process import ImageFacts, questions
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.inspections import MOST_UNUSED, command_is_due
-from hotupgrade_operator.release.ways.side_by_side import inspection_waits
 from tests.worlds.examples import template_of
 from tests.worlds.image_world import ImageWorld, digest, image_world
 from tests.worlds.twin_world import twin_world
@@ -46,6 +45,7 @@ UNKNOWN = {"entrypoint": None, "stop_signal": "", "problem": "exceeded quota"}
 class InspectingWorld(ImageWorld):
     reports: list[ImageConfig] = field(default_factory=list)  # of the nodes
     signals: set[str] = field(default_factory=set)  # that agents were told
+    inspected: set[str] = field(default_factory=set)  # images for which a plan has created a pod
 
     @property
     def wanted(self):
@@ -53,10 +53,12 @@ class InspectingWorld(ImageWorld):
         stored = {"configs": tuple(status.image_configs), "image_command": status.image_command}
         seen = replace(seen, stored_images=replace(seen.stored_images, enabled=True, **stored))
         asked = {each.ref for each in find_wanted(seen, self.now).images.open}
-        found = tuple(each for each in self.reports if each.ref in asked)
+        found = tuple(each for each in self.reports if each.ref in asked & self.inspected)
         return find_wanted(replace(seen, shared_images=found), self.now)
 
     def command(self, action):
+        if isinstance(action, InspectImage):
+            self.inspected.add(action.asked.ref)
         if isinstance(action, StartUpgrade):
             self.signals.add(upgrade_command(action, self.wanted).handoff.stop_signal)
         super().command(action)
@@ -138,7 +140,7 @@ def test_inspection_of_only_the_signal_waits_while_pods_copy_the_image(container
     w.set_image("app:2")
     seen = []
     for _ in range(15):
-        seen.append(inspection_waits(w.wanted, w.decide().actions))
+        seen.append(bool(w.wanted.images.open) and not w.decide().stages.short_lived_pods)
         w.settle(1)
     assert (set(seen), seen[-1]) == (waits, False)
 

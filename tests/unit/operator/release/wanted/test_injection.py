@@ -10,8 +10,13 @@ from hotupgrade_operator.objects.kube.dry_run import DryRun
 from hotupgrade_operator.objects.kube.quota import Quota
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.pod import Pod
-from hotupgrade_operator.objects.records.inspection import InspectionPod
+from hotupgrade_operator.objects.records.inspection import InspectionPod, trial_label
 from hotupgrade_operator.objects.workload_reader import read_spec
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    DeleteStuckPod,
+    TryAgentImage,
+)
 from hotupgrade_operator.release.model.injection_view import InjectionView
 from hotupgrade_operator.release.wanted.injection import refusal
 from tests.worlds.followed_image import FOLLOWS, until_it_rolls
@@ -121,6 +126,27 @@ def test_failed_trial_is_repeated_ever_later_on_its_node():
     assert not sees(w, trial=PASSES).problem
     w.wait(3600)
     assert not sees(w).checking
+
+
+def planned(w, **view):
+    w.seen = replace(w.seen, injection=InjectionView("first", "", **view))
+    return w.reconcile().stages
+
+
+def test_plan_creates_the_pod_of_a_trial_and_deletes_it_after_its_result():
+    w = image_world(FOLLOWS)
+    label = trial_label(w.seen.uid, format_time(w.now))
+    assert planned(w).short_lived_pods == (TryAgentImage(label, ""),)
+    assert planned(w, trial=trial()).short_lived_pods == ()
+    assert planned(w, trial=PASSES).short_lived_pods == (DeleteShortLivedPod("trial"),)
+
+
+def test_plan_deletes_a_stuck_pod_together_with_the_suspension():
+    w = image_world(FOLLOWS)
+    w.put(stuck := msgspec.structs.replace(w.seen.pods[0], injection_problem=NO_EXEC))
+    assert planned(w).workload == ()
+    assert DeleteStuckPod(stuck) in planned(w, stuck=frozenset({stuck.uid})).workload
+    assert w.seen.status.injection.cannot_start
 
 
 def test_trial_that_cannot_run_is_no_verdict():

@@ -50,7 +50,7 @@ def test_the_copier_comes_with_the_upgrade_command() -> None:
     w = following()
     w.reconcile()
     w.run_containers()
-    assert [type(each) for each in w.decide().actions[:2]] == [AddImageContainer, StartUpgrade]
+    assert [type(each) for each in w.decide().stages.pods[:2]] == [AddImageContainer, StartUpgrade]
 
 
 @pytest.mark.parametrize("strategy", [Strategy(), Strategy(early_start=EarlyStart())])

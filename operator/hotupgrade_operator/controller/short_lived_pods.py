@@ -1,0 +1,161 @@
+"""Creates and deletes every short-lived pod, and decides what follows if one is refused.
+
+    kind        finds out                                  if it cannot be created
+    inspection  an image's command and stop signal         the inspection fails after some seconds
+    trial       whether the agent's image can start        the trial ends without a result
+    check       whether the next image starts on a node    an ephemeral container checks it
+
+So no refusal stops a release for ever. admission/injection/inspection_pod.py decides where these
+pods run, and objects/records/inspection.py how long they may take.
+"""
+
+import logging
+
+from hotupgrade_api import clock
+from hotupgrade_operator.admission.injection.inspection_pod import (
+    Surroundings,
+    check_pod,
+    inspection_pod,
+    pull_secrets,
+    trial_pod,
+)
+from hotupgrade_operator.clients.api.call import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records.inspection import with_keys
+from hotupgrade_operator.release.model.actions import (
+    DeleteShortLivedPod,
+    InspectImage,
+    ShortLivedPodAction,
+    TryAgentImage,
+)
+from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.runtime import metrics
+from hotupgrade_operator.runtime.settings import Settings
+
+log = logging.getLogger("hotupgrade.operator")
+
+TURN_SECONDS = 20.0  # others wait so long for the first HotUpgrade that asks about an image
+REFUSED_SECONDS = 5.0  # a quota may have room again, and a new namespace its ServiceAccount
+MEMORY_SECONDS = 60.0
+
+
+class ShortLivedPods:
+    def __init__(self, cluster: Cluster, pods: PodCache, settings: Settings) -> None:
+        self._cluster = cluster
+        self._pods = pods
+        self._settings = settings
+        self._turns = Expiring[tuple[str, float]](MEMORY_SECONDS)  # whose, and since when
+        self._errors = Expiring[tuple[ApiError, float]](MEMORY_SECONDS)  # which, and since when
+
+    async def execute(self, action: ShortLivedPodAction, wanted: Wanted) -> None:
+        """Raises nothing: a failure is logged and counted, and the next observation has it."""
+        seen, result = wanted.seen, "ok"
+        match action:
+            case InspectImage(asked, program):
+                if not (program or self._take_turn(seen, asked.ref)):
+                    return
+                subject, text = asked.ref, f"inspect image {asked.ref}"
+            case TryAgentImage():
+                subject, text = action.label, f"try the image {self._settings.agent_image}"
+            case DeleteShortLivedPod():
+                subject, text = action.name, f"delete the pod {action.name}"
+        key = f"{seen.uid} {subject}"
+        if not isinstance(action, DeleteShortLivedPod):  # the audit log has the pod's creation
+            log.info("audit: %s/%s: %s", *seen.key, text)
+        try:
+            await self._send(action, wanted)
+            self._errors.forget(key)
+        except ApiError as error:
+            log.warning("%s/%s: cannot %s: %s", *seen.key, text, error)
+            _, since = self._errors.get(key) or (error, clock.monotonic())
+            self._errors.put(key, (error, since))
+            result = "error"
+        metrics.COMMANDS.labels(action.command, result).inc()
+
+    async def check(self, seen: Observation, pod: Object, app: Object, checker: Object) -> bool:
+        """Runs the checker beside the pod. Returns False if that is refused. Raises ApiError."""
+        ranges = await self._cluster.read_limit_ranges(seen.namespace)
+        try:
+            await self._create(seen, check_pod(seen, pod, app, checker, ranges))
+        except ApiError as error:
+            if not error.refused:
+                raise
+            key = seen.namespace, pod["metadata"]["name"]
+            log.warning("%s/%s: checks the image in the pod itself: %s", *key, error)
+            return False
+        return True
+
+    def why_no_inspection(self, seen: Observation, image: str) -> str:
+        """Empty while it is still tried. A reason is given once, so that a retry begins anew."""
+        key = f"{seen.uid} {image}"
+        error, since = self._errors.get(key) or (None, 0.0)
+        if error is None or clock.monotonic() - since < REFUSED_SECONDS:
+            return ""
+        self._errors.forget(key)
+        return f"cannot create a pod that inspects it: {error}"
+
+    def why_no_trial(self, seen: Observation, label: str) -> str:
+        """Empty while it is still tried."""
+        error, _ = self._errors.get(f"{seen.uid} {label}") or (None, 0.0)
+        return f"cannot create a pod that tries it: {error}" if error and error.refused else ""
+
+    def end_turn(self, seen: Observation, image: str) -> None:
+        self._turns.forget(f"{seen.namespace} {image}")
+
+    def _take_turn(self, seen: Observation, image: str) -> bool:
+        """One HotUpgrade of a namespace inspects an image, and the others get its result."""
+        key, now = f"{seen.namespace} {image}", clock.monotonic()
+        if (turn := self._turns.get(key)) is None:
+            self._turns.put(key, (seen.uid, now))
+            return True
+        owner, since = turn
+        return owner == seen.uid or now - since > TURN_SECONDS
+
+    async def _send(self, action: ShortLivedPodAction, wanted: Wanted) -> None:
+        seen = wanted.seen
+        match action:
+            case InspectImage(asked, program):
+                around = await self._surroundings(wanted, await self._running_spec(wanted))
+                await self._create(seen, inspection_pod(wanted, asked, program, around))
+            case TryAgentImage(label, node):
+                around = await self._surroundings(wanted, {})
+                await self._create(seen, trial_pod(wanted, label, node, around))
+            case DeleteShortLivedPod(name):
+                await self._cluster.delete_pod_at_once((seen.namespace, name))
+
+    async def _create(self, seen: Observation, pod: Object) -> None:
+        """A pod that is refused is tried again with the label keys of the workload's pods. It lacks
+        them at first, because such a label may also mean something to another product."""
+        try:
+            await self._cluster.create_pod(seen.namespace, pod)
+        except ApiError as error:
+            labelled = with_keys(pod, seen.workload.spec.template.metadata.labels)
+            if not error.refused or seen.workload.is_of_pod or labelled == pod:
+                raise
+            await self._cluster.create_pod(seen.namespace, labelled)
+
+    async def _running_spec(self, wanted: Wanted) -> Object:
+        pod = self._pods.find(wanted.seen.namespace, wanted.pods[-1].name) if wanted.pods else None
+        whole = await self._cluster.read_whole_pod(pod) if pod else None
+        return whole["spec"] if whole else {}
+
+    async def _surroundings(self, wanted: Wanted, running: Object) -> Surroundings:
+        """running: the spec of a pod. It stands in for the template of a custom workload."""
+        seen, settings, template = wanted.seen, self._settings, running
+        if seen.workload.containers:
+            whole = await self._cluster.dry_runs.workload(seen.namespace, wanted.spec.workload_ref)
+            template = whole["spec"]["template"]["spec"] if whole else {}
+        # Only a pod that was admitted has the pull secrets of its ServiceAccount.
+        admitted = (each.as_workload.spec.template.spec for each in seen.admission.pods)
+        of_account = [s.name for spec in admitted for s in spec.image_pull_secrets if s.name]
+        return Surroundings(
+            template,
+            [*pull_secrets(template, running), *of_account, *settings.agent_pull_secrets],
+            settings.agent_image,
+            settings.agent_pull_policy,
+            await self._cluster.read_limit_ranges(seen.namespace),
+        )

@@ -1,0 +1,95 @@
+"""Phase 8 of a plan: decides in which order the actions run, and which need another's success.
+
+The operator may be killed after any action, so the order must be safe at each point. The executor
+and the tests' worlds both follow it.
+"""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, fields, replace
+from typing import Self
+
+from hotupgrade_operator.release.model.actions import (
+    Action,
+    AutoscalerAction,
+    CheckImage,
+    DeleteShortLivedPod,
+    InspectImage,
+    MoveTraffic,
+    PodAction,
+    PublishRevision,
+    ReplacePods,
+    ReportHold,
+    RollBack,
+    SetPermit,
+    ShortLivedPodAction,
+    StoreVersion,
+    WorkloadAction,
+)
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.wanted.injection import trial_actions
+from hotupgrade_operator.release.ways.keeper import checks_beside, unused_checks
+from hotupgrade_operator.release.ways.side_by_side import inspection_waits
+
+
+@dataclass(frozen=True)
+class ActionStages:
+    """The stages run in the order of these fields."""
+
+    # An autoscaler is held before a second process starts, because it would take that for load.
+    autoscalers: tuple[AutoscalerAction, ...] = ()
+    # On an abort, requests leave the new revision before its pods do.
+    routes: tuple[MoveTraffic, ...] = ()
+    # Before a version can touch the data, Kubernetes must create no pod with the one before.
+    store: tuple[StoreVersion, ...] = ()
+    workload: tuple[WorkloadAction, ...] = ()
+    # In these two stages, each pod's actions run in their order, and no pod waits for another.
+    rollbacks: tuple[PodAction, ...] = ()  # all actions of the pods that begin with a RollBack
+    pods: tuple[PodAction, ...] = ()
+    # A slow webhook for new pods must not delay the commands to agents.
+    short_lived_pods: tuple[ShortLivedPodAction, ...] = ()
+    # Labels are written in the background, so that a rollback does not wait for thousands of them.
+    labels: tuple[PublishRevision, ...] = ()
+
+    def __iter__(self) -> Iterator[Action]:
+        return (action for stage in fields(self) for action in getattr(self, stage.name))
+
+    def after_failed_store(self) -> Self:
+        """No pod is stopped or replaced, because its successor could get the wrong version."""
+        return replace(
+            self,
+            workload=tuple(a for a in self.workload if not isinstance(a, ReplacePods | ReportHold)),
+            rollbacks=tuple(a for a in self.rollbacks if not isinstance(a, SetPermit)),
+            pods=tuple(a for a in self.pods if not isinstance(a, SetPermit)),
+        )
+
+
+def in_stages(wanted: Wanted, actions: Sequence[Action]) -> ActionStages:
+    """Keeps the order within each stage. Decides the short-lived pods anew, because they depend on
+    the other actions."""
+    of_pods = [
+        replace(a, beside=checks_beside(wanted.seen, a)) if isinstance(a, CheckImage) else a
+        for a in actions
+        if isinstance(a, PodAction) and not isinstance(a, PublishRevision)
+    ]
+    first = {a.pod.name: a for a in reversed(of_pods)}
+    of_workload = [a for a in actions if isinstance(a, WorkloadAction)]
+    earlier = AutoscalerAction | MoveTraffic | StoreVersion
+    return ActionStages(
+        autoscalers=tuple(a for a in of_workload if isinstance(a, AutoscalerAction)),
+        routes=tuple(a for a in of_workload if isinstance(a, MoveTraffic)),
+        store=tuple(a for a in of_workload if isinstance(a, StoreVersion)),
+        workload=tuple(a for a in of_workload if not isinstance(a, earlier)),
+        rollbacks=tuple(a for a in of_pods if isinstance(first[a.pod.name], RollBack)),
+        pods=tuple(a for a in of_pods if not isinstance(first[a.pod.name], RollBack)),
+        short_lived_pods=tuple(_short_lived_pods(wanted, actions)),
+        labels=tuple(a for a in actions if isinstance(a, PublishRevision)),
+    )
+
+
+def _short_lived_pods(wanted: Wanted, others: Sequence[Action]) -> Iterator[ShortLivedPodAction]:
+    """Deletions come before inspections, because a quota may have room for few pods."""
+    yield from trial_actions(wanted)
+    yield from map(DeleteShortLivedPod, unused_checks(wanted))
+    if not inspection_waits(wanted, others):
+        yield from map(DeleteShortLivedPod, wanted.images.to_delete)
+        yield from (InspectImage(asked, program) for asked, program in wanted.images.to_create)
