@@ -1,4 +1,5 @@
-"""What other webhooks make of a workload's pods, and what they would change with a release."""
+"""Decides which fields other webhooks would change in a pod because of a release. A hot upgrade
+creates no pod, so it would silently leave those changes out."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -20,7 +21,7 @@ ANNOTATIONS = "metadata.annotations"
 
 @dataclass(frozen=True)
 class AdmittedPod:
-    """It has no value of a variable that a webhook has set."""
+    """A pod after all webhooks have run, without the values of the variables that they set."""
 
     as_workload: Workload
     is_wrapped: bool  # the app's command begins with another program
@@ -61,8 +62,8 @@ def read_admitted(sent: Object, admitted: Object, app: str) -> AdmittedPod:
 
 
 def differences(old: DryRun, new: DryRun) -> set[str]:
-    """The fields in which two fresh pods differ, and which a hot upgrade would not set as the new
-    pod has them. It takes values from the template, and has its own rules for an image's mirror."""
+    """Returns the fields in which two fresh pods differ, unless a hot upgrade sets them correctly.
+    A hot upgrade takes values from the template, and has its own rules for an image's mirror."""
     was, now = _fields(old.admitted or {}), _fields(new.admitted or {})
     sent_before, sent = _fields(old.sent), _fields(new.sent)
 
@@ -75,8 +76,9 @@ def differences(old: DryRun, new: DryRun) -> set[str]:
 
 
 def likely_differences(old: Object, new: Object, running: Object) -> set[str]:
-    """The same without dry runs: what a webhook has set in a running pod, if it contains a tag or
-    another value that the release replaces. old, new: the pods as their templates have them."""
+    """Guesses `differences` without dry runs. Returns the variables that a webhook has set in the
+    running pod and that contain a tag or another value that the release replaces. `old` and `new`
+    are the pods as their templates describe them."""
     was, now, found = _fields(old), _fields(new), _fields(running)
     replaced = {path: str(value) for path, value in was.items() if now.get(path) != value}
     words = [
@@ -93,7 +95,7 @@ def likely_differences(old: Object, new: Object, running: Object) -> set[str]:
 
 
 def _reaches_pod(path: str, pod: Fields) -> bool:
-    """Webhooks keep their own records in annotations, and a mesh names the version in telemetry."""
+    """Ignores a mesh's telemetry, and annotations that no container reads: webhooks' own notes."""
     if path.startswith(ANNOTATIONS):
         field = f"{ANNOTATIONS}['{path[len(ANNOTATIONS) + 1 :]}']"
         return any(field in str(value) for key, value in pod.items() if key.startswith("spec."))
@@ -118,7 +120,7 @@ def _leaves(path: str, value: object) -> Iterator[tuple[str, object]]:
 
 
 def item_key(items: Sequence[object]) -> str:
-    """The field that identifies each of them. Empty if there is none."""
+    """Returns the field that identifies each item of a list, or "" if there is none."""
     return next((k for k in KEYS if all(isinstance(e, dict) and k in e for e in items)), "")
 
 
@@ -132,7 +134,8 @@ def _containers(pod: Object) -> dict[str, Object]:
 
 
 def _without_values(container: Object, written: Object) -> Object:
-    """A message about a probe may quote a variable. Istio's has only the template's probes."""
+    """Drops the values that webhooks have set, because a message about a probe may quote them.
+    Istio's variable stays: it contains only the template's probes."""
     env = [
         each
         if each in (written.get("env") or []) or each["name"] == service_mesh.ISTIO_PROBERS

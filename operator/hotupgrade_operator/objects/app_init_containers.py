@@ -1,4 +1,4 @@
-"""The init containers that have the app's image, and the volumes that they share."""
+"""Finds the init containers that have the app's image, and the volumes that they share."""
 
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
@@ -20,13 +20,13 @@ TEMPORARY = ("/tmp", "/var/tmp")  # noqa: S108  (containers share these as scrat
 
 
 def with_image(pod_spec: Object, image: str) -> list[str]:
-    """Their names, without native sidecars. pod_spec: of a pod or a pod template."""
+    """Returns the names of the init containers with this image, except for native sidecars."""
     found = pod_spec.get("initContainers") or []
     return [c["name"] for c in found if c.get("image") == image and not c.get("restartPolicy")]
 
 
 def memory_needs(pod_spec: Object, image: str) -> dict[str, int]:
-    """For each one with this image: the bytes that it may use of the pod's limit; 0 without one."""
+    """Returns how many bytes of the pod's limit each such init container may use (0: no limit)."""
 
     def memory(owner: Object, kind: str = "limits") -> int:
         return int(
@@ -43,7 +43,7 @@ def memory_needs(pod_spec: Object, image: str) -> dict[str, int]:
 
 
 def with_init_image(template: Object, names: Collection[str], image: str) -> Object:
-    """template: or a pod."""
+    """Returns the template or pod with this image in the named init containers."""
     if not (names and (found := template["spec"].get("initContainers"))):
         return template
     changed = [{**each, "image": image} if each["name"] in names else each for each in found]
@@ -60,7 +60,7 @@ class Reruns:
 
     @classmethod
     def of(cls, workload: WorkloadSpec, app: Container, names: Collection[str] | None) -> "Reruns":
-        """names: None for all that have the app's image."""
+        """Chooses the named init containers that have the app's image, or all such for None."""
         found = workload.template.spec.init_containers
         same = (c for c in found if app.image and c.image == app.image and not c.restart_policy)
         return cls(workload, app, tuple(c for c in same if names is None or c.name in names))
@@ -70,7 +70,7 @@ class Reruns:
         return [each.name for each in self.containers]
 
     def written(self, init: Container) -> Iterator[tuple[Mount, VolumeSource]]:
-        """Without scratch space and sockets."""
+        """Yields the volumes that the container writes, except for scratch space and sockets."""
         for mount, source in self.workload.writable_mounts(init):
             paths = {mount.mount_path, *(each.mount_path for each in self.mounts_of_app(mount))}
             is_scratch = source.kind == "emptyDir" and paths.issubset(TEMPORARY)
@@ -78,16 +78,16 @@ class Reruns:
                 yield mount, source
 
     def mounts_of_app(self, mount: Mount) -> list[Mount]:
-        """Those of the same volume."""
+        """Returns the app's mounts of the same volume."""
         return [each for each in self.app.volume_mounts if each.name == mount.name]
 
     def shared(self) -> list[tuple[InitContainer, Mount]]:
-        """What they write, and the app uses."""
+        """Returns the mounts through which an init container writes a volume of the app."""
         written = ((init, mount) for init in self.containers for mount, _ in self.written(init))
         return [(init, mount) for init, mount in written if self.mounts_of_app(mount)]
 
     def runs(self) -> list[InitRun]:
-        """The first one that writes an emptyDir empties it."""
+        """Describes each run. The first container that writes an emptyDir empties it before."""
         runs, filled = [], set[str]()
         grace = min(self.workload.template.spec.termination_grace_period_seconds, MOST_SECONDS)
         for init in self.containers:

@@ -1,4 +1,4 @@
-"""Why a pod cannot start: an init container fails again and again."""
+"""Explains why a pod cannot start, from the statuses of its init containers."""
 
 import re
 from collections.abc import Iterable
@@ -57,8 +57,8 @@ class InitStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
 
 
 def boot_problem(statuses: Iterable[InitStatus]) -> str:
-    """Of those that injection added. Empty if there is none, as far as known. It stays
-    while the container is tried again."""
+    """Returns why an injected init container fails, or "" if none is known to. The answer stays the
+    same while the kubelet tries the container again."""
     ours = (each for each in statuses if each.name in OURS)
     unfinished = (each for each in ours if not (each.name == AGENT_CONTAINER and each.started))
     found = ((each.name, _problem(each)) for each in unfinished)
@@ -66,7 +66,7 @@ def boot_problem(statuses: Iterable[InitStatus]) -> str:
 
 
 def agent_problem(statuses: Iterable[InitStatus]) -> str:
-    """Why the agent cannot be pulled, or has never got as far as its start. Empty otherwise."""
+    """Returns why the agent cannot be pulled or keeps exiting before it has started, or ""."""
     for each in statuses:
         reason = each.state.waiting.reason if each.state.waiting else ""
         keeps_ending = reason == BACK_OFF and each.restart_count >= MOST_RESTARTS
@@ -76,12 +76,12 @@ def agent_problem(statuses: Iterable[InitStatus]) -> str:
 
 
 def launcher_problem(error: str) -> str:
-    """error: of the container runtime. Empty if it is not about the launcher."""
+    """Explains an error of the container runtime. Returns "" if it is not about the launcher."""
     return NO_EXEC if NOT_EXECUTABLE.search(error) else ""
 
 
 def init_problem(statuses: Iterable[InitStatus]) -> str:
-    """The same for the pod's own, without their output."""
+    """Names a failing init container of the user, without its output. Returns "" if none fails."""
     own = (each for each in statuses if each.name not in OURS and not each.started)
     return next((f"init container {each.name} fails" for each in own if _problem(each)), "")
 

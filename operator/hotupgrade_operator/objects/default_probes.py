@@ -32,20 +32,20 @@ MIN_EXEC_PERIOD_SECONDS = 0.5  # each starts a process, within the CPU limit of 
 
 @dataclass(frozen=True)
 class DarkProbe:
-    """health: None if there is no probe; then note may say why."""
+    """A probe of the new process. If there is none, `health` is None and `note` may say why."""
 
     health: Health | None = None
     note: str = ""
 
 
 def unusable(ready: str, alive: str, started: str) -> dict[str, str]:
-    """From the notes of a container's probes: those that it has and the agent cannot send."""
+    """Returns the notes of the probes that a container has but the agent cannot send."""
     notes = {"readinessProbe": ready, "livenessProbe": alive, "startupProbe": started}
     return {name: note for name, note in notes.items() if note and not note.startswith(NO_PROBE)}
 
 
 def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
-    """Without the containers that have no such probe."""
+    """Returns `unusable` for each container that has such a probe."""
     pod = [*pod_spec["containers"], *(pod_spec.get("initContainers") or [])]
     return {
         c["name"]: notes
@@ -55,7 +55,7 @@ def unusable_by_container(pod_spec: Object) -> dict[str, dict[str, str]]:
 
 
 def shared_state(container: Object, pod_spec: Object) -> dict[str, SharedState]:
-    """By the field of each probe that looks at files or processes."""
+    """Returns what each probe, by its field's name, sees of shared files or processes."""
     volumes = pod_spec.get("volumes") or []
     of_pod = {v.get("name") for v in volumes if not v.keys().isdisjoint((*SCRATCH_VOLUMES, "csi"))}
     folders = [m["mountPath"] for m in container.get("volumeMounts") or [] if m["name"] in of_pod]
@@ -67,8 +67,8 @@ def shared_state(container: Object, pod_spec: Object) -> dict[str, SharedState]:
 def readiness(
     container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
 ) -> DarkProbe:
-    """of_pod: all containers. trusted: the fields of the probes that may look at files or
-    processes. Without a probe, the agent only connects to each port."""
+    """Derives the readiness probe. Without one, the agent only connects to each port. `of_pod` has
+    all containers. `trusted` names the probes that may look at files or processes."""
     probe = container.get("readinessProbe")
     if not probe:
         return DarkProbe(note=f"{NO_PROBE}: {PORTS_INSTEAD}")
@@ -81,7 +81,7 @@ def readiness(
 def startup(
     container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
 ) -> tuple[Startup, str]:
-    """Also returns why the agent cannot send the startup probe; its times apply anyway.
+    """Returns the startup settings, and why the agent cannot send the probe. Its times still apply.
 
     The kubelet counts each initialDelaySeconds from the start of the container, so they do not add
     up (pkg/kubelet/prober/worker.go).
@@ -113,7 +113,7 @@ def startup(
 def _own_probe(
     name: str, probe: Object, container: Object, of_pod: Sequence[Object], trusted: Collection[str]
 ) -> Health | str:
-    """As _dark_probe, but not for the port of another container."""
+    """Calls `_dark_probe`, unless another container or the old version could pass the probe."""
     if (original := original_probe(probe, of_pod)) is None:
         return f"the {name} probe calls istio-proxy, which has no record of the original"
     look = probe_command.first_look(_words(original, container))
@@ -137,8 +137,8 @@ def _declares(container: Object, port: int) -> bool:
 def liveness(
     container: Object, of_pod: Sequence[Object] = (), trusted: Collection[str] = ()
 ) -> DarkProbe:
-    """Fast enough to fail before the kubelet restarts the container, with the old process and its
-    connections."""
+    """Derives a liveness probe that fails before the kubelet's does. The kubelet would restart the
+    container, which ends the old process and its connections too."""
     probe = container.get("livenessProbe")
     if not probe:
         return DarkProbe()
@@ -153,7 +153,7 @@ def liveness(
 
 
 def pace(period: float, failures: int, timeout: float) -> tuple[float, int]:
-    """The period and the failure threshold of our probe, from those of the kubelet's.
+    """Derives the period and the failure threshold of our probe from those of the kubelet's.
 
     The kubelet restarts the container at the earliest (failures - 1) * period after the new process
     becomes unhealthy; initialDelaySeconds are over by then. Our probe fails after at most half of
@@ -170,7 +170,7 @@ def pace(period: float, failures: int, timeout: float) -> tuple[float, int]:
 
 
 def _dark_probe(name: str, probe: Object, container: Object) -> Health | str:
-    """A text says why the agent cannot run this probe."""
+    """Converts the kubelet's probe, or returns a text that says why the agent cannot run it."""
     kind = next((kind for kind in KINDS if probe.get(kind) is not None), "")
     if not kind:
         return f"the {name} probe is of an unknown kind"
@@ -194,7 +194,7 @@ def expanded(command: list[str], container: Object) -> list[str]:
 
 
 def _words(probe: Object, container: Object) -> list[str]:
-    """Empty unless it is of kind exec."""
+    """Returns the expanded command of an exec probe, and [] for any other probe."""
     command = (probe.get("exec") or {}).get("command")
     return expanded(command, container) if command else []
 
@@ -231,7 +231,7 @@ def http_get(action: Object, port: int) -> HttpGet:
 
 
 def port_number(port: int | str, container: Object) -> int | None:
-    """port: a number, the name of a port of this container, or a number as text."""
+    """Resolves a number, a number as text, or the name of one of this container's ports."""
     if isinstance(port, int):
         return port
     for candidate in container.get("ports") or []:

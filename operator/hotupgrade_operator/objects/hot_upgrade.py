@@ -21,7 +21,7 @@ MAX_SPEC_BYTES = 256 << 10
 
 
 def check_spec_size(raw: bytes) -> None:
-    """raw: JSON as the API server sends it. Raises msgspec.DecodeError."""
+    """Raises msgspec.DecodeError if the spec's JSON, as the API server sends it, is too large."""
     if len(raw) > MAX_SPEC_BYTES:
         raise msgspec.DecodeError(f"it has {len(raw)} bytes: must be {MAX_SPEC_BYTES} at most")
 
@@ -47,7 +47,7 @@ class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
-    """Reconciles get the same one until it changes, so what takes long is decoded once."""
+    """Reconciles share an instance until the object changes, so slow parts are decoded once."""
 
     metadata: _Metadata
     spec: msgspec.Raw = msgspec.Raw(b"{}")
@@ -63,14 +63,14 @@ class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
         return decode(self.spec, HotUpgradeSpec)
 
     def names_stop_signal(self) -> bool:
-        """No release's CRD has defaults, so a stored SIGTERM is the user's."""
+        """Returns whether the user set stopSignal. No CRD of ours has ever stored a default."""
         try:
             return "stopSignal" in decode(self.spec, _WrittenSpec).handoff
         except msgspec.DecodeError:
             return False
 
     def read_command_from(self) -> ImageConfig | None:
-        """None if the annotation is missing or damaged."""
+        """Returns None if the annotation is missing or damaged."""
         try:
             return decode(self.metadata.annotations.command_from, ImageConfig)
         except msgspec.DecodeError:
@@ -95,8 +95,6 @@ class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
 
 @dataclass(frozen=True)
 class Event:
-    """What a core/v1 Event says."""
-
     reason: str
     message: str
     warning: bool = False

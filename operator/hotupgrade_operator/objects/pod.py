@@ -65,7 +65,7 @@ class _Annotations(msgspec.Struct, frozen=True, gc=False):
 
 
 class _Meta(LabelledMetadata, frozen=True, gc=False):
-    """labels: all of them, because policies select by any."""
+    """All labels are kept, because policies may select by any of them."""
 
     uid: str = ""
     creation_timestamp: str = ""
@@ -84,15 +84,13 @@ class _Status(msgspec.Struct, frozen=True, rename="camel", gc=False):
 
 
 class Pod(ObjectName, frozen=True, gc=False):
-    """A v1 Pod."""
-
     metadata: _Meta
     spec: PodSpec = PodSpec()
     status: _Status = _Status()
 
     @property
     def hot_upgrade(self) -> str:
-        """The name of its HotUpgrade; empty if it has none."""
+        """Returns the name of the pod's HotUpgrade, or "" if it has none."""
         return self.metadata.labels.get(LABEL_NAME, "")
 
     @property
@@ -101,12 +99,11 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def revision(self) -> str:
-        """The revision that it runs, as its label says."""
         return self.metadata.labels.get(LABEL_REVISION, "")
 
     @property
     def published(self) -> tuple[str, str]:
-        """The revision and the version that the operator has written on it."""
+        """Returns the revision and the version that the operator has written on the pod."""
         return self.revision, self.metadata.annotations.version
 
     @property
@@ -115,7 +112,7 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def enlargement(self) -> Enlargement | None:
-        """What the operator has added to the memory of its app; None: nothing."""
+        """Returns what the operator has added to the app's memory, or None."""
         return enlargement.read_enlargement(self.metadata.annotations.enlarged)
 
     @property
@@ -128,12 +125,12 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def crashing(self) -> tuple[str, ...]:
-        """The containers that the kubelet restarts with a back-off, because they crash."""
+        """Names the containers that the kubelet restarts with a back-off, because they crash."""
         return self._waiting_for("CrashLoopBackOff")
 
     @property
     def without_image(self) -> tuple[str, ...]:
-        """The containers that cannot start, because their node cannot pull the image."""
+        """Names the containers that cannot start, because their node cannot pull the image."""
         return self._waiting_for(*NOT_PULLED)
 
     def _waiting_for(self, *reasons: str) -> tuple[str, ...]:
@@ -141,19 +138,18 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def boot_problem(self) -> str:
-        """See boot_problem.boot_problem."""
         return "" if self.started else boot_problem(self.status.init_container_statuses)
 
     @property
     def injection_problem(self) -> str:
-        """Why the agent or the launcher cannot start; empty if nothing shows that."""
+        """Returns why the agent or the launcher cannot start, or "" if nothing shows that."""
         errors = (each.runtime_error for each in self.status.container_statuses)
         if why := next(filter(None, map(launcher_problem, errors)), ""):
             return why
         return "" if self.started else agent_problem(self.status.init_container_statuses)
 
     def is_agent_newer(self, time: str) -> bool:
-        """Whether its container has started again since about this time, or is about to."""
+        """Returns whether the agent has restarted since about this time, or is about to."""
         for each in self.status.init_container_statuses if time else ():
             if each.name == AGENT_CONTAINER and (
                 each.last_state.terminated or each.state.terminated
@@ -166,9 +162,9 @@ class Pod(ObjectName, frozen=True, gc=False):
         return False
 
     def start_problem(self, app: str) -> str:
-        """What the kubelet reports of this container, or of an init container; empty if nothing."""
+        """Returns why the app's container or one of the user's init containers fails, or ""."""
         own = (each for each in self.status.container_statuses if each.name == app)
-        # In a new sandbox, the container has ended only because the old one has.
+        # If the pod's sandbox was replaced, the container has ended only for that reason.
         waits = (each.reason for each in own if self.started or each.state.waiting)
         if reason := next((each for each in waits if each not in STARTING), ""):
             what = "keeps exiting" if reason in EXITED else f"does not run: {reason}"
@@ -177,7 +173,7 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def started(self) -> bool:
-        """Whether its containers run, and it has an address."""
+        """Returns whether its containers run, and it has an address."""
         return self.status.phase == "Running" and bool(self.status.pod_ip)
 
     @property
@@ -193,13 +189,12 @@ class Pod(ObjectName, frozen=True, gc=False):
         )
 
     def replica_set_to_look_up(self, workload: WorkloadRef) -> str:
-        """See ownership.replica_set_to_look_up."""
         template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
         return replica_set_to_look_up(self.metadata.owner_references, template_hash, workload)
 
     def belongs_to(self, workload: WorkloadRef, adopted: Collection[str] = ()) -> bool:
-        """Whether it is one of the workload's serving pods: not one that ended (for example, by an
-        eviction) or that runs to completion, and not one that another workload created."""
+        """Returns whether the pod serves for the workload. It does not if it has ended (as after an
+        eviction), runs to completion, or was created by another workload."""
         owners, policy = self.metadata.owner_references, self.spec.restart_policy
         template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
         ended = self.status.phase in ENDED
@@ -207,8 +202,8 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def booting(self) -> bool:
-        """Whether it has an address, and may fetch its first version. Behind a late proxy the agent
-        does that, before it reports a revision."""
+        """Returns whether the pod has an address and may be fetching its first version. If a mesh's
+        proxy starts after boot, the agent fetches that, before it reports a revision."""
         is_new = self.started and not (self.ready or self.revision)
         if is_new and has_late_proxy(each.name for each in self.spec.containers):
             return True
@@ -216,7 +211,7 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def agent_port(self) -> int:
-        """The port when the pod was created: the operator's setting may have changed since."""
+        """Reads the port from the pod, because the operator's setting may have changed since."""
         declared = (
             port.container_port
             for container in self.spec.init_containers
@@ -228,7 +223,6 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def agent_address(self) -> str:
-        """HOST:PORT."""
         ip = self.status.pod_ip
         return f"[{ip}]:{self.agent_port}" if ":" in ip else f"{ip}:{self.agent_port}"
 
@@ -238,13 +232,13 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def all_tries(self) -> tuple[ImageContainer, ...]:
-        """The operator's ephemeral containers, with the names that they have in the spec."""
+        """Returns the operator's ephemeral containers, with the names that the spec gives them."""
         names = (container.name for container in self.spec.ephemeral_containers)
         return image_containers(names, self.status.ephemeral_container_statuses)
 
     @property
     def agent_user(self) -> int | None:
-        """The agent's UID; None if its image decides."""
+        """Returns the agent's UID, or None if its image decides."""
         agents = (c for c in self.spec.init_containers if c.name == AGENT_CONTAINER)
         for part in (next(agents, None), self.spec):
             if part and part.security_context and part.security_context.run_as_user is not None:
@@ -252,7 +246,7 @@ class Pod(ObjectName, frozen=True, gc=False):
         return None
 
     def image_id(self, container: str) -> str:
-        """Its image as the node reports it; empty if it has not started."""
+        """Returns the container's image as the node reports it, or "" if it has not started."""
         return next((c.image_id for c in self.status.container_statuses if c.name == container), "")
 
     def has_init_container(self, name: str) -> bool:

@@ -11,7 +11,7 @@ T = TypeVar("T")
 
 
 def sharing(pod: Pod, other: Pod) -> Pod:
-    """The same pod. Parts that the other one has too are the other one's, which saves memory."""
+    """Returns an equal pod that reuses the equal parts of the other one, to save memory."""
     mine, theirs = pod.metadata, other.metadata
     meta = replace(
         mine,
@@ -26,7 +26,7 @@ def sharing(pod: Pod, other: Pod) -> Pod:
 
 
 def differs(before: Pod, pod: Pod) -> bool:
-    """Whether any field that the operator acts on is another, besides `Pod.published`."""
+    """Returns whether a field that the operator acts on has changed, except `Pod.published`."""
     if _metadata(before) != _metadata(pod) or before.spec != pod.spec:
         return True
     return before.status != pod.status and _state(before) != _state(pod)

@@ -33,14 +33,14 @@ LITERAL_PATH = re.compile(r""" ["']?/[\w./-]*(?:[\s"';&|]|$)""")
 
 
 def first_look(words: Sequence[str]) -> str:
-    """Such as `pgrep`; empty if the command looks at neither files nor processes."""
+    """Returns the first program that looks at files or processes, such as `pgrep`, or ""."""
     found = LOOKS.search(_deciding_text(words))
     return found[1] if found else ""
 
 
 def shared_state(words: Sequence[str], pod_folders: Collection[str]) -> SharedState | None:
-    """pod_folders: the mounts of the volumes that end with the pod. A persistent volume does not
-    count, because a new pod would find the same files there."""
+    """Classifies what the command looks at. `pod_folders` are the mounts of volumes that end with
+    the pod. A persistent volume does not count, because a new pod would find the same files."""
     text = _deciding_text(words)
     if not (looks := [*LOOKS.finditer(text)]):
         return None
@@ -56,7 +56,7 @@ def shared_state(words: Sequence[str], pod_folders: Collection[str]) -> SharedSt
 
 
 def ended_by(*, stop: bool, new_container: bool) -> frozenset[SharedState]:
-    """What is gone when the new process starts. stop: the old one stops first."""
+    """Returns which state is gone when the new process starts. `stop` means stop first."""
     gone = (SharedState.PROCESSES, *[SharedState.FILES] * new_container)
     return frozenset(gone if stop else ())
 
@@ -67,5 +67,5 @@ def _deciding_text(words: Sequence[str]) -> str:
 
 
 def _real(path: str) -> str:
-    """With a slash at its end. In nearly all images, /var/run is a link to /run."""
+    """Normalizes a path, and ends it with a slash. In nearly all images, /var/run links to /run."""
     return re.sub(r"^/var/run/", "/run/", posixpath.normpath(path).rstrip("/") + "/")

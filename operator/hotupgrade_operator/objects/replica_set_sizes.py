@@ -1,4 +1,5 @@
-"""The sizes of a held Deployment's ReplicaSets, also while its pods are replaced in steps.
+"""Decides the sizes of a Deployment's ReplicaSets while its rollout is held, so that scaling and
+steps replace no more pods than maxSurge and maxUnavailable allow.
 
 https://kubernetes.io/docs/concepts/workloads/controllers/deployment/#rolling-update-deployment
 """
@@ -30,8 +31,8 @@ def with_size(replica_set: Object, size: int, deployment: Object) -> Object:
 
 
 def scaled_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
-    """What to write next, by maxSurge and maxUnavailable. Those that grow come first, so that the
-    Deployment is never without a ReplicaSet that has pods."""
+    """Returns the ReplicaSets to resize next, within maxSurge and maxUnavailable. Those that grow
+    come first, so that the Deployment is never without a ReplicaSet that has pods."""
     spec, hold = deployment["spec"], read_hold(deployment)
     new = next((each for each in replica_sets if has_template(each, spec["template"])), None)
     good = good_replica_set(deployment, hold.record, replica_sets) if hold.record else None
@@ -64,7 +65,7 @@ def scaled_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> l
 def good_replica_set(
     deployment: Object, hold: HoldRecord, replica_sets: Sequence[Object]
 ) -> Object | None:
-    """The one that had the pods when the hold began."""
+    """Returns the ReplicaSet that had the pods when the hold began."""
     template = hold.good(deployment["spec"]["template"])
     found = (
         e

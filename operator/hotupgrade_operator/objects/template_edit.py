@@ -1,4 +1,4 @@
-"""Which fields of a pod template a release has changed, by their paths. Values are left out,
+"""Finds the paths of the fields that a release has changed in a pod template. Values are left out,
 because they may be secret."""
 
 from collections.abc import Collection, Iterator, Sequence
@@ -19,15 +19,15 @@ NOT_OF_THE_USER = (TEMPLATE_HASH, ANNOTATION_ROLLED, ANNOTATION_STORED)
 
 @dataclass(frozen=True)
 class TemplateEdit:
-    """fields: those that have changed, and that no hot upgrade brings. used_label: why running pods
-    cannot get a label of the held template."""
+    """`fields` have changed, and no hot upgrade brings them. `used_label` says why running pods
+    cannot get a label of the new template."""
 
     fields: tuple[str, ...] = ()
     used_label: str = ""
 
     @property
     def text(self) -> str:
-        """Empty if no such field is known."""
+        """Lists the fields for people. Returns "" if none is known."""
         named, more = ", ".join(self.fields[:MOST_FIELDS]), len(self.fields) - MOST_FIELDS
         if more > 0:
             named += f" and {more} more"
@@ -39,7 +39,7 @@ NO_EDIT = TemplateEdit()
 
 @dataclass(frozen=True)
 class Revision:
-    """A ReplicaSet or a ControllerRevision. label: what names it in the labels of its pods."""
+    """A ReplicaSet or a ControllerRevision. Its pods name it by `label`."""
 
     number: int
     label: str
@@ -66,10 +66,10 @@ def former_template(
     of_pods: Collection[str],
     image: str,
 ) -> Object | None:
-    """The one that the release began with. None if that is not known.
+    """Returns the template that the release began with, or None if that is not known.
 
-    of_pods: the revision labels of the pods. image: that the pods ran before the release. It finds
-    the template after the old pods are gone.
+    `of_pods` has the revision labels of the pods. After the old pods are gone, the template is
+    found by `image`, which they ran before the release.
     """
     others = [each for each in revisions if edited_fields(each.template, template)]
     found = [each for each in others if each.label in of_pods]

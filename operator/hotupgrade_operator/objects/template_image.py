@@ -14,26 +14,26 @@ HARMLESS_LABELS = ("app.kubernetes.io/version", "helm.sh/chart")
 
 
 def image_of(template: Object, container: str) -> str:
-    """Empty if there is no such container."""
+    """Returns "" if there is no such container."""
     containers = template["spec"]["containers"]
     return next((each.get("image", "") for each in containers if each["name"] == container), "")
 
 
 def plain_template(template: Object) -> Object:
-    """Without the directive of a revision's patch, and without `creationTimestamp: null`, which
-    Kubernetes writes up to 1.33."""
+    """Drops the directive of a revision's patch, and `creationTimestamp: null`, which Kubernetes
+    writes up to 1.33."""
     metadata = template.get("metadata") or {}
     kept = {key: value for key, value in metadata.items() if value is not None}
     return {"metadata": kept, "spec": template["spec"]}
 
 
 def differ_only_in_image(one: Object, other: Object, container: str) -> bool:
-    """Also if they do not differ. container: the one whose image may differ."""
+    """Returns whether the templates are equal, apart from the image of this container."""
     return _without_image(one, container) == _without_image(other, container)
 
 
 def digest_without_image(template: Object, container: str) -> str:
-    """The same for templates that differ only in the container's image."""
+    """Returns a digest that is equal for templates that differ only in the container's image."""
     text = json.dumps(_without_image(template, container), sort_keys=True)
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
@@ -44,7 +44,7 @@ def version_labels(template: Object) -> dict[str, str]:
 
 
 def with_version(template: Object, container: str, image: str, labels: Mapping[str, str]) -> Object:
-    """template: or a pod. labels: take the place of its version labels."""
+    """Returns the template or pod with this image, and with only these version labels."""
     metadata, spec = template["metadata"], template["spec"]
     kept = {k: v for k, v in (metadata.get("labels") or {}).items() if k not in HARMLESS_LABELS}
     containers = [
@@ -56,7 +56,7 @@ def with_version(template: Object, container: str, image: str, labels: Mapping[s
 
 
 def with_labels(template: Object, labels: Mapping[str, str | None]) -> Object:
-    """template: or a pod. None removes a label."""
+    """Returns the template or pod with these labels. The value None removes one."""
     if not labels:
         return template
     merged = {**(template["metadata"].get("labels") or {}), **labels}

@@ -17,7 +17,7 @@ NOT_FOR_THE_APP = ("HOTUPGRADE_", "NVIDIA_")  # the launcher or the container's 
 
 
 class TemplateSettings(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """env: values as they are written. annotations: None stands for one that is missing."""
+    """`env` has the values as they are written. An annotation that is missing is None."""
 
     env: dict[str, str] = {}
     annotations: dict[str, str | None] = {}
@@ -27,7 +27,7 @@ class TemplateSettings(msgspec.Struct, frozen=True, rename="camel", omit_default
         return _digest(self)
 
     def found_in(self, template: Object, container: str) -> "TemplateSettings":
-        """The same names, with the values of this template or pod."""
+        """Returns the same variables and annotations with the values of this template or pod."""
         env, annotations = _values(_app(template, container)), _annotations(template)
         return TemplateSettings(
             {name: env.get(name, "") for name in self.env},
@@ -36,7 +36,7 @@ class TemplateSettings(msgspec.Struct, frozen=True, rename="camel", omit_default
 
 
 def restart_digest(restart: Restart, template: Object, container: str) -> str:
-    """What `restart.template` is if this template or pod has the values of the restart."""
+    """Returns what `restart.template` is if this template or pod has the values of the restart."""
     names = TemplateSettings(
         dict.fromkeys(restart.held_variables, ""), dict.fromkeys(restart.held_annotations)
     )
@@ -44,7 +44,7 @@ def restart_digest(restart: Restart, template: Object, container: str) -> str:
 
 
 def settings_digest(template: Object) -> str:
-    """Of all variables and checksums: equal digests stand for the same configuration."""
+    """Covers all variables and checksums, so equal digests stand for the same configuration."""
     checksums = {k: v for k, v in _annotations(template).items() if k.startswith(CHECKSUM)}
     variables = [each.get("env") for each in template["spec"]["containers"]]
     return _digest([checksums, variables])
@@ -53,7 +53,7 @@ def settings_digest(template: Object) -> str:
 def with_replaced(
     known: TemplateSettings, old: Object, new: Object, app: str, only_checksums: bool
 ) -> TemplateSettings:
-    """Adds what the old template has in the places that the new one changes. app: the container."""
+    """Adds to `known` the old values of what the new template changes in the container `app`."""
     before, after = (
         {} if only_checksums else _replaceable(_app(old, app)),
         _replaceable(_app(new, app)),
@@ -74,7 +74,7 @@ def with_replaced(
 
 
 def with_settings(template: Object, container: str, settings: TemplateSettings) -> Object:
-    """template: or a pod. Like the API server, it leaves out what is empty."""
+    """Applies the settings to a template or pod. Like the API server, it omits what is empty."""
     app = _app(template, container)
     replaceable = _replaceable(app)
 
@@ -98,7 +98,7 @@ def with_settings(template: Object, container: str, settings: TemplateSettings) 
 
 
 def _replaceable(app: Object) -> dict[str, str]:
-    """Without the variables that use others, or are used, as $(NAME)."""
+    """Returns the variables that a restart can change: none that uses $(NAME) or is used so."""
     values = _values(app)
     texts = [*values.values(), *(app.get("command") or []), *(app.get("args") or [])]
     texts += [mount.get("subPathExpr") or "" for mount in app.get("volumeMounts") or []]
@@ -113,7 +113,7 @@ def _replaceable(app: Object) -> dict[str, str]:
 
 
 def _values(app: Object) -> dict[str, str]:
-    """The last one of a name counts."""
+    """Returns the variables with a literal value. If a name is repeated, the last one counts."""
     last = {each["name"]: each for each in app.get("env") or []}
     return {name: each.get("value") or "" for name, each in last.items() if "valueFrom" not in each}
 

@@ -35,12 +35,12 @@ T = TypeVar("T")
 class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
     """The annotation hotupgrade.io/image-changes.
 
-    role, at: of the last change. restarts, ready_since: that container's count and the time of the
-    pod's Ready before it; empty if the pod was not ready. next_image: for the app's container, once
-    the app has moved to the twin. starts: how often the app's container has started with each of
-    its earlier image names, by the name's digest. app_restarts: its count before its present name.
-    app_changes: how many images it has got. twin_millicores: the twin's first CPU request.
-    last_image, last_revision: what the app last served with before it was stopped first.
+    `role` and `at` describe the last change. Before it, that container had `restarts`, and the pod
+    was ready since `ready_since` (empty if it was not). The app's container gets `next_image` once
+    the app has moved to the twin. `starts` counts that container's starts with each earlier image
+    name, by the name's digest. It had `app_restarts` before its present name, and has got
+    `app_changes` images. `twin_millicores` is the twin's first CPU request. The app last served
+    with `last_image` and `last_revision` before it was stopped first.
     """
 
     role: Role = Role.TWIN
@@ -59,7 +59,7 @@ class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
 @dataclass(frozen=True)
 class Container:
-    """millicores: its CPU request."""
+    """The app's container or its twin. `millicores` is its CPU request."""
 
     name: str
     image: str
@@ -83,7 +83,7 @@ class ImageChange:
 
 @dataclass(frozen=True)
 class TwinPod:
-    """ready_changed: when the condition Ready last changed. shares_memory: the pod has a limit."""
+    """Ready last changed at `ready_changed`. With `shares_memory`, the pod has a memory limit."""
 
     app: Container
     twin: Container
@@ -97,35 +97,35 @@ class TwinPod:
 
     @property
     def first_digest(self) -> str:
-        """Of the image that the pod was created with; empty if its node reports none."""
+        """Returns the digest of the pod's first image, or "" if its node reports none."""
         return self.changes.first_digest or image_digest(self.app.status.image_id)
 
     @property
     def idle_millicores(self) -> int:
-        """The twin's CPU request outside of upgrades: 0, unless a LimitRange demands more."""
+        """Returns the twin's CPU request between upgrades: 0, unless a LimitRange demands more."""
         return self.changes.twin_millicores if self.changes.at else self.twin.millicores
 
     @property
     def crashes(self) -> int:
-        """The restarts of the app's container that no change of its image has caused."""
+        """Counts the restarts of the app's container that no change of its image has caused."""
         changes, count = self.changes, self.app.status.restart_count
         return max(0, count - changes.app_changes + (count == changes.app_restarts))
 
     @property
     def has_restarted(self) -> bool:
-        """Whether the container of the last change runs again, for the first time."""
+        """Returns whether the container that was changed last has restarted exactly once."""
         status = self.of(self.changes.role).status
         is_next = status.restart_count == self.changes.restarts + 1
         return bool(self.changes.at and status.started_at) and is_next
 
     @property
     def stayed_ready(self) -> bool:
-        """Whether the last change is over, and left the pod ready."""
+        """Returns whether the last change is over, and left the pod ready."""
         return self.has_restarted and self.ready and self.ready_changed == self.changes.ready_since
 
     @property
     def became_unready(self) -> bool:
-        """Whether the last change made the pod unready. What comes later has another cause."""
+        """Returns whether the last change made the pod unready. What comes later is ignored."""
         if not (self.has_restarted and self.changes.ready_since) or self.stayed_ready:
             return False
         started = datetime.fromisoformat(self.of(self.changes.role).status.started_at)
@@ -133,8 +133,8 @@ class TwinPod:
         return -seconds_since(self.ready_changed, started) <= latest
 
     def back_off_left(self, image: str, now: datetime) -> float:
-        """Seconds until the kubelet would start the app's container with this name at once. Its
-        back-off doubles with each start of a name, and counts from the container's last exit."""
+        """Returns the seconds until the kubelet would start the app's container with this image at
+        once. The back-off doubles with each start of a name, and counts from the last exit."""
         starts = self.changes.starts.get(_key(image), 0)
         if not starts:
             return 0.0
@@ -142,7 +142,7 @@ class TwinPod:
         return max(0.0, back_off + CLOCK_SECONDS - seconds_since(self.app.status.started_at, now))
 
     def has_had(self, image: str, now: datetime) -> bool:
-        """Whether the kubelet may have a back-off for the app's container with this name."""
+        """Returns whether the kubelet may have a back-off for this image in the app's container."""
         return image == self.app.image or _key(image) in self._starts(now)
 
     def change(
@@ -169,7 +169,7 @@ class TwinPod:
         return ImageChange(role, container, image, version, changes)
 
     def _starts(self, now: datetime) -> dict[str, int]:
-        """With the starts of the present name."""
+        """Returns the starts by image name, including those of the present name."""
         status, key = self.app.status, _key(self.app.image)
         if seconds_since(status.started_at, now) >= BACK_OFF_FORGOTTEN_SECONDS:
             return {}
@@ -179,7 +179,7 @@ class TwinPod:
 
 
 def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
-    """app, twin: the containers' names. None if the pod has no such containers."""
+    """Returns None if the pod has no containers with the names `app` and `twin`."""
     notes = pod.metadata.annotations
     first = _container(pod, app, notes.app_version)
     second = _container(pod, twin, notes.twin_version)

@@ -17,20 +17,17 @@ class _ClaimSpec(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Claim(msgspec.Struct, frozen=True):
-    """A PersistentVolumeClaim."""
-
     spec: _ClaimSpec = _ClaimSpec()
 
 
 @dataclass(frozen=True)
 class Workload:
-    """replicas: of its spec, or the nodes of a DaemonSet; None if that is not known.
+    """`replicas` is from the spec, or counts a DaemonSet's nodes; it is None if unknown.
 
-    rolling: a rolling update is under way, so pods of two templates exist. token: the value of the
-    annotation hotupgrade.io/rolled-for on its pod template. unrollable: why a change of that
-    template does not replace its pods; empty if it does.
-    template_writers: who wrote a part of the template, as managedFields names them.
-    creation_failure: why it cannot create pods, in the API server's words; empty if it can.
+    `rolling` means that a rolling update is under way, so pods of two templates exist. `token` is
+    the template's annotation hotupgrade.io/rolled-for. `unrollable` says why a change of the
+    template replaces no pods, and `creation_failure` why the API server refuses them; both may be
+    empty. `template_writers` are the field managers that wrote a part of the template.
     """
 
     found: bool = True
@@ -60,7 +57,7 @@ class Workload:
     kernels: frozenset[str] = frozenset()  # of the nodes that its pods may get, as far as known
     # ReplicaSets that a Deployment owns though it did not create them.
     adopted: frozenset[str] = frozenset()
-    # By container and probe: why it cannot ask a new process.
+    # By container and probe: why the agent cannot send that probe to a new process.
     unusable_probes: Mapping[str, Mapping[str, str]] = field(default_factory=dict)
     # Of those, the ones that look at files or processes.
     shared_state: Mapping[str, Mapping[str, SharedState]] = field(default_factory=dict)
@@ -74,25 +71,26 @@ class Workload:
 
     @property
     def min_ready_seconds(self) -> int:
-        """For so long a version must be ready before the workload gives up an old pod for it."""
+        """A version must be ready for so long before the workload gives up an old pod for it."""
         return self.spec.min_ready_seconds
 
     @property
     def containers(self) -> tuple[Container, ...]:
-        """Those that a new pod gets; empty if that is not known."""
+        """Returns the containers that a new pod gets, or () if they are not known."""
         return () if self.is_of_pod else self.spec.template.spec.containers
 
     def objects_of_app(self, container: str) -> tuple[str, ...]:
         return self.objects.get(self.app(container).name, ())
 
     def writable_claims(self, container: str) -> set[str]:
-        """The names of the app's PersistentVolumeClaims. container: spec.container."""
+        """Names the PersistentVolumeClaims that the app writes. `container` is spec.container."""
         mounts = self.spec.writable_mounts(self.spec.app(container))
         return {source.claim_name for _, source in mounts if source.claim_name}
 
     def objects_of_others(self, container: str) -> dict[str, str]:
-        """What a new pod would read besides the app, each with a container that uses it. A changed
-        annotation may mean any container. container: spec.container."""
+        """Maps each ConfigMap or Secret that a new pod would read outside the app to a container
+        that uses it. A changed annotation may concern any container. `container` is
+        spec.container."""
         held = self.hold.record
         rerun = held.init_containers if held and not self.hold.has_good_image else []
         others = [c.name for c in self.spec.template.spec.init_containers if c.name not in rerun]
@@ -101,5 +99,5 @@ class Workload:
         return {name: each for each in others for name in self.objects.get(each, ())}
 
     def app(self, container: str) -> Container:
-        """Without a name if it is not known. container: spec.container."""
+        """Returns the app's container by spec.container, or a nameless one if it is not known."""
         return Container("") if self.is_of_pod else self.spec.app(container)

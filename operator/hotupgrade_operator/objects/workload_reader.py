@@ -69,7 +69,7 @@ class _Object(msgspec.Struct):
 
     @property
     def wanted_nodes(self) -> int | None:
-        """Of a DaemonSet. None until its controller has seen the spec."""
+        """Counts a DaemonSet's nodes. Returns None until its controller has seen the spec."""
         current = self.status.observed_generation == self.metadata.generation
         return self.status.desired_number_scheduled if current else None
 
@@ -104,7 +104,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
 
 
 def read_spec(spec: Object) -> Workload:
-    """What a workload's spec tells. Raises msgspec.ValidationError."""
+    """Returns a Workload with only what the spec tells. Raises msgspec.ValidationError."""
     try:
         typed = msgspec.convert(spec, WorkloadSpec)
         if not typed.template.spec.containers:
@@ -126,7 +126,7 @@ def read_spec(spec: Object) -> Workload:
 
 
 def _basic_spec(spec: Object) -> WorkloadSpec:
-    """Enough for a rolling update, if a later Kubernetes gives a field another type."""
+    """Reads just enough for a rolling update, in case a later Kubernetes changes a field's type."""
     template = msgspec.convert(spec.get("template", {}), dict[str, Object])
     found = msgspec.convert(template.get("spec", {}).get("containers", []), list[Object])
     pod = {"containers": [{k: each[k] for k in BASIC_FIELDS if each.get(k)} for each in found]}
@@ -137,7 +137,7 @@ def _basic_spec(spec: Object) -> WorkloadSpec:
 
 
 def _rolling(found: _Object, spec: WorkloadSpec, kind: str) -> bool:
-    """Whether a rolling update is under way or about to start, as `kubectl rollout status` decides.
+    """Returns whether a rolling update is under way or due, as `kubectl rollout status` decides.
     Pods that the update strategy excludes do not count."""
     status, partition = found.status, spec.update_strategy.rolling_update.partition or 0
     if kind not in ROLLABLE:
@@ -157,7 +157,7 @@ def _is_unobserved(found: _Object) -> bool:
 
 
 def _left_behind(status: _Status, spec: WorkloadSpec) -> int:
-    """The pods below a partition count only if there are no others."""
+    """Counts the old pods that stay. Those below a partition count only if there are no others."""
     strategy, pods = spec.update_strategy, status.replicas or status.current_number_scheduled
     replaces_none = strategy.type == "OnDelete" or (strategy.rolling_update.partition or 0) >= pods
     updated = status.updated_replicas or status.updated_number_scheduled
@@ -165,7 +165,7 @@ def _left_behind(status: _Status, spec: WorkloadSpec) -> int:
 
 
 def _unrollable(spec: WorkloadSpec, kind: str) -> str:
-    """Why a change of the pod template does not replace every pod; empty if it does."""
+    """Returns why a change of the pod template does not replace every pod, or "" if it does."""
     if kind not in ROLLABLE:
         return f"a {kind} does not replace its pods"
     if spec.update_strategy.type == "OnDelete":

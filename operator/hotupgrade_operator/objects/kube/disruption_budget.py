@@ -13,7 +13,7 @@ from hotupgrade_operator.objects.kube.labels import LabelSelector
 
 @dataclass(frozen=True)
 class Budget:
-    """allowed: how many more pods may go down. spares_unready: one that is not ready counts too."""
+    """`allowed` more pods may go down. With `spares_unready`, it protects unready pods too."""
 
     refusal: str  # for people: why a pod stays if it allows none
     selector: LabelSelector
@@ -47,7 +47,7 @@ class BudgetObject(msgspec.Struct, frozen=True):
     status: _Status = _Status()
 
     def budget(self) -> Budget | None:
-        """None if it selects no pod."""
+        """Returns None if the budget selects no pod."""
         if self.spec.selector is None:
             return None
         status = self.status

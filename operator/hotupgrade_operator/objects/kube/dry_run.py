@@ -16,7 +16,7 @@ ANY_COMMAND, ANY_HASH = ["app"], "trial"
 
 @dataclass(frozen=True)
 class DryRun:
-    """admitted: None after an error. is_refused: the error is a verdict on the pod."""
+    """After an error, `admitted` is None. `is_refused` means that the pod itself was rejected."""
 
     sent: Object
     admitted: Object | None = None
@@ -33,20 +33,20 @@ class DryRun:
 
     @property
     def passes_policies(self) -> bool:
-        """Quotas are checked last, and count a dry run as one more pod."""
+        """A pod over a quota has passed: quotas come last, and count a dry run as one more pod."""
         return self.admitted is not None or self.is_over_quota
 
     @property
     def refusal(self) -> str:
-        """Of a policy."""
+        """Returns why a policy refuses the pod, or "" if none does."""
         if self.passes_policies or not self.is_refused:
             return ""
         return self.error.partition(" is forbidden: ")[2] or self.error
 
 
 def plain_pod(workload: Object, template: Object, running: Object | None) -> Object:
-    """Without the label that asks for injection. running: a pod of the workload; other webhooks
-    may look up its ReplicaSet."""
+    """Builds the pod that the controller would create, without the label that asks for injection.
+    It names the ReplicaSet of the pod `running`, because other webhooks may look that up."""
     name, own = workload["metadata"]["name"], template.get("metadata") or {}
     labels = {key: value for key, value in (own.get("labels") or {}).items() if key != LABEL_NAME}
     owner = {"kind": workload["kind"], "name": name, "uid": workload["metadata"]["uid"]}
@@ -70,7 +70,7 @@ def plain_pod(workload: Object, template: Object, running: Object | None) -> Obj
 
 
 def to_inject(pod: Object, hot_upgrade: str, app: str) -> Object:
-    """The app gets a command, because that of its image may not be known yet."""
+    """Marks the pod for injection. The app gets a dummy command, as its image's may be unknown."""
     metadata = pod["metadata"] | {
         "labels": {**pod["metadata"]["labels"], LABEL_NAME: hot_upgrade},
         "annotations": {**pod["metadata"]["annotations"], ANNOTATION_TRIAL: "true"},

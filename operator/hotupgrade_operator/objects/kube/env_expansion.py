@@ -19,12 +19,12 @@ ROOM_IN_COMMAND = 2 << 20  # Linux usually starts no longer command: execve(2)
 
 
 def literal(text: str) -> str:
-    """What a kubelet expands to this text."""
+    """Escapes a text, so that the kubelet's expansion gives it back unchanged."""
     return text.replace("$", "$$")
 
 
 def references(text: str) -> list[str]:
-    """The names that it uses as $(NAME)."""
+    """Returns the names that the text uses as $(NAME)."""
     parts = PARTS.findall(text, 0, text.rfind(")") + 1)
     return [part[2:-1] for part in parts if part.startswith("$(")]
 
@@ -47,8 +47,8 @@ class Variable(msgspec.Struct, frozen=True, rename="camel"):
 
 @dataclass(frozen=True)
 class Environment:
-    """A container's variables, as far as its template defines them. values: None if the value comes
-    from another object, or grows too large. complete: there are no others."""
+    """A container's variables, as far as its template defines them. A value is None if it comes
+    from another object or grows too large. `complete` means that there are no other variables."""
 
     values: Mapping[str, str | None] = field(default_factory=dict)
     complete: bool = True
@@ -66,7 +66,7 @@ class Environment:
         return found
 
     def words(self, command: Sequence[str]) -> list[str] | None:
-        """The expanded command; None if it needs a value that is not known, or grows too large."""
+        """Expands a command. Returns None if it needs an unknown value, or grows too large."""
         found, room = [], ROOM_IN_COMMAND
         for text in command:
             word = self._expanded(text, room)
@@ -77,7 +77,7 @@ class Environment:
         return found
 
     def _expanded(self, text: str, room: int) -> str | None:
-        """room: by how many characters the text may grow."""
+        """Returns None if a value is unknown, or the text grows by over `room` characters."""
         # After the last `)`, PARTS would search to the end of the text for each `$(`.
         closed = text.rfind(")") + 1
         parts = [self._value(part) for part in PARTS.findall(text, 0, closed)]

@@ -19,7 +19,7 @@ class Metadata(resource.Metadata, frozen=True):
 
 @dataclass(frozen=True)
 class Patch:
-    """what: for the audit log."""
+    """A JSON patch of one object. `what` describes it for the audit log."""
 
     resource: Resource
     name: str
@@ -28,6 +28,6 @@ class Patch:
 
 
 def same(metadata: Metadata) -> Operation:
-    """The object is the one that was observed."""
+    """Returns an operation that fails the patch if the object has changed since it was read."""
     version = metadata.resource_version
     return {"op": "test", "path": "/metadata/resourceVersion", "value": version}

@@ -1,4 +1,4 @@
-"""What selects or reads a pod's labels.
+"""Decides whether a label may change in running pods, from what selects or reads it.
 
 A running pod gets its new labels only when the hold ends. Until then, a Service that selects the
 new value would have no endpoints, and one that selects the old value would reach the new version.
@@ -20,14 +20,14 @@ Labels = Mapping[str, str]
 
 @dataclass(frozen=True)
 class Selection:
-    """by: for people, such as "the Service web". own_keys: matchLabelKeys and mismatchLabelKeys."""
+    """`by` names the selector for people. `own_keys` are matchLabelKeys and mismatchLabelKeys."""
 
     by: str
     selector: LabelSelector
     own_keys: tuple[str, ...] = ()
 
     def used(self, keys: Collection[str], pods: Sequence[Labels]) -> list[str]:
-        """Those of the keys that decide whether it selects one of these pods."""
+        """Returns those of the keys that decide whether the selector matches one of the pods."""
         rest = LabelSelector(
             {k: v for k, v in self.selector.match_labels.items() if k not in keys},
             tuple(each for each in self.selector.match_expressions if each.key not in keys),
@@ -65,7 +65,7 @@ class DisruptionBudget(ObjectName, frozen=True):
 
 
 class _Term(_Fields, frozen=True):
-    """Of an affinity, or a topology spread constraint."""
+    """A term of a pod affinity, or a topology spread constraint."""
 
     label_selector: LabelSelector | None = None
     match_label_keys: tuple[str, ...] = ()
@@ -145,7 +145,7 @@ class NetworkPolicy(ObjectName, frozen=True):
     spec: _PolicySpec = _PolicySpec()
 
     def selections(self, namespace: str, namespace_labels: Labels) -> Iterator[Selection]:
-        """Of pods in that namespace."""
+        """Yields the policy's selectors that apply to pods in this namespace."""
         rules = (*self.spec.ingress, *self.spec.egress)
         peers = [peer for rule in rules for peer in (*rule.sources, *rule.to)]
         for peer in (_Peer(self.spec.pod_selector), *peers):
@@ -188,13 +188,13 @@ class DestinationRule(ObjectName, frozen=True):
 
 
 def selecting(keys: Collection[str], pods: Sequence[Labels], found: Sequence[Selection]) -> str:
-    """Why one of these labels cannot change in running pods; empty if nothing selects on them."""
+    """Returns why one of these labels cannot change in running pods, or "" if none is selected."""
     uses = ((key, each.by) for each in found for key in each.used(keys, pods))
     return next((_changed(key, f"{by} selects on it") for key, by in uses), "")
 
 
 def reading(keys: Collection[str], pod: Object) -> str:
-    """The same for what reads them in this pod, also if another webhook has added it."""
+    """Returns what reads one of these labels in the pod, even if a webhook added it, or ""."""
     spec = pod["spec"]
     names = {each["name"] for each in (*spec["containers"], *(spec.get("initContainers") or []))}
     if ISTIO_VERSION in keys and ISTIO_PROXY in names:
@@ -206,7 +206,7 @@ def reading(keys: Collection[str], pod: Object) -> str:
 
 
 def downward_labels(keys: Collection[str], pod_spec: Object) -> set[str]:
-    """Those of the keys that a variable or a volume reads."""
+    """Returns those of the keys that a variable or a volume reads."""
     text = json.dumps(pod_spec) if keys else ""
     reads_all = '"fieldPath": "metadata.labels"' in text
     return {key for key in keys if reads_all or f"metadata.labels['{key}']" in text}

@@ -55,12 +55,12 @@ class LabelSelector(msgspec.Struct, frozen=True, rename="camel", omit_defaults=T
         )
 
     def keys(self) -> frozenset[str]:
-        """The keys of the labels that it depends on."""
+        """Returns the keys of the labels that the selector depends on."""
         return frozenset(self.match_labels) | {r.key for r in self.match_expressions}
 
 
 def is_key(text: str) -> bool:
-    """The keys of annotations and finalizers have this form, too."""
+    """Checks the syntax of a label's key. Annotations and finalizers have the same syntax."""
     prefix, slash, name = text.rpartition("/")
     return bool(_NAME.fullmatch(name) and (not slash or is_domain(prefix)))
 
@@ -74,7 +74,7 @@ def is_value(text: str) -> bool:
 
 
 class Node(msgspec.Struct, frozen=True):
-    """Its metadata."""
+    """The metadata of a node."""
 
     name: str
     labels: dict[str, str] = {}
@@ -88,7 +88,7 @@ def selects(pod_spec: Object, node: Node) -> bool:
 
 
 def node_name(pod_spec: Object) -> str:
-    """Of a DaemonSet's pod. Until that is scheduled, only its affinity names the node."""
+    """Returns the node of a DaemonSet's pod. Before scheduling, only its affinity names that."""
     fields = (each for term in _terms(pod_spec) for each in term.get("matchFields") or [])
     return str(pod_spec.get("nodeName") or next((each["values"][0] for each in fields), ""))
 

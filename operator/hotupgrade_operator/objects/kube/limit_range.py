@@ -43,7 +43,7 @@ class _List(msgspec.Struct, frozen=True):
 
 
 def read_limit_ranges(raw: bytes) -> tuple[Range, ...]:
-    """From a LimitRangeList."""
+    """Reads the JSON of a LimitRangeList."""
     return ranges_of(decode(raw, _List).items)
 
 
@@ -54,7 +54,7 @@ def ranges_of(limit_ranges: Iterable[Object]) -> tuple[Range, ...]:
 
 
 def with_defaults(spec: Object, ranges: Sequence[Range]) -> Object:
-    """The spec of a pod, with the resources that the API server gives its containers before it
+    """Returns the pod's spec with the resources that the API server gives its containers before it
     calls a webhook. A container's own limit is the default of its request."""
 
     def defaulted(container: Object) -> Object:
@@ -70,7 +70,7 @@ def with_defaults(spec: Object, ranges: Sequence[Range]) -> Object:
 
 
 def fit_resources(resources: Object, spec: Object, ranges: Iterable[Range]) -> Object:
-    """resources: of a container to add to a pod of that spec. Changes amounts, and adds none."""
+    """Fits the resources of a container that is added to the pod. It adds no request or limit."""
     requests: Amounts = {**(resources.get("requests") or {})}
     limits: Amounts = {**(resources.get("limits") or {})}
     used = cache(partial(sum_of_containers, spec, "limits"))
@@ -89,7 +89,7 @@ def fit_resources(resources: Object, spec: Object, ranges: Iterable[Range]) -> O
 
 
 def fit_pod_resources(resources: Object, ranges: Iterable[Range]) -> Object:
-    """resources: of a whole pod (`spec.resources`). Reduces what is above a maximum."""
+    """Lowers the resources of a whole pod (`spec.resources`) to the maximums of the ranges."""
     fitting = {kind: {**resources[kind]} for kind in resources.keys() & {"requests", "limits"}}
     for found in (each for each in ranges if each.type == "Pod"):
         for amounts in fitting.values():
@@ -99,15 +99,15 @@ def fit_pod_resources(resources: Object, ranges: Iterable[Range]) -> Object:
 
 
 def _max_of(found: Range, name: str, used: Callable[[str], Decimal]) -> str | float | None:
-    """The maximum of this resource for one more container. used: the pod's limit of a resource."""
+    """Returns the most that one more container may have. `used` gives the pod's present limit."""
     if found.type == "Pod" and name in found.max:
         return format_quantity(parse_quantity(found.max[name]) - used(name))
     return found.max.get(name) if found.type == "Container" else None
 
 
 def sum_of_containers(spec: Object, kind: str, name: str) -> Decimal:
-    """As the API server adds it up: init containers end before the others start, but sidecars run
-    all the time. kind: requests or limits."""
+    """Adds up requests or limits (`kind`) as the API server does: init containers end before the
+    others start, but sidecars run all the time."""
     init = spec.get("initContainers") or []
     sidecars = [each for each in init if each.get("restartPolicy") == "Always"]
     ending = [each for each in init if each.get("restartPolicy") != "Always"]
@@ -125,7 +125,7 @@ def _sum(containers: Iterable[Object], kind: str, name: str) -> Decimal:
 def _within(
     value: str | float, minimum: str | float | None, maximum: str | float | None
 ) -> str | float:
-    """Keeps the text of a value that fits."""
+    """Clamps the value. One that fits is returned as it was written."""
     if minimum is not None and parse_quantity(value) < parse_quantity(minimum):
         value = minimum
     if maximum is not None and parse_quantity(value) > parse_quantity(maximum):

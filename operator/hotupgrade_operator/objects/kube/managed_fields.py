@@ -28,7 +28,7 @@ class _Fields(msgspec.Struct, frozen=True):
 
 
 class ManagedFields(msgspec.Struct, frozen=True):
-    """time: of the manager's last change to any of its fields."""
+    """One manager's entry. `time` is that of its last change to any of its fields."""
 
     manager: str = ""
     time: str | None = None
@@ -37,7 +37,7 @@ class ManagedFields(msgspec.Struct, frozen=True):
 
 @dataclass(frozen=True)
 class Authors:
-    """Of the parts of a HotUpgrade."""
+    """Says who wrote each part of a HotUpgrade."""
 
     spec: Author
     artifact: Author
@@ -63,19 +63,19 @@ def authors(managed: Sequence[ManagedFields]) -> Authors:
 
 
 def template_writers(managed: Sequence[ManagedFields]) -> tuple[str, ...]:
-    """Who wrote a part of a workload's pod template."""
+    """Returns who wrote a part of a workload's pod template."""
     names = (each.manager for each in managed if _has(each.fields.spec, "template"))
     return tuple(dict.fromkeys(names))
 
 
 def image_author(managed: Sequence[ManagedFields], container: str) -> Author:
-    """Who wrote the image of this container in a workload's pod template."""
+    """Returns who wrote the image of this container in a workload's pod template."""
     path = ("template", "spec", "containers", f'k:{{"name":"{container}"}}', "image")
     return _latest(each for each in managed if _has(each.fields.spec, *path))
 
 
 def giving_up(written: Object) -> list[Operation]:
-    """The JSON patch after which the operator owns no field of the object; empty if it has none."""
+    """Returns the JSON patch after which the operator owns no field, or [] if it owns none now."""
     managed = written.get("metadata", {}).get("managedFields") or []
     own = [index for index, each in enumerate(managed) if each.get("manager") == MANAGER]
     operations = list[Operation]()
@@ -100,7 +100,7 @@ def _has(fields: object, *path: str) -> bool:
 
 
 def _latest(managed: Iterable[ManagedFields]) -> Author:
-    """Times have whole seconds. If two managers wrote in the same one, neither is named."""
+    """Returns the last writer. Times have whole seconds, so after a tie nobody is named."""
     found = list(managed)
     time = max((each.time or "" for each in found), default="")
     names = {each.manager for each in found if (each.time or "") == time}

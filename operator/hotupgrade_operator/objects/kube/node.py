@@ -29,11 +29,11 @@ class NodeObject(msgspec.Struct, frozen=True):
 
 
 def is_older(kernel: str, version: tuple[int, int]) -> bool:
-    """kernel: such as 5.15.0-1071-azure. False if it cannot be read."""
+    """Compares a kernel such as 5.15.0-1071-azure. Returns False if the text cannot be read."""
     found = re.match(r"(\d{1,3})\.(\d{1,3})", kernel)
     return found is not None and (int(found[1]), int(found[2])) < version
 
 
 def kernels_for(pod_spec: Object, nodes: Iterable[NodeObject]) -> frozenset[str]:
-    """Of the nodes that the pod selects."""
+    """Returns the kernel versions of the nodes that the pod selects."""
     return frozenset(each.kernel for each in nodes if selects(pod_spec, each.metadata))

@@ -12,8 +12,8 @@ KINDS = {"configMap": RestartOn.CONFIG_MAP.value, "secret": RestartOn.SECRET.val
 
 @dataclass(frozen=True)
 class Reference:
-    """keys: None means all. variable: that has the one key's value. prefix: of `envFrom`. Files
-    have neither."""
+    """A use of a ConfigMap or Secret. `keys` is None if all are used. `variable` gets the value of
+    the one key, and `prefix` is that of `envFrom`. A use as files has neither."""
 
     kind: str
     name: str
@@ -28,7 +28,7 @@ class Reference:
 
 
 def references_of(container: Object, pod_spec: Object) -> list[Reference]:
-    """Those of variables come in the order in which the kubelet applies them."""
+    """Lists the variables first, in the order in which the kubelet applies them."""
     return [*_of_variables(container), *_of_files(container, pod_spec)]
 
 
@@ -53,7 +53,7 @@ def _of_variables(container: Object) -> Iterator[Reference]:
 
 
 def _of_files(container: Object, pod_spec: Object) -> Iterator[Reference]:
-    """Without the service account's volume: clients read its CA again by themselves."""
+    """Skips the service account's volume, because clients read its CA again by themselves."""
     mounts = container.get("volumeMounts") or []
     mounted = {each.get("name") for each in mounts if each.get("mountPath") != API_TOKEN_DIR}
     for volume in pod_spec.get("volumes") or []:

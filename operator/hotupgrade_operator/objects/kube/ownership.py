@@ -1,4 +1,4 @@
-"""Whether a pod that carries a HotUpgrade's label belongs to the workload that it names.
+"""Decides whether a pod with a HotUpgrade's label belongs to the workload that the spec names.
 
 Tools that label every pod template of an application (kustomize's `includeTemplates`, a chart's
 common labels) also label those of its Jobs and of its other Deployments.
@@ -29,11 +29,11 @@ def other_workload(
     ref: WorkloadRef,
     adopted: Collection[str] = (),
 ) -> str:
-    """Which other workload created the pod, for people. Empty if this one did, or none; and for a
-    custom workload, because then only the label tells.
+    """Names the other workload that created the pod, for people. Returns "" if this workload or
+    none did, and for a custom workload, because then only the label tells.
 
-    template_hash: the value of that label. adopted: ReplicaSets that the Deployment owns though
-    their names do not say so.
+    `template_hash` is the value of the pod's label. `adopted` has the ReplicaSets that the
+    Deployment owns though their names do not say so.
     """
     owner = _controller(owners)
     if owner is None or ref.api_version != "apps/v1":
@@ -48,8 +48,7 @@ def other_workload(
 
 
 def replica_set_to_look_up(owners: Iterable[Owner], template_hash: str, ref: WorkloadRef) -> str:
-    """The ReplicaSet that created the pod, if only its own owner tells which workload it belongs
-    to; else empty."""
+    """Returns the pod's ReplicaSet if only that one's owner can tell the workload, or else ""."""
     owners = tuple(owners)
     owner = _controller(owners)
     if (
@@ -62,7 +61,7 @@ def replica_set_to_look_up(owners: Iterable[Owner], template_hash: str, ref: Wor
 
 
 def workloads_of(metadata: Object) -> list[WorkloadRef]:
-    """The workload that created a pod, after the Deployment that this one may belong to."""
+    """Returns the pod's controller. A ReplicaSet is preceded by its probable Deployment."""
     owner = _controller(msgspec.convert(metadata.get("ownerReferences") or [], list[Owner]))
     if owner is None or owner.api_version != "apps/v1":
         return []
@@ -74,7 +73,7 @@ def workloads_of(metadata: Object) -> list[WorkloadRef]:
 
 
 def owns(ref: WorkloadRef, owners: Iterable[Owner]) -> bool:
-    """Whether the workload controls an object that has these owners."""
+    """Returns whether the workload controls an object that has these owners."""
     owner = _controller(owners)
     wanted = (ref.api_version, ref.kind, ref.name)
     return owner is not None and (owner.api_version, owner.kind, owner.name) == wanted
@@ -87,12 +86,12 @@ def is_member(
     ref: WorkloadRef,
     adopted: Collection[str] = (),
 ) -> bool:
-    """Whether the pod is one of the workload's serving pods: not one that runs to completion."""
+    """Returns whether the pod serves for the workload. One that runs to completion does not."""
     return restart_policy == "Always" and not other_workload(owners, template_hash, ref, adopted)
 
 
 def controller_name(owners: Iterable[Owner]) -> str:
-    """For people; empty if none of them controls the object."""
+    """Returns the kind and name of the owner that controls the object, or "" if none does."""
     owner = _controller(owners)
     return f"{owner.kind} {owner.name}" if owner else ""
 

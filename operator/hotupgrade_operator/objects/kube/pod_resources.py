@@ -24,7 +24,7 @@ class QosClass(StrEnum):
 
 
 def qos_class(spec: Object) -> QosClass:
-    """spec: of the pod. A missing request is equal to the limit, as for the API server."""
+    """Returns a pod's QoS class. As in the API server, a missing request equals the limit."""
     parts = [spec["resources"]] if spec.get("resources") else _of_containers(spec)
     if not any(_amounts(part) for part in parts):
         return QosClass.BEST_EFFORT
@@ -32,7 +32,7 @@ def qos_class(spec: Object) -> QosClass:
 
 
 def resource_names(spec: Object, kind: str) -> set[str]:
-    """The resources that any container of the pod has `requests` or `limits` for (kind)."""
+    """Returns the resources for which any container has `requests` or `limits` (`kind`)."""
     return {name for part in _of_containers(spec) for name in part.get(kind) or {}}
 
 
@@ -42,7 +42,7 @@ def _of_containers(spec: Object) -> list[Object]:
 
 
 def _amounts(resources: Object) -> dict[tuple[str, str], Any]:
-    """The amounts of cpu and memory that are not 0."""
+    """Returns the amounts of cpu and memory that are not 0."""
     return {
         (kind, name): value
         for kind in ("requests", "limits")
@@ -63,25 +63,25 @@ def _is_fixed(resources: Object) -> bool:
 
 
 def pod_request(spec: Object, name: str) -> Decimal:
-    """The pod's own; else that of its containers; else its limit. 0: none."""
+    """Returns the pod's own request, or else its containers' sum, or else its limit, or else 0."""
     if (own := _own(spec, "requests", name)) is not None:
         return own
     return sum_of_containers(spec, "requests", name) or _own(spec, "limits", name) or Decimal(0)
 
 
 def is_guaranteed(spec: Object) -> bool:
-    """Whether the pod has `spec.resources`, and they are Guaranteed with their defaults."""
+    """Returns whether the pod has `spec.resources`, and they are Guaranteed with their defaults."""
     amounts = ((pod_request(spec, name), _limit(spec, name)) for name in COMPUTE)
     return bool(spec.get("resources")) and all(0 < request == limit for request, limit in amounts)
 
 
 def has_own_limits(spec: Object) -> bool:
-    """Whether they do not depend on its containers."""
+    """Returns whether the pod sets both limits itself, so that its containers do not matter."""
     return all(_own(spec, "limits", name) is not None for name in COMPUTE)
 
 
 def _limit(spec: Object, name: str) -> Decimal | None:
-    """It has a default only since 1.37, and only if every container has a limit."""
+    """Returns the pod's limit. It has a default only since 1.37, if every container has a limit."""
     if (own := _own(spec, "limits", name)) is not None:
         return own
     containers = (*spec["containers"], *(spec.get("initContainers") or []))

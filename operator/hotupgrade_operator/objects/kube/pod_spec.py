@@ -45,7 +45,7 @@ class _Resources(msgspec.Struct, frozen=True, gc=False):
 
 
 class Limits(msgspec.Struct, frozen=True, gc=False):
-    """Of the app's container. 0: none."""
+    """The limits of the app's container. 0 means that there is none."""
 
     memory_bytes: int = 0
     cpus: float = 0.0
@@ -100,7 +100,7 @@ class _RegularContainer(_Container, frozen=True, rename="camel", gc=False):
 
     @property
     def notices_cpu_request(self) -> bool:
-        """Whether it restarts for another request, or has the request in a variable."""
+        """Returns whether a new CPU request restarts the container, or a variable holds it."""
         policies = ((each.resource_name, each.restart_policy) for each in self.resize_policy)
         read = (each.value_from.resource_field_ref.resource for each in self.env)
         return ("cpu", "RestartContainer") in policies or "requests.cpu" in read
@@ -125,7 +125,7 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
         return _limits(own.limits, self.resources.limits)
 
     def named_ports(self) -> dict[str, int]:
-        """As a Service finds them: the first container with that name wins, and sidecars last."""
+        """Resolves names as a Service does: the first container wins, and sidecars come last."""
         containers = (*self.containers, *self.init_containers)
         ports = [port for each in containers for port in each.ports if port.name]
         return {port.name: port.container_port for port in reversed(ports)}
@@ -134,7 +134,7 @@ class PodSpec(msgspec.Struct, frozen=True, rename="camel", gc=False):
         return any(c.name == container and c.startup_probe is not None for c in self.containers)
 
     def probes_are_gated(self, container: str) -> bool:
-        """Whether the kubelet's probes would not notice a gap."""
+        """Returns whether the kubelet's probes keep passing while the app is stopped first."""
         apps = (each for each in self.containers if each.name == container)
         probes = (p for c in apps for p in (c.startup_probe, c.readiness_probe, c.liveness_probe))
         return all(each is None or each.is_gated for each in probes)

@@ -38,24 +38,24 @@ class ContainerStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
 
     @property
     def started_at(self) -> str:
-        """RFC 3339; empty unless it runs."""
+        """Returns the time in RFC 3339, or "" unless the container runs."""
         return (self.state.running and self.state.running.started_at) or ""
 
     @property
     def was_oom_killed(self) -> bool:
-        """Whether it last ended because the kernel killed it for its memory."""
+        """Returns whether it last ended because the kernel killed it for its memory."""
         ended = self.state.terminated or self.last_state.terminated
         return ended is not None and ended.reason == "OOMKilled"
 
     @property
     def reason(self) -> str:
-        """Why it does not run, such as CrashLoopBackOff; empty if it does."""
+        """Returns why the container does not run, such as CrashLoopBackOff, or "" if it runs."""
         stopped = self.state.waiting or self.state.terminated
         return stopped.reason if stopped else ""
 
     @property
     def runtime_error(self) -> str:
-        """Why the container runtime could not start it; empty if it runs, or has run."""
+        """Returns why the runtime could not start the container, or "" if it runs or has run."""
         states = (self.state.waiting, self.state.terminated or self.last_state.terminated)
         failed = (each.message for each in states if each and each.reason in NOT_STARTED)
         return "" if self.state.running else next(failed, "")
@@ -70,19 +70,19 @@ class PodCondition(msgspec.Struct, frozen=True, rename="camel", gc=False):
 
     @property
     def since(self) -> str:
-        """RFC 3339; empty if it is not known."""
+        """Returns the time of the last transition in RFC 3339, or "" if it is not known."""
         return self.last_transition_time or ""
 
 
 def is_node_lost(conditions: Iterable[PodCondition]) -> bool:
-    """For a silent node, the controller manager changes only Ready. A kubelet gives a reason."""
+    """If a node is silent, only Ready turns False, and without the reason that a kubelet gives."""
     found = {(each.type, each.status, each.reason) for each in conditions}
     return found >= {("Ready", "False", ""), ("ContainersReady", "True", "")}
 
 
 def unready_since(conditions: Sequence[PodCondition], ignored: set[str]) -> str:
-    """RFC 3339; empty if the pod is ready, or would be without the ignored containers or with its
-    node."""
+    """Returns since when the pod is unready, in RFC 3339. Returns "" if it is ready, or is unready
+    only because of the ignored containers or a lost node."""
     for each in () if is_node_lost(conditions) else conditions:
         if each.type == "Ready" and each.status == "False":
             named = UNREADY.fullmatch(each.message)
@@ -91,19 +91,19 @@ def unready_since(conditions: Sequence[PodCondition], ignored: set[str]) -> str:
 
 
 def ready_since(conditions: Iterable[PodCondition]) -> str:
-    """RFC 3339; empty if the pod is not ready."""
+    """Returns since when the pod is ready, in RFC 3339, or "" if it is not."""
     ready = (each for each in conditions if (each.type, each.status) == ("Ready", "True"))
     return next((each.since for each in ready), "")
 
 
 def resize_problem(conditions: Iterable[PodCondition]) -> str:
-    """Why the kubelet does not resize a container now; empty if it does, or has to resize none.
-    Deferred may end, Infeasible does not."""
+    """Returns why the kubelet leaves a resize pending, or "" if none is. The reason Deferred may
+    pass, but Infeasible does not."""
     pending = (each for each in conditions if each.type == "PodResizePending")
     return next((f"{each.reason}: {each.message}" for each in pending if each.status == "True"), "")
 
 
 def resize_error(conditions: Iterable[PodCondition]) -> str:
-    """Why the kubelet has failed to apply a resize that it accepted. It tries again."""
+    """Returns why the kubelet has failed to apply a resize that it accepted. It will try again."""
     running = (each for each in conditions if each.type == "PodResizeInProgress")
     return next((each.message for each in running if each.reason == "Error"), "")

@@ -21,11 +21,11 @@ GRACE_SECONDS = 30  # the default of terminationGracePeriodSeconds
 
 
 class _Fields(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """It is encoded without the fields that were not set."""
+    """Subclasses are encoded without the fields that were not set."""
 
 
 class Present(_Fields, frozen=True):
-    """A field of which only matters whether it is set."""
+    """Stands for a field whose content does not matter, only whether it is set."""
 
 
 class _Named(_Fields, frozen=True):
@@ -73,7 +73,7 @@ class Hook(_Fields, frozen=True):
 
     @property
     def kind(self) -> str:
-        """Empty if the hook does not involve a process."""
+        """Returns the hook's action, or "" if it does not involve a process."""
         kinds = (("exec", self.exec), ("httpGet", self.http_get), ("tcpSocket", self.tcp_socket))
         return next((name for name, given in kinds if given is not None), "")
 
@@ -140,7 +140,7 @@ class Container(_Fields, frozen=True):
 
     @property
     def path(self) -> str:
-        """In the workload, if it is a regular container."""
+        """Returns the path of a regular container in its workload."""
         return f"{POD_SPEC}.containers[name={self.name}]"
 
     @property
@@ -158,7 +158,7 @@ class InitContainer(Container, frozen=True):
 
 
 class VolumeSource(_Fields, frozen=True):
-    """The fields of any kind of volume. kind: its key in the volume, such as emptyDir."""
+    """The fields of any kind of volume. `kind` is its key in the volume, such as emptyDir."""
 
     kind: str = "emptyDir"
     read_only: bool = False
@@ -202,7 +202,7 @@ class PodSpec(_Fields, frozen=True):
 
     @property
     def may_share_node(self) -> bool:
-        """Whether nothing is known that keeps two such pods on different nodes."""
+        """Returns False if an anti-affinity or a host port keeps two such pods apart."""
         apart = self.affinity.pod_anti_affinity.required_during_scheduling_ignored_during_execution
         return not apart and not any(p.host_port for c in self.containers for p in c.ports)
 
@@ -228,7 +228,7 @@ class Template(_Fields, frozen=True):
     metadata: _TemplateMetadata = _TemplateMetadata()
 
     def with_images_of(self, other: "Template") -> "Template":
-        """And with its metadata."""
+        """Returns this template with the images and the metadata of the other one."""
         spec, changed = self.spec, msgspec.structs.replace
         images = {c.name: c.image for c in (*other.spec.containers, *other.spec.init_containers)}
         containers, init = (
@@ -250,7 +250,7 @@ class WorkloadSpec(_Fields, frozen=True):
     min_ready_seconds: int = 0
 
     def app(self, container: str) -> Container:
-        """Without a name if it is not known. container: spec.container."""
+        """Returns the app's container by spec.container, or a nameless one if it is not known."""
         containers = self.template.spec.containers
         name = app_container([each.name for each in containers], container)
         return next((each for each in containers if each.name == name), Container(""))
@@ -268,16 +268,15 @@ class WorkloadSpec(_Fields, frozen=True):
         return [(each, sources.get(each.name, VolumeSource())) for each in container.volume_mounts]
 
     def writable_mounts(self, container: Container) -> list[tuple[Mount, VolumeSource]]:
-        """Those without `readOnly`."""
         return [(m, s) for m, s in self.mounts(container) if not (m.read_only or s.read_only)]
 
 
 def app_container(names: Sequence[str], wanted: str) -> str:
-    """The name of the container that is upgraded; empty if `wanted` must be set, or names none.
-    Nothing else decides that. A running pod keeps the answer in InjectionRecord.container.
+    """Returns the name of the container to upgrade, or "" if `wanted` is needed or names none.
 
-    names: of the pod's containers. wanted: spec.container of the HotUpgrade; may be empty if there
-    is one container besides the proxies of service meshes.
+    Nothing else decides that. A running pod keeps the answer in InjectionRecord.container. `wanted`
+    is the HotUpgrade's spec.container. It may be empty if `names`, the pod's containers, has only
+    one besides the proxies of service meshes.
     """
     if wanted:
         return wanted if wanted in names else ""

@@ -14,7 +14,7 @@ MOST_CHARACTERS = 100  # the pattern and int() take quadratic time in the number
 
 
 def parse_quantity(text: str | float) -> Decimal:
-    """In whole units: cores, bytes. Raises ValueError."""
+    """Returns the amount in whole units, such as cores or bytes. Raises ValueError."""
     if (length := len(str(text))) > MOST_CHARACTERS:
         raise ValueError(
             f"cannot read a quantity of {length} characters: must have {MOST_CHARACTERS} at most"
@@ -30,12 +30,11 @@ def parse_quantity(text: str | float) -> Decimal:
 
 
 def add_quantities(first: str | float, second: str | float) -> str:
-    """The sum."""
     return format_quantity(parse_quantity(first) + parse_quantity(second))
 
 
 def format_quantity(value: Decimal) -> str:
-    """In whole units, or else in thousandths."""
+    """Writes whole units if that is exact, and otherwise rounds up to thousandths."""
     if value == value.to_integral_value():
         return str(int(value))
     return f"{int((value / _MILLI).to_integral_value(rounding='ROUND_UP'))}m"

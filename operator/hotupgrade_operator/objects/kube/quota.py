@@ -1,4 +1,4 @@
-"""Whether a workload's pods fit into the ResourceQuotas of their namespace.
+"""Decides whether a workload's pods fit into the ResourceQuotas of their namespace.
 
 The names of the resources are those of k8s.io/kubernetes/pkg/quota/v1/evaluator/core.
 """
@@ -34,7 +34,7 @@ class Quota(ObjectName, frozen=True):
     status: _Status = _Status()
 
     def applies_to(self, pod: DryRun) -> bool:
-        """One with scopes applies if the API server has said so."""
+        """A quota with scopes counts only if the API server has named it in a refusal."""
         is_for_all = {*self.spec.scopes} <= {"NotTerminating"} and not self.spec.scope_selector
         return is_for_all or f"{OVER_QUOTA}{self.metadata.name}," in pod.error
 
@@ -48,8 +48,8 @@ class Shortage:
 def shortage(
     quotas: Iterable[Quota], pod: DryRun, count: int, replaced: Sequence[Object]
 ) -> Shortage | None:
-    """The largest one; None if so many such pods fit. replaced: the specs of the pods that the
-    quotas count today, and that make room for these."""
+    """Returns the worst shortage, or None if `count` such pods fit. `replaced` has the specs of the
+    pods that the quotas count today, and that make room for these."""
     found, spec, requested = [], (pod.admitted or pod.sent)["spec"], _requested(pod)
     for quota in (each for each in quotas if each.applies_to(pod)):
         for name, hard in quota.status.hard.items():
@@ -66,7 +66,7 @@ def shortage(
 
 
 def _requested(pod: DryRun) -> Mapping[str, Decimal]:
-    """A refusal has no pod, but names what the pod needs of each resource that is exceeded."""
+    """Reads from a quota's refusal what the pod needs of each resource that is exceeded."""
     found = REQUESTED.search(pod.error)
     pairs = (each.partition("=") for each in (found[1].split(",") if found else ()))
     return {name: parse_quantity(amount) for name, _, amount in pairs}

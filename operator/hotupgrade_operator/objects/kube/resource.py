@@ -1,4 +1,4 @@
-"""The kinds of objects at the API server, where it has them, and what names one of them."""
+"""Names the kinds of objects, their paths at the API server, and single objects."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -17,15 +17,15 @@ Subscriber = Callable[[str, str], None]
 
 @dataclass(frozen=True)
 class Resource:
-    """group: empty for the core group."""
+    """A kind of object. `group` is empty for the core group."""
 
     group: str
     version: str
     plural: str
 
     def path(self, namespace: str = "", *names: str) -> str:
-        """https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-uris. namespace:
-        empty for all, and for kinds without namespaces. names: an object, and its subresource."""
+        """Builds https://kubernetes.io/docs/reference/using-api/api-concepts/#resource-uris. Omit
+        `namespace` for all, or if the kind has none. `names` are an object and its subresource."""
         group = ("apis", self.group) if self.group else ("api",)
         scope = ("namespaces", namespace) if namespace else ()
         parts = (*group, self.version, *scope, self.plural, *names)
@@ -50,7 +50,7 @@ SERVICES = Resource("", "v1", "services")
 
 
 def workloads(kind: str) -> Resource:
-    """kind: Deployment, or another one of apps/v1."""
+    """Returns the resource of a kind in apps/v1, such as Deployment."""
     return Resource("apps", "v1", f"{kind.lower()}s")
 
 
@@ -73,6 +73,6 @@ class ObjectName(msgspec.Struct, frozen=True):
 
     @property
     def version(self) -> int:
-        """Of one kind, the later one is higher (KEP-5504). 0 if it is no number."""
+        """Returns the resourceVersion, or 0 if it is no number. It rises per kind (KEP-5504)."""
         text = self.metadata.resource_version
         return int(text) if text.isdigit() else 0

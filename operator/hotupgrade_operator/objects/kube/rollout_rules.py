@@ -46,22 +46,22 @@ class RolloutRules:
         )
 
     def spare(self, available: int) -> int:
-        """How many of these available pods may go down. Negative if too many are down already."""
+        """Returns how many available pods may go down. It is negative if too many are down."""
         return available - (self.replicas - self.unavailable)
 
     def is_available(self, ready_since: str, now: datetime) -> bool:
-        """Of a ready pod. Its time has whole seconds, so one more must pass."""
+        """Checks minReadySeconds of a ready pod. Times have whole seconds, so one more is added."""
         seconds = self.min_ready_seconds
         return not (seconds and ready_since) or seconds_since(ready_since, now) >= seconds + 1
 
     def turn(self, name: str, ready: bool) -> tuple[int, str]:
-        """The sort key of a pod. Without ordinals, unready pods come first."""
+        """Returns a pod's sort key: the highest ordinal comes first, or else the unready pods."""
         ordinal = name.rpartition("-")[2]
         return (-int(ordinal) if self.is_ordered and ordinal.isdecimal() else ready), name
 
 
 def _scaled(value: int | str, replicas: int, rounded: Callable[[float], int]) -> int:
-    """A text that the API server would refuse counts as 0."""
+    """Resolves a number or a percentage. A text that the API server would refuse counts as 0."""
     if isinstance(value, int):
         return value
     percent = value.removesuffix("%")[:9]

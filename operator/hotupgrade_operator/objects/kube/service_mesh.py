@@ -1,5 +1,5 @@
-"""What a service mesh's proxy in the pod needs, so that the operator can reach the agent, and boot
-the network; and the probes and hooks that Istio has redirected to its proxy."""
+"""Keeps a service mesh's proxy from cutting the operator off from the agent, or boot from the
+network. It also finds the probes and hooks that Istio has redirected to its proxy."""
 
 import copy
 from collections.abc import Callable, Collection, Iterable, Sequence
@@ -32,7 +32,7 @@ ISTIO_PATHS = {  # by field, for the name of a container: FormatProberURL in its
 
 
 def original_probe(probe: Object, containers: Iterable[Object]) -> Object | None:
-    """The probe as it was before Istio rewrote it, if it did. None if the original is lost."""
+    """Returns the probe as it was before any rewrite by Istio, or None if the original is lost."""
     path = _path(probe)
     if not path.startswith(ISTIO_PATH):
         return probe
@@ -63,9 +63,9 @@ def with_moved_probes_known(pod: Object) -> Object:
 
 
 def has_late_proxy(containers: Iterable[str]) -> bool:
-    """Whether a mesh's proxy may be among these ordinary containers. It starts after boot, which
-    then reaches no server that demands the mesh's certificates, and none at all if a CNI plugin
-    already captures its traffic."""
+    """Returns whether a mesh's proxy may be among these ordinary containers. Such a proxy starts
+    after boot. So boot reaches no server that demands the mesh's certificates, and none at all if a
+    CNI plugin already captures its traffic."""
     return any(name in PROXIES or name.endswith("-proxy") for name in containers)
 
 
@@ -79,17 +79,15 @@ def exclude_ports(annotations: Annotations, ports: Collection[int]) -> Annotatio
 
 
 def include_ports(annotations: Annotations, ports: Collection[int]) -> Annotations:
-    """Undoes exclude_ports."""
     return _with(annotations, _without(annotations.get(EXCLUDED_PORTS, ""), _texts(ports)))
 
 
 def exclude_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
-    """The same in the pod's init containers."""
+    """Excludes the ports in the arguments of istio-init, if Istio's webhook has already run."""
     return [_with_option(container, lambda text: _with_ports(text, ports)) for container in init]
 
 
 def include_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
-    """Undoes exclude_ports_of_init."""
     ours = _texts(ports)
     return [_with_option(container, lambda text: _without(text, ours)) for container in init]
 

@@ -1,4 +1,4 @@
-"""On which ports of a pod its Services keep clients away while it is not ready."""
+"""Finds the ports on which Services keep clients away from a pod while it is not ready."""
 
 from collections.abc import Iterable, Mapping
 
@@ -28,8 +28,8 @@ class Service(msgspec.Struct, frozen=True):
 def service_ports(
     services: Iterable[Service], labels: Mapping[str, str], named: Mapping[str, int]
 ) -> ServicePorts | None:
-    """labels, named: the pod's labels, and its ports by name. None if clients may rely on the
-    pod's readiness at any port. That is so without a Service, and with an ordinary headless one,
+    """Sorts the ports of a pod with these labels and named ports. Returns None if clients may rely
+    on its readiness at any port. That is so without a Service, and with an ordinary headless one,
     whose clients take only the address from it."""
     own = [each.spec for each in services if _selects(each.spec, labels)]
     ordinary = [each for each in own if not each.publish_not_ready_addresses]
@@ -40,13 +40,13 @@ def service_ports(
 
 
 def _selects(spec: _Spec, labels: Mapping[str, str]) -> bool:
-    """With any revision, because that label changes during the release."""
+    """Ignores the revision label in the selector, because it changes during the release."""
     if not spec.selector or spec.type == "ExternalName":
         return False
     return all(key == LABEL_REVISION or labels.get(key) == v for key, v in spec.selector.items())
 
 
 def _targets(services: Iterable[_Spec], named: Mapping[str, int]) -> set[int]:
-    """A name that the pod lacks leads to no endpoint."""
+    """Returns the target ports. A name that the pod lacks leads to no endpoint, and is skipped."""
     targets = (port.target_port or port.port for each in services for port in each.ports or ())
     return {named.get(each, 0) if isinstance(each, str) else each for each in targets} - {0}

@@ -1,4 +1,5 @@
-"""What a pod asks for when its app stops, and how the old process of a hot upgrade gets that.
+"""Gives the old process of a hot upgrade the pod's preStop hook and grace period, so that it
+loses no more work than in a rolling update.
 
 https://kubernetes.io/docs/concepts/workloads/pods/pod-lifecycle/#pod-termination-flow
 """
@@ -33,7 +34,7 @@ class Termination:
     grace_seconds: int = GRACE_SECONDS
 
     def obstacle(self, handoff: Handoff, is_alone: bool = False) -> tuple[str, str] | None:
-        """The field that the old process cannot get, and why. is_alone: it stops first."""
+        """Returns the field that cannot be honored, and why. `is_alone` means stop first."""
         if handoff.pod_termination is PodTermination.IGNORE:
             return None
         if sleep_seconds(self.pre_stop) is None and not (is_alone and self.pre_stop.exec):
@@ -44,7 +45,7 @@ class Termination:
         return None
 
     def command(self, handoff: Handoff) -> list[str]:
-        """Of a hook that does more than sleep, without what the injection has put before it."""
+        """Returns the user's own command of a preStop hook that does more than sleep, or []."""
         hook = self.pre_stop
         is_ignored = handoff.pod_termination is PodTermination.IGNORE
         if is_ignored or hook.exec is None or sleep_seconds(hook) is not None:
@@ -55,14 +56,15 @@ class Termination:
         return words
 
     def stop_delay(self, handoff: Handoff) -> int:
-        """Seconds before the stop signal. The grace period also limits the hook."""
+        """Returns the seconds before the stop signal. The grace period also limits the hook."""
         if handoff.pod_termination is PodTermination.IGNORE:
             return 0
         return max(0, min(sleep_seconds(self.pre_stop) or 0, self.grace_seconds, MOST_SECONDS))
 
     def applied_to(self, handoff: Handoff) -> Handoff:
-        """A drain of 30 s counts as not set, because stored specs leave defaults out. An older
-        agent knows no stop delay; with the lame duck time, it waits while there are connections."""
+        """Extends the drain to the grace period. A drain of 30 s counts as not set, because stored
+        specs leave defaults out. The lame duck time is raised for an older agent, which knows no
+        stop delay: it then waits while there are connections."""
         if handoff.pod_termination is PodTermination.IGNORE:
             return handoff
         delay, drain = self.stop_delay(handoff), handoff.drain_seconds
@@ -72,13 +74,13 @@ class Termination:
         return msgspec.structs.replace(handoff, drain_seconds=drain, lame_duck_seconds=lame_duck)
 
     def added_seconds(self, handoff: Handoff) -> int:
-        """How much longer an old process may run than the HotUpgrade alone allows."""
+        """Returns how much longer an old process may run than the HotUpgrade alone allows."""
         longer = self.applied_to(handoff).drain_seconds - handoff.drain_seconds
         return self.stop_delay(handoff) + longer
 
 
 def sleep_seconds(hook: Hook) -> int | None:
-    """0 without a hook; None if it does something else than sleep."""
+    """Returns how long the hook sleeps: 0 without a hook, and None if it does anything else."""
     if not hook.kind:
         return hook.sleep.seconds if hook.sleep else 0
     found = SLEEP.fullmatch(" ".join(hook.exec.command or ())) if hook.exec else None

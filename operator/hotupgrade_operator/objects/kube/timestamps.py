@@ -10,13 +10,12 @@ def format_time(now: datetime) -> str:
 
 
 def format_exact_time(now: datetime) -> str:
-    """With microseconds, as metav1.MicroTime: for waits of about a second."""
+    """Adds microseconds, as metav1.MicroTime does. Waits of about a second need them."""
     return now.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def seconds_since(text: str, now: datetime) -> float:
-    """0 if the text is not a timestamp with a time zone, so that what waits for a duration goes on
-    waiting."""
+    """Returns 0 unless the text is a timestamp with a time zone, so that a wait goes on."""
     try:
         return (now - datetime.fromisoformat(text)).total_seconds()
     except (ValueError, TypeError):

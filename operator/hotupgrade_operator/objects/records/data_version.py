@@ -16,9 +16,9 @@ ANNOTATION = "hotupgrade.io/data-version"
 
 
 class DataVersion(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """hot_upgrade, workload: their UIDs when it was written; a restored object has another.
-    stable: None if that is the program of the image. started: a later version, which may have
-    changed the data of `pods`, or of all pods if it names none."""
+    """`hot_upgrade` and `workload` are the UIDs at the time of writing; a restore changes them.
+    `stable` is None if the stable version is the image's own program. `started` is a later version
+    that may have changed the data of `pods`, or of all pods if that list is empty."""
 
     hot_upgrade: str
     workload: str
@@ -32,12 +32,12 @@ class DataVersion(msgspec.Struct, frozen=True, rename="camel", omit_defaults=Tru
 
 
 def encode(version: DataVersion | None) -> str | None:
-    """For a merge patch."""
+    """Returns the annotation's value for a merge patch, in which None removes it."""
     return msgspec.json.encode(version).decode() if version else None
 
 
 def read(annotation: str) -> DataVersion | None:
-    """None if it is missing or damaged."""
+    """Returns None if the annotation is missing or damaged."""
     try:
         return decode(annotation, DataVersion) if annotation else None
     except msgspec.DecodeError:

@@ -1,4 +1,4 @@
-"""More memory for a container while two processes run in it, and how it is taken away again.
+"""Raises a container's memory while two processes run in it, so that neither is killed for it.
 
 The pod's annotation has the original values. It is written before the container is resized, so an
 operator that takes over can always restore them.
@@ -17,18 +17,18 @@ MEBIBYTE = 1 << 20
 
 
 class CannotEnlarge(Exception):
-    """Its text says why."""
+    """The container's memory cannot be raised. The message says why."""
 
 
 class Memory(msgspec.Struct, frozen=True):
-    """A container's request and limit, as the API server writes them. Empty: not set."""
+    """A container's request and limit, as the API server writes them. Each is "" if not set."""
 
     requests: str = ""
     limits: str = ""
 
 
 class Enlargement(msgspec.Struct, frozen=True):
-    """The value of the annotation. since: RFC 3339."""
+    """The value of the annotation. `since` is in RFC 3339."""
 
     container: str
     original: Memory
@@ -55,7 +55,7 @@ class _ResizePolicy(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class Container(msgspec.Struct, frozen=True, rename="camel"):
-    """What a resize depends on."""
+    """The fields of a container that a resize depends on."""
 
     name: str
     resources: _Resources = _Resources()
@@ -67,7 +67,7 @@ class Container(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def read_enlargement(text: str) -> Enlargement | None:
-    """None if there is none, or if the operator did not write it."""
+    """Returns None if the annotation is missing, or the operator did not write it."""
     try:
         found = decode(text, Enlargement) if text else None
         return found if found and found.limit_bytes > 0 else None
@@ -97,7 +97,7 @@ def enlarge(container: Container, limit_bytes: int, now: datetime) -> Enlargemen
 
 
 def same_memory(first: Memory, second: Memory) -> bool:
-    """The API server may write a quantity in another way than we do."""
+    """Compares the amounts, because the API server may write a quantity in another way."""
     pairs = ((first.requests, second.requests), (first.limits, second.limits))
     return all(parse_quantity(one or "0") == parse_quantity(other or "0") for one, other in pairs)
 

@@ -52,7 +52,7 @@ NOT_STARTED = StartedVersion()
 
 
 class HoldState(StrEnum):
-    """ANNOTATION_STATE has one of the last four, and after FAILED the reason."""
+    """ANNOTATION_STATE holds one of the last four states. FAILED is followed by the reason."""
 
     FREE = "Free"
     STALE = "Stale"  # only the label is left
@@ -68,7 +68,7 @@ class HoldState(StrEnum):
 
     @property
     def goes_on(self) -> bool:
-        """Whether the operator has reported an upgrade that is neither stuck nor rejected."""
+        """Returns whether the operator has reported an upgrade that is not stuck or rejected."""
         return self in (HoldState.UPGRADING, HoldState.PAUSED)
 
 
@@ -101,15 +101,17 @@ def next_state(state: HoldState, event: HoldEvent) -> HoldState:
 
 
 class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """good_image, good_labels: the image and the version labels of the template that the pods had
-    when the hold began. rest: the digest of everything else in that template. good_settings: what
-    that template had where spec.restartOn has let it change. init_containers: those whose image has
-    changed with the app's. rolls: more than that has changed with the image, and the hold is kept
-    for the steps, or until new pods can get a launcher. former_labels: the version labels that have
-    changed during the hold, with their values before; None for one that was missing."""
+    """What the rollout's hold remembers of the template that the pods had when it began.
+
+    `good_image` and `good_labels` are that template's image and version labels, and `rest` is the
+    digest of everything else. `good_settings` has its values where spec.restartOn let them change.
+    `init_containers` are those whose image has changed with the app's. `rolls` means that more has
+    changed: the rollout is then held for the steps, or until new pods can get a launcher.
+    `former_labels` has the earlier value of each changed version label, or None if it was missing.
+    """
 
     container: str
-    image: str  # that is held
+    image: str  # whose rollout is held
     good_image: str
     rest: str
     good_labels: dict[str, str] = {}
@@ -120,29 +122,29 @@ class HoldRecord(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True
     former_labels: dict[str, str | None] = {}
 
     def is_edited(self, template: Object) -> bool:
-        """Whether the pods lack more of this template than a hot upgrade brings."""
+        """Returns whether the template has changed in more than a hot upgrade can bring."""
         following = with_image(template["spec"], image_of(template, self.container))
         rest = digest_without_image(self.with_good_rest(template), self.container)
         return rest != self.rest or not {*following}.issuperset(self.init_containers)
 
     def good(self, template: Object) -> Object:
-        """The template or pod with what it had when the hold began."""
+        """Returns the template or pod with the values that it had when the hold began."""
         before = self.with_good_rest(template)
         return with_version(before, self.container, self.good_image, self.good_labels)
 
     def new_settings(self, template: Object) -> TemplateSettings | None:
-        """None if the template has the good ones."""
+        """Returns the template's settings, or None if they are those from before the hold."""
         good = self.good_settings
         found = good and good.found_in(template, self.container)
         return None if found == good else found
 
     def changed_labels(self, labels: Mapping[str, str]) -> dict[str, str | None]:
-        """The new values of those that differ from before the hold. labels: of the template."""
+        """Returns those of the template's version labels that have changed during the hold."""
         former = self.former_labels
         return {key: labels.get(key) for key in former if labels.get(key) != former[key]}
 
     def with_good_rest(self, template: Object) -> Object:
-        """Without what a hot upgrade brings besides the app's image."""
+        """Undoes every change that a hot upgrade brings, except for the app's image."""
         good, template = self.good_settings, with_labels(template, self.former_labels)
         template = with_init_image(template, self.init_containers, self.good_image)
         return with_settings(template, self.container, good) if good else template
@@ -156,23 +158,23 @@ class Hold:
     is_edited: bool = False  # the template has changed in more than a hot upgrade brings
     new_settings: TemplateSettings | None = None  # what a restart has to bring
     replaced: int = (
-        0  # so many pods are created with the held image: release/ways/rolling_in_steps.py
+        0  # so many pods are created with the new image: release/ways/rolling_in_steps.py
     )
     # A copy of status.started. A restore drops the status, and the hold would then give the good
     # image to a pod whose data a later version has changed.
     started: StartedVersion = NOT_STARTED
     # An app with data was rolled back. The chart's admission-rejected.yaml then lets no pod get the
-    # held image, because its successor would start the good one on newer data.
+    # rejected image, because the pod's successor would start the good one on newer data.
     is_guarded: bool = False
 
     @property
     def has_good_image(self) -> bool:
-        """After an undo, or if only settings have changed."""
+        """The template has the good image after an undo, or if only settings have changed."""
         return self.record is not None and self.record.image == self.record.good_image
 
     @property
     def rolls(self) -> bool:
-        """Whether only new pods get the release, because it changes more than the image."""
+        """Returns whether only new pods get the release, as it changes more than the image."""
         return self.is_edited and self.record is not None and self.record.rolls
 
 
@@ -202,7 +204,7 @@ def _started(workload: Object) -> StartedVersion:
 
 
 def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
-    """A merge patch that writes the hold, or removes all that is left of one."""
+    """Returns a merge patch that writes the hold, or removes all that is left of one."""
     record = msgspec.json.encode(hold.record).decode() if hold.record else None
     return {
         "labels": {LABEL_HELD: hot_upgrade if hold.state.is_held else None},
@@ -228,7 +230,7 @@ def state_annotation(hold: Hold) -> dict[str, str | None]:
 
 
 def hold_record(workload: Object) -> HoldRecord | None:
-    """None also if the image was changed while the webhook did not answer."""
+    """Returns None without a valid record, or if the image changed while the webhook was down."""
     if not is_labelled(workload):
         return None
     try:
@@ -239,16 +241,16 @@ def hold_record(workload: Object) -> HoldRecord | None:
 
 
 def brought_templates(workload: Object) -> list[Object]:
-    """Pods that differ from one of these only in their image have the workload's template after the
-    hot upgrade."""
+    """Returns the templates from which a hot upgrade leads to the workload's present template. A
+    pod may differ from one of them in its image."""
     template, hold = workload["spec"]["template"], hold_record(workload)
     brings_more = hold and (hold.good_settings or hold.init_containers or hold.former_labels)
     return [template, hold.good(template)] if hold and brings_more else [template]
 
 
 def gets_template(of_pods: Object, workload: Object, container: str) -> bool:
-    """Whether pods with this template have the workload's after the hot upgrade. They may have the
-    version labels of any image that was held in between."""
+    """Returns whether a hot upgrade gives pods of this template the workload's template. They may
+    have the version labels of any image whose rollout was held in between."""
     hold = hold_record(workload)
     former = hold.former_labels if hold else {}
     own, brought = with_labels(of_pods, former), brought_templates(workload)
@@ -263,26 +265,26 @@ def is_labelled(workload: Object) -> bool:
 
 
 def has_lost_label(workload: Object) -> bool:
-    """Whether a user removed it. A manifest that replaces the object lacks the record, too."""
+    """Returns whether a user removed the hold's label. A replaced object lacks the record too."""
     return not is_labelled(workload) and ANNOTATION_HOLD in _annotations(workload)
 
 
 def is_held_by_field(workload: Object) -> bool:
-    """Whether it has the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
+    """Recognizes the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
     without_record = is_labelled(workload) and ANNOTATION_HOLD not in _annotations(workload)
     return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
 
 
 def is_stopped_by_user(workload: Object) -> bool:
-    """Whether its controller would not replace every pod anyway."""
+    """Returns whether the user's own settings keep the controller from replacing every pod."""
     strategy = (workload["spec"].get("updateStrategy") or {}).get("type")
     return strategy == "OnDelete" or not HOLD_FIELDS[workload["kind"]].is_free(workload)
 
 
 @dataclass(frozen=True)
 class HoldField:
-    """A field below `spec` that keeps the controller from replacing pods. free: the value of a
-    workload that replaces its pods, also if the field is missing."""
+    """A field below `spec` that keeps the controller from replacing pods while its value is `held`.
+    With the value `free`, or without the field, the controller replaces them."""
 
     path: tuple[str, ...]
     held: object
@@ -295,7 +297,7 @@ class HoldField:
         return self._value(workload) in (self.free, None)
 
     def spec(self, value: object) -> Object:
-        """A merge patch for `spec`."""
+        """Returns a merge patch for `spec` that sets the field."""
         patch: Any = value
         for name in reversed(self.path):
             patch = {name: patch}

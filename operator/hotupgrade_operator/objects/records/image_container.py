@@ -14,8 +14,8 @@ import msgspec
 from hotupgrade_api.revision import restart_of
 
 PREFIX = "hotupgrade-image-"  # of their names
-# Only the operator knows the names of these, and each works by itself. The agent waits for the
-# copy of an init container by its name, and a comparison is a pair.
+# These may be added again under another name, because only the operator knows their names and each
+# works alone. But the agent awaits an init container's copy by name, and comparisons are pairs.
 REPEATABLE = re.compile(rf"{PREFIX}(check|fits|settings|[0-9a-f]{{16}})-")
 TRIES = ("", "-b", "-c")  # end their names, which may have 63 characters
 WRONG_USAGE = 2  # the exit code of a launcher that does not know `take`
@@ -60,18 +60,18 @@ class EphemeralStatus(msgspec.Struct, frozen=True):
 
     @property
     def is_interrupted(self) -> bool:
-        """Whether its start has failed because the kubelet ended, or the runtime was too slow."""
+        """Returns whether the start failed because the kubelet ended or the runtime was slow."""
         ended = self.state.terminated or _Terminated()
         return ended.reason == START_ERROR and bool(BUSY_RUNTIME.search(ended.message))
 
 
 @dataclass(frozen=True)
 class ImageContainer:
-    """image: as the node resolved it, with its digest; empty until it has. problem: why it cannot
-    start, or failed. finished_at: RFC 3339; empty while it runs. outdated: the pod's launcher is of
-    an earlier release, and cannot copy. message: its result. cannot_start: the node has the image,
-    and the problem is another. abandoned: it was created and not started, because the kubelet
-    restarted or timed out. The kubelet never starts such an ephemeral container."""
+    """`image` has the digest, and is empty until the node has resolved it. `problem` says why the
+    container cannot start or has failed; with `cannot_start`, the cause is not the pull. `message`
+    is its result, and `finished_at` (RFC 3339) is empty while it runs. `outdated` means that the
+    pod's launcher is too old to copy. `abandoned` means that the kubelet restarted or timed out
+    between creating and starting the container, and so will never start it."""
 
     name: str
     image: str = ""
@@ -88,8 +88,8 @@ class ImageContainer:
 
 
 def runner_in_image(word: str, variables: Collection[str]) -> str:
-    """The program that a command's first word starts, if a container with only the image's own
-    variables finds it, too. Else empty. variables: names of those that the template sets."""
+    """Returns a command's first word if a container with only the image's variables would find that
+    program too, or else "". `variables` names those that the template sets."""
     is_found = word.startswith("/") or "/" not in word
     return word if is_found and "$" not in word and SEARCHED.isdisjoint(variables) else ""
 
@@ -97,15 +97,15 @@ def runner_in_image(word: str, variables: Collection[str]) -> str:
 def image_containers(
     names: Iterable[str], statuses: Iterable[EphemeralStatus]
 ) -> tuple[ImageContainer, ...]:
-    """names: of all ephemeral containers in the pod's spec. The kubelet has no status for a new
-    one."""
+    """Reads the operator's containers among `names`, which are all ephemeral ones in the pod's
+    spec. The kubelet has no status yet for a new one."""
     known = {status.name: status for status in statuses}
     ours = (name for name in names if name.startswith(PREFIX))
     return tuple(_read(known.get(name) or EphemeralStatus(name)) for name in ours)
 
 
 def last_tries(containers: Iterable[ImageContainer]) -> tuple[ImageContainer, ...]:
-    """Leaves out those that are to be added again. An interruption says nothing about the image."""
+    """Omits interrupted tries that will be repeated, because they say nothing about the image."""
     found = dict[str, ImageContainer]()
     for each in containers:
         if not REPEATABLE.match(each.name):
@@ -122,7 +122,7 @@ def last_tries(containers: Iterable[ImageContainer]) -> tuple[ImageContainer, ..
 
 
 def name_of_try(name: str, containers: Iterable[ImageContainer]) -> str:
-    """For a container that the plan adds. containers: all that the pod has."""
+    """Returns the name for the next try of a container, given all those that the pod has."""
     used = {each.name for each in containers if each.abandoned and REPEATABLE.match(each.name)}
     return name + next((suffix for suffix in TRIES if name + suffix not in used), TRIES[-1])
 
@@ -153,7 +153,7 @@ def _read(status: EphemeralStatus) -> ImageContainer:
 
 
 def pull_problem(reason: str, message: str) -> str:
-    """The kubelet's message, after what it means. Its back-off repeats the error of the pull."""
+    """Puts an explanation before the kubelet's message. A back-off repeats the pull's error."""
     text = message.partition(PULL_ERROR)[2] or message or reason
     if NOT_ALLOWED.search(text):
         return f"{MAY_NOT_PULL}, check the pod's imagePullSecrets: {text}"
@@ -163,5 +163,5 @@ def pull_problem(reason: str, message: str) -> str:
 
 
 def reader_name(revision: str) -> str:
-    """Begins the name of the container that reads the values for a restart."""
+    """Returns the prefix of the name of the container that reads the values for a restart."""
     return f"{PREFIX}settings-{restart_of(revision)}-"

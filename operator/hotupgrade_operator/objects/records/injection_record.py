@@ -9,7 +9,7 @@ from hotupgrade_operator.objects.kube.resource import Object
 
 
 def read_record(annotation: str) -> InjectionRecord:
-    """The default if the pod has no record, or somebody damaged it."""
+    """Returns the default record if the pod has none, or somebody has damaged it."""
     try:
         return decode(annotation or "{}", InjectionRecord)
     except msgspec.DecodeError:
@@ -21,7 +21,7 @@ def record_of(pod: Object) -> InjectionRecord:
 
 
 def with_record(pod: Object, record: InjectionRecord, annotations: dict[str, str]) -> Object:
-    """annotations: all others of the pod."""
+    """Returns the pod with the record. `annotations` replaces all its other annotations."""
     note = {ANNOTATION_INJECTED: msgspec.json.encode(record).decode()}
     metadata = {**pod.get("metadata", {}), "annotations": {**annotations, **note}}
     return {**pod, "metadata": metadata}

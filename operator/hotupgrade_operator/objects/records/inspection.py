@@ -65,8 +65,8 @@ SIGNALS: dict[str, str] = {name: name for name in get_args(StopSignalName)} | {
 
 @dataclass(frozen=True)
 class Question:
-    """digest: empty for what the tag names now. pull: the name that gets this image. of_command:
-    whether more than the stop signal is needed."""
+    """What an inspection is to find out. `digest` is empty for whatever the tag names now. `pull`
+    is the name that gets this image. With `of_command`, more than the stop signal is needed."""
 
     ref: str
     digest: str
@@ -122,19 +122,18 @@ class InspectionPod(msgspec.Struct, frozen=True):
 
     @property
     def containers(self) -> tuple[_Container, ...]:
-        """Without those of other webhooks. Never empty: anybody can give a pod the label."""
+        """Omits other webhooks' containers, unless none is ours: anybody can set the label."""
         names, every = (PROGRAM, COMMAND, ENTRYPOINT, SIGNAL), self.spec.containers
         return tuple(c for c in every if c.name in names or c.name.startswith(PREFIX)) or every
 
     @property
     def statuses(self) -> list[EphemeralStatus]:
-        """Of `containers`."""
         names = {each.name for each in self.containers}
         return [each for each in self.status.container_statuses if each.name in names]
 
     @property
     def has_ended(self) -> bool:
-        """Another webhook's sidecar may still run."""
+        """Looks at our containers too, because another webhook's sidecar may still run."""
         ended = sum(each.state.terminated is not None for each in self.statuses)
         return self.status.phase in ("Failed", "Succeeded") or ended == len(self.containers)
 
@@ -146,7 +145,7 @@ class InspectionPod(msgspec.Struct, frozen=True):
 
     @property
     def checks_for(self) -> str:
-        """The UID of the pod whose next image it checks; empty if it inspects one."""
+        """Returns the UID of the pod whose next image is checked, or "" for an inspection."""
         return self.metadata.annotations.get(ANNOTATION_POD, "")
 
     @property
@@ -155,7 +154,7 @@ class InspectionPod(msgspec.Struct, frozen=True):
 
     @property
     def has_expired(self) -> bool:
-        """Before it had a result. With another webhook's sidecar, every pod meets its deadline."""
+        """Needs a missing result too: with a foreign sidecar, every pod reaches its deadline."""
         ended = (each.state.terminated for each in self.statuses)
         has_result = any(each and each.exit_code != KILLED for each in ended)
         return self.status.reason == DEADLINE_EXCEEDED and not has_result
@@ -176,18 +175,18 @@ class _Report(msgspec.Struct, frozen=True, rename="camel"):
 
 
 def with_keys(pod: Object, labels: Iterable[str]) -> Object:
-    """For a policy that demands labels. labels: the keys that a pod of the app has."""
+    """Adds the label keys of the app's pods with a dummy value, for policies that demand them."""
     added = {key: LABEL_VALUE for key in labels if not OF_CONTROLLERS.match(key)}
     return pod | {"metadata": pod["metadata"] | {"labels": added | pod["metadata"]["labels"]}}
 
 
 def trial_label(hot_upgrade_uid: str, began: str) -> str:
-    """The value of LABEL on the pod of the trial that began at this time."""
+    """Returns the value of LABEL on the pod of the trial that began at this time."""
     return f"trial-{hashlib.sha256(repr((hot_upgrade_uid, began)).encode()).hexdigest()[:10]}"
 
 
 def digest_of(image_id: str) -> str:
-    """Also of an image that no registry has."""
+    """Returns the digest in an image ID, even of an image that no registry has, or ""."""
     found = DIGEST.search(image_id)
     return found.group() if found else ""
 
@@ -198,7 +197,7 @@ def failure(asked: Question, why: str) -> ImageConfig:
 
 
 def outcome(pod: InspectionPod, now: datetime) -> ImageConfig | Program | None:
-    """None while the node works on it."""
+    """Returns what the pod has found, or its failure, or None while the node still works on it."""
     if found := _program(pod) if pod.finds_program else _config(pod):
         return found
     why = _problem(pod, seconds_since(pod.metadata.creation_timestamp, now))
@@ -206,7 +205,7 @@ def outcome(pod: InspectionPod, now: datetime) -> ImageConfig | Program | None:
 
 
 def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
-    """The state of its check. None: this pod cannot tell, but the image may be good."""
+    """Returns the state of the check, or None if this pod cannot tell whether the image is good."""
     status, name = pod.status, pod.check_name
     copied = (each.state.terminated for each in status.init_container_statuses if each.name == COPY)
     waits = any(each.type == "Initialized" and each.status == "False" for each in status.conditions)

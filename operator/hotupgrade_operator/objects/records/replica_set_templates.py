@@ -22,14 +22,14 @@ REVISION = "deployment.kubernetes.io/revision"
 
 
 def active_replica_set(replica_sets: Sequence[Object]) -> Object | None:
-    """None if several have pods, or none has."""
+    """Returns the only ReplicaSet with pods, or None if several have pods or none has."""
     active = [each for each in replica_sets if each["spec"].get("replicas")]
     return active[0] if len(active) == 1 else None
 
 
 def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
-    """What to write, in this order; one without a resourceVersion is new. Empty if only the active
-    ReplicaSet has the template. replica_sets: all that the Deployment owns; one is active."""
+    """Returns the ReplicaSets to write, in order; one without a resourceVersion is new. Returns []
+    if only the active one has the template. `replica_sets` are all that the Deployment owns."""
     active = active_replica_set(replica_sets)
     if active is None:
         return []
@@ -58,7 +58,7 @@ def changed_replica_sets(deployment: Object, replica_sets: Sequence[Object]) -> 
 def stored_replica_sets(
     deployment: Object, replica_sets: Sequence[Object], template: Object
 ) -> list[Object]:
-    """What to write, in this order, so that the successor of each pod has this template."""
+    """Returns the ReplicaSets to write, in order, so that each pod's successor has the template."""
     written, marked = [], _marked(template, True)
     for active in (each for each in replica_sets if each["spec"].get("replicas")):
         if has_template(active, template) or has_template(active, marked):
@@ -74,7 +74,7 @@ def stored_replica_sets(
 
 
 def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> list[Object]:
-    """One without pods for the template, if none has it."""
+    """Returns an empty ReplicaSet to create, if none has the Deployment's template."""
     active, template = active_replica_set(replica_sets), deployment["spec"]["template"]
     if active is None or any(has_template(each, template) for each in replica_sets):
         return []
@@ -82,11 +82,11 @@ def missing_replica_set(deployment: Object, replica_sets: Sequence[Object]) -> l
 
 
 def is_seen(deployment: Object) -> bool:
-    """Whether the controller knows that every pod belongs to the template's ReplicaSet. It starts
-    another ReplicaSet if the rollout goes on before. Pods that a quota forbids do not count."""
+    """Returns whether the controller knows that every pod belongs to the template's ReplicaSet. If
+    the hold ends earlier, it starts another one. Pods that a quota forbids do not count."""
     status = deployment.get("status") or {}
     generation: int = deployment["metadata"].get("generation", 0)
-    # The webhook keeps the observed generation of a complete rollout one behind while it is held.
+    # While a complete rollout is held, the webhook keeps its observed generation one behind.
     current: bool = status.get("observedGeneration", 0) >= generation - bool(
         hold_record(deployment)
     )
@@ -95,8 +95,8 @@ def is_seen(deployment: Object) -> bool:
 
 
 def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container: str) -> bool:
-    """Whether the pods need nothing but the image that they were upgraded to. Else a change that
-    was made just before is still to be rolled out."""
+    """Returns whether the pods need nothing but the image that they were upgraded to. Otherwise a
+    change that was made just before must still be rolled out."""
     active, new = active_replica_set(replica_sets), deployment["spec"]["template"]
     if active is None or not gets_template(
         _marked(active["spec"]["template"], False), deployment, container
@@ -111,7 +111,7 @@ def can_keep_pods(deployment: Object, replica_sets: Sequence[Object], container:
 
 
 def _old_template(deployment: Object, active: Object) -> Object:
-    """The hold still knows it if the active ReplicaSet was written already."""
+    """Returns the pods' former template. If the ReplicaSet was rewritten, the hold still has it."""
     template, hold = deployment["spec"]["template"], hold_record(deployment)
     if hold is None or not has_template(active, template):
         return dict(active["spec"]["template"])
@@ -119,7 +119,7 @@ def _old_template(deployment: Object, active: Object) -> Object:
 
 
 def _marked(template: Object, is_stored: bool) -> Object:
-    """With or without ANNOTATION_STORED."""
+    """Adds or removes ANNOTATION_STORED."""
     metadata = dict(template["metadata"])
     notes = {k: v for k, v in metadata.pop("annotations", {}).items() if k != ANNOTATION_STORED}
     notes |= {ANNOTATION_STORED: "true"} if is_stored else {}
@@ -131,7 +131,7 @@ def has_template(replica_set: Object, template: Object) -> bool:
 
 
 def _without_hash(template: Object) -> Object:
-    """The hash is each ReplicaSet's own."""
+    """Removes the hash label, which differs between ReplicaSets with the same template."""
     metadata = template.get("metadata") or {}
     labels = {k: v for k, v in (metadata.get("labels") or {}).items() if k != TEMPLATE_HASH}
     return {**template, "metadata": {**metadata, "labels": labels}}
@@ -148,7 +148,7 @@ def _with_annotations(replica_set: Object, annotations: Object) -> Object:
 
 
 def _with_hash(template: Object, value: str) -> Object:
-    """value: empty for a ReplicaSet that the Deployment adopted, which selects no hash."""
+    """An empty value sets no hash, because a ReplicaSet that was adopted selects none."""
     after = copy.deepcopy(_without_hash(template))
     if value:
         after["metadata"]["labels"][TEMPLATE_HASH] = value

@@ -17,8 +17,8 @@ REVISION_HASH = "controller-revision-hash"  # a label of pods and, for DaemonSet
 
 
 def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
-    """What the label of a pod with the present template must be; empty until the controller has
-    seen the template. revisions: the ControllerRevisions that the workload owns."""
+    """Returns the label that pods of the present template must have, or "" until the controller has
+    seen the template. `revisions` are the ControllerRevisions that the workload owns."""
     template = plain_template(workload["spec"]["template"])
     same = [each for each in revisions if template_of(each) == template]
     newest = max(same, key=lambda each: each.get("revision", 0), default=None)
@@ -26,12 +26,12 @@ def update_revision(workload: Object, revisions: Sequence[Object]) -> str:
 
 
 def held_revision(template: Object, container: str) -> str:
-    """The label of a pod that was created from this template, but with the last good image."""
+    """Returns the label of a pod that was created from this template with the last good image."""
     return f"held-{digest_without_image(template, container)}"
 
 
 def labels_to_replace(workload: Object, revisions: Iterable[Object], container: str) -> set[str]:
-    """The labels of the pods that lack nothing but the new image. container: whose image it is."""
+    """Returns the labels of the pods that lack nothing but the new image of this container."""
     templates = brought_templates(workload)
     return {held_revision(template, container) for template in templates} | {
         label_of(workload, each)
@@ -41,8 +41,8 @@ def labels_to_replace(workload: Object, revisions: Iterable[Object], container: 
 
 
 def pods_with(labels: set[str], pods: Iterable[Object]) -> list[str]:
-    """The names of the pods whose label is one of these. Those of a lost node are left to the
-    controller: they may come back with the old version."""
+    """Returns the names of the pods whose label is one of these. Pods of a lost node are left to
+    the controller, because they may come back with the old version."""
     return [
         pod["metadata"]["name"]
         for pod in pods
@@ -51,28 +51,28 @@ def pods_with(labels: set[str], pods: Iterable[Object]) -> list[str]:
 
 
 def updated_pods(workload: Object) -> int:
-    """How many pods with the present template the controller has seen. It replaces the others if
-    the rollout goes on."""
+    """Returns how many pods with the present template the controller has seen. It replaces the
+    others when the hold ends."""
     updated = "updatedNumberScheduled" if workload["kind"] == "DaemonSet" else "updatedReplicas"
     return int((workload.get("status") or {}).get(updated, 0))
 
 
 def generations_behind(workload: Object) -> int:
-    """How many changes of the spec its status does not show yet. During a hold, the webhook keeps a
-    status without old pods one behind."""
+    """Returns how many changes of the spec the status does not show yet. While the rollout is held,
+    the webhook keeps a status without old pods one generation behind."""
     observed = (workload.get("status") or {}).get("observedGeneration", 0)
     return int(workload["metadata"].get("generation", 0) - observed)
 
 
 def has_old_pods(workload: Object) -> bool:
-    """Whether its controller has seen pods of an older template."""
+    """Returns whether its controller has seen pods of an older template."""
     pods = "currentNumberScheduled" if workload["kind"] == "DaemonSet" else "replicas"
     return updated_pods(workload) < int((workload.get("status") or {}).get(pods, 0))
 
 
 def has_seen(workload: Object, updated: int) -> bool:
-    """Whether its controller knows of so many updated pods. A DaemonSet does not count those on
-    nodes where it would start none, as after a taint."""
+    """Returns whether the controller knows of so many updated pods. A DaemonSet does not count
+    those on nodes where it would start none, as after a taint."""
     leaves_some_out = bool((workload.get("status") or {}).get("numberMisscheduled"))
     return updated_pods(workload) >= updated or (leaves_some_out and not has_old_pods(workload))
 

@@ -17,7 +17,7 @@ ALL = (IMAGE, PLACE, INIT)
 def annotations(
     pod: PodSpec, workload: Workload, app: Container, image: str
 ) -> dict[str, str | None]:
-    """For a merge patch. app: of the workload's template. image: empty removes them."""
+    """Returns a merge patch's annotations. An empty image removes them. `app` is the template's."""
     if not image:
         return dict.fromkeys(ALL)
     places = (f"containers/{at}" for at, each in enumerate(pod.containers) if each.name == app.name)

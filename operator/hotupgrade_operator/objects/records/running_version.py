@@ -18,7 +18,7 @@ def encode(config: BootConfig | None) -> str:
 
 
 def read(annotation: str) -> BootConfig | None:
-    """None if it is missing or damaged."""
+    """Returns None if the annotation is missing or damaged."""
     try:
         config = decode(annotation or "{}", BootConfig)
     except msgspec.DecodeError:

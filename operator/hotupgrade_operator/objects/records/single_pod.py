@@ -40,14 +40,14 @@ def is_attached_again(labels: Mapping[str, str]) -> bool:
 
 
 def outdating(uid: str) -> Object:
-    """A merge patch. With the UID, a later pod of this name refuses it."""
+    """Returns a merge patch that marks a pod as old. The UID spares a later pod of this name."""
     labels = {REVISION_HASH: OUTDATED, TEMPLATE_GENERATION: None}
     return {"metadata": {"uid": uid, "labels": labels}}
 
 
 def detaching(pod: Object) -> Object:
-    """A merge patch. The ReplicaSet stays the pod's owner, so that the garbage collector deletes
-    the pod with the Deployment, also if no operator runs."""
+    """Returns a merge patch that detaches the pod. The ReplicaSet stays an owner, so that the
+    garbage collector deletes the pod with the Deployment, even if no operator runs."""
     meta = pod["metadata"]
     owners = [{**each, "controller": False} for each in meta.get("ownerReferences") or []]
     changed = {
@@ -60,5 +60,5 @@ def detaching(pod: Object) -> Object:
 
 
 def attaching(uid: str, labels: Mapping[str, str]) -> Object:
-    """A merge patch, after which the ReplicaSet adopts the pod."""
+    """Returns a merge patch, after which the ReplicaSet adopts the pod."""
     return {"metadata": {"uid": uid, "labels": {TEMPLATE_HASH: labels[LABEL_DETACHED]}}}
