@@ -21,7 +21,7 @@ class _UserInfo(msgspec.Struct, frozen=True):
 
 
 class Request(msgspec.Struct, rename="camel"):
-    """object: also one that is deleted. old_object: None if the object is created."""
+    """`object` is set for a deletion too. `old_object` is None if the object is being created."""
 
     uid: Name
     namespace: Name
@@ -41,7 +41,7 @@ class _Review(msgspec.Struct):
 
 
 async def read_request(incoming: web.Request, shape: type) -> Request:
-    """shape: what the object has if an API server sent it. Raises HTTPBadRequest."""
+    """Raises HTTPBadRequest unless the object has `shape`, as one from an API server does."""
     try:
         sent = decode(await incoming.read(), _Review).request
         found = (sent.old_object if sent.operation == "DELETE" else sent.object) or {}
@@ -53,7 +53,7 @@ async def read_request(incoming: web.Request, shape: type) -> Request:
 
 
 def changes(before: Object, after: Object) -> list[Object]:
-    """The JSON patch (RFC 6902) for the fields of metadata, spec and status that were set."""
+    """Returns the JSON patch (RFC 6902) that sets the new fields of metadata, spec and status."""
     return [
         {"op": "add", "path": f"/{part}/{name}", "value": value}
         for part in ("metadata", "spec", "status")
@@ -69,7 +69,7 @@ def denied(request: Request, why: str) -> web.Response:
 
 
 def allowed(request: Request, operations: list[Object], warning: str = "") -> web.Response:
-    """operations: the JSON patch for the object."""
+    """Admits the object, with `operations` as its JSON patch."""
     response: Object = {"uid": request.uid, "allowed": True}
     if operations:
         raw = msgspec.json.encode(operations)

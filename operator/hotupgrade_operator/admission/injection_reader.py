@@ -101,8 +101,8 @@ class InjectionReader:
     async def _owners(
         self, namespace: str, spec: HotUpgradeSpec, status: HotUpgradeStatus, pod: dict[str, Any]
     ) -> list[Workload | None]:
-        """Those that may know a named version, because a restored HotUpgrade has no status, or
-        comes later. None for one that cannot be read."""
+        """Reads the workloads that may know a named version, because a restored HotUpgrade has no
+        status, or comes later. A workload that cannot be read is None."""
         may_go_back = spec.handoff.go_back is GoBack.ALWAYS
         if follows_workload(spec.artifact) or may_go_back or status.data_revision:
             return []
@@ -117,14 +117,14 @@ class InjectionReader:
     async def _adopted(
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]
     ) -> frozenset[str] | None:
-        """None if the API server fails."""
+        """Returns None if the API server fails."""
         if not (replica_set := replica_set_to_look_up(pod, ref)):
             return frozenset()
         call = partial(self._cluster.adopted_replica_sets, namespace, ref, [replica_set])
         return await self._read(("ReplicaSet", namespace, replica_set), call)
 
     async def _delivery(self, key: ObjectKey, known: Injection, pod: dict[str, Any]) -> Delivery:
-        """The pod stands in for a workload that is not known, or cannot be read."""
+        """Decides how releases reach the pod. The pod stands in for a workload that is unread."""
         spec = known.spec
 
         async def read() -> Workload:
@@ -145,22 +145,22 @@ class InjectionReader:
         return TwinSupport(self._settings.whole_images, version, ranges)
 
     async def _kubernetes(self) -> Version | None:
-        """Only a twin depends on it. An old cluster may be upgraded, so it is asked each time."""
+        """Reads the version, which only a twin needs. An old one is read again: it may change."""
         if self._settings.whole_images and (self._version or (0, 0)) < RESIZES_WHOLE_PODS:
             read = await self._read(("version", "the cluster"), self._cluster.read_version)
             self._version = read or self._version
         return self._version
 
     async def _limit_ranges(self, namespace: str) -> tuple[Range, ...]:
-        """Empty if the API server fails."""
+        """Returns () if the API server fails."""
         call = partial(self._cluster.read_limit_ranges, namespace)
         return await self._read(("LimitRange", namespace), call) or ()
 
     def _injection(
         self, resource: HotUpgradeObject | None, pod: dict[str, Any], ca_bundle: str
     ) -> Injection:
-        """resource: None if it does not exist yet, as after `kubectl apply` of both, or cannot be
-        read. Then the pod gets launcher and agent too, and the operator adopts it later."""
+        """`resource` is None if it cannot be read or does not exist yet, as after one `kubectl
+        apply` of both. The pod is still injected, and the operator adopts it later."""
         spec, boot, uid, restart = UNREAD, BootConfig(), "", NO_RESTART
         images = ImageView(enabled=self._settings.inspect_images)
         suspended = sign = ""
@@ -198,8 +198,8 @@ class InjectionReader:
     async def _read(
         self, what: tuple[str, ...], call: Callable[[], Coroutine[Any, Any, T | None]]
     ) -> T | None:
-        """what: the kind, the namespace, and perhaps a name. A workload creates many pods at a
-        time, so they share the calls."""
+        """Shares one call among the many pods that a workload creates at a time. `what` is the
+        kind, the namespace, and perhaps a name. Returns None if the API server fails."""
 
         async def limited() -> T | None:
             async with api_call(CALL_SECONDS):
@@ -215,10 +215,10 @@ class InjectionReader:
 def spec_for_new_pod(
     resource: HotUpgradeObject, status: HotUpgradeStatus, workload: Workload
 ) -> HotUpgradeSpec:
-    """The spec to inject a new pod by. No reconcile may have validated the current one yet, so it
-    is validated here, as far as possible without the API server. workload: as the pod shows it.
+    """Returns the spec by which to inject a new pod. `workload` is as the pod shows it.
 
-    Raises msgspec.DecodeError if it cannot be read, and no spec was accepted before.
+    No reconcile may have validated the current spec yet, so that is done here, as far as possible
+    without the API server. Raises msgspec.DecodeError if it is unreadable and none was accepted.
     """
     before = accepted_spec(status)
     try:

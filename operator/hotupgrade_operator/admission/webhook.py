@@ -1,6 +1,6 @@
-"""The mutating webhook. If it cannot inject a pod, it admits it, and says why on the pod.
+"""Serves the webhooks. A pod that cannot be injected is admitted, with the reason written on it.
 
-Only while the operator learns the command of a pod's image does its controller have to try again.
+A pod is denied only while the operator learns its image's command. Its controller then tries again.
 """
 
 import asyncio
@@ -83,7 +83,7 @@ class Webhook:
         self._waiting_since = Expiring[float](WAITS_AGAIN_SECONDS)
 
     def set_identity(self, identity: Identity) -> None:
-        """Also while it serves: later connections get the new certificate."""
+        """May be called while the server runs. Later connections get the new certificate."""
         self._ca_bundle = identity.bundle.decode()
         tls.show(self._context, identity.webhook_key + identity.webhook)
 
@@ -96,7 +96,7 @@ class Webhook:
         ]
 
     async def start(self) -> HttpServer:
-        """Serves until it is cleaned up. `set_identity` comes first."""
+        """Serves until the server is cleaned up. Call `set_identity` first."""
         app = web.Application(client_max_size=MAX_BODY_BYTES, middlewares=[self._claim])
         app.add_routes(self.routes())
         return await start_server(
@@ -139,7 +139,7 @@ class Webhook:
         return allowed(request, operations, warning)
 
     async def _injected(self, request: Request) -> tuple[dict[str, Any], str]:
-        """The new pod, and why it was not injected, or an empty text.
+        """Returns the pod to store, and why it was not injected, or "" if it was.
 
         Writes nothing to the API server, because any client in the cluster can call the webhook.
         The reconcile reads the pod's annotation, and writes status and Event. Raises
@@ -182,7 +182,7 @@ class Webhook:
         return inject.not_injected(pod, record), record.refused
 
     def _waits(self, request: Request, hot_upgrade: str, unknown: CommandUnknown) -> bool:
-        """Nobody would create a pod without an owner again."""
+        """Limits how long a pod is denied. One without an owner never is: nobody would retry."""
         if not (unknown.is_awaited and request.object["metadata"].get("ownerReferences")):
             return False
         key = f"{request.namespace}/{hot_upgrade} {hash(unknown.record.image)}"

@@ -1,4 +1,4 @@
-"""What the webhook does with a changed workload whose image a HotUpgrade follows.
+"""Decides whether to hold a changed workload's rollout, so that no pod is replaced needlessly.
 
 A rollout that changes only the app's image, also in init containers, and version labels is held:
 the webhook marks the workload, and held_controllers.py keeps its controller from replacing pods.
@@ -51,11 +51,11 @@ from hotupgrade_operator.objects.template_settings import TemplateSettings, with
 
 @dataclass(frozen=True)
 class AlsoHeld:
-    """What may change in a held template besides the image."""
+    """What may change in the template, besides the image, in a rollout that is held."""
 
     restart_on: Collection[RestartOn] = ()
-    in_steps: bool = False  # anything, together with the image: the release may roll in steps
-    briefly: bool = False  # the same until the operator has prepared the rolling update
+    in_steps: bool = False  # anything, if the image changes too: the release may roll in steps
+    briefly: bool = False  # likewise, but only until the operator has prepared the rolling update
     labels: Collection[str] = ()  # version labels besides HARMLESS_LABELS
 
 
@@ -71,8 +71,8 @@ def hold(
     *,
     also: AlsoHeld = ONLY_IMAGE,
 ) -> Object:
-    """The workload to store in place of `after`. container: the app's. hot_upgrade: empty if the
-    rollout must not be held. user: who changed it."""
+    """Returns the workload to store in place of `after`, which `user` has changed. `container` is
+    the app's. `hot_upgrade` is empty if the rollout must not be held."""
     if is_held_by_field(before):
         return _of_hold_by_field(before, after, hot_upgrade, container)
     held = read_hold(before)
@@ -107,7 +107,7 @@ def hold(
 
 
 def unheld_fields(old: Object, new: Object, container: str, also: AlsoHeld) -> tuple[str, ...]:
-    """The fields in which two templates differ, besides those that a hot upgrade brings."""
+    """Returns the fields in which two templates differ, except those that a hot upgrade brings."""
     image, good_image = image_of(new, container), image_of(old, container)
     record = _with_changes(_record_of(old, container), old, new, also)
     if image == good_image and not record.good_settings:
@@ -117,7 +117,7 @@ def unheld_fields(old: Object, new: Object, container: str, also: AlsoHeld) -> t
 
 
 def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: str) -> HoldEvent:
-    """record: of the hold, or of one that would begin. old: the template before. image: after."""
+    """Classifies an edit from the template `old` to `image`. `record` may be of a new hold."""
     new = after["spec"]["template"]
     if held.record and image == record.image:
         # Also after an edit of the template: the operator knows whether the image was rejected.
@@ -130,14 +130,14 @@ def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: st
 
 
 def _can_go_back(record: HoldRecord, old: Object, after: Object, image: str) -> bool:
-    """Only a Deployment keeps the whole good template, in a ReplicaSet. Old and new pods are told
-    apart by their image."""
+    """Returns whether steps can be undone. Only a Deployment keeps the whole good template, in a
+    ReplicaSet. Old and new pods are told apart by their image, so that must differ."""
     was_followed = LABEL_NAME in (old["metadata"].get("labels") or {})
     return after["kind"] == "Deployment" and was_followed and record.good_image not in ("", image)
 
 
 def _with_init_containers(held: HoldRecord, old: Object, new: Object, image: str) -> HoldRecord:
-    """Adds those that leave the good image together with the app."""
+    """Adds the init containers whose image changes from the good one together with the app's."""
     had = with_image(old["spec"], held.good_image) if held.image == held.good_image else []
     names = {*held.init_containers, *(n for n in with_image(new["spec"], image) if n in had)}
     return msgspec.structs.replace(held, init_containers=sorted(names))
@@ -161,8 +161,8 @@ def _with_settings(held: HoldRecord, old: Object, new: Object, only_checksums: b
 
 
 def _new_record(workload: Object, container: str) -> HoldRecord | None:
-    """None if no hold can begin. The old pods of a rolling update lack more than the image, or
-    could not be upgraded hot."""
+    """Returns None if the rollout cannot be held. During a rolling update, for example, the old
+    pods lack more than the image, or could not be upgraded hot."""
     spec = workload["spec"]
     if spec.get("replicas") == 0 or has_old_pods(workload) or is_stopped_by_user(workload):
         return None
@@ -175,7 +175,7 @@ def _record_of(template: Object, container: str) -> HoldRecord:
 
 
 def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
-    """Such a hold keeps its field until it ends."""
+    """Continues an earlier release's hold, which keeps its field of the spec set until it ends."""
     field = HOLD_FIELDS[after["kind"]]
     old, new = before["spec"]["template"], after["spec"]["template"]
     is_held = field.is_held(after)
@@ -190,7 +190,7 @@ def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container
 
 
 def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
-    """Also removes the annotations of an old hold, which `kubectl rollout undo` may bring."""
+    """Writes the hold, and removes an old one's annotations, which `rollout undo` may bring."""
     metadata = dict(workload["metadata"])
     for part, patch in metadata_patch(hot_upgrade, held).items():
         found = metadata.get(part) or {}

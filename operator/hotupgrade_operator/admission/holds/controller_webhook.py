@@ -40,8 +40,8 @@ class _Object(msgspec.Struct):
 
 
 class ControllerWebhook:
-    """Reads only, because any client in the cluster can call it. It uses no cache: the controller
-    acts at once when a hold begins or ends."""
+    """Only reads, because any client in the cluster can call it. It uses no cache, because the
+    workload's controller acts at once when a hold begins or ends."""
 
     def __init__(self, cluster: Cluster, delete_seconds: float = DELETE_SECONDS) -> None:
         self._delete_seconds = delete_seconds
@@ -67,7 +67,7 @@ class ControllerWebhook:
         return allowed(request, changes(request.object, after))
 
     async def _admitted(self, request: Request) -> Object | None:
-        """None: the request is denied."""
+        """Returns the object to store, or None to deny the request."""
         made, before = request.object, request.old_object
         if made["kind"] in HOLD_FIELDS:
             return _with_status(before, made) if before and hold_record(made) else made
@@ -108,8 +108,8 @@ class ControllerWebhook:
         return held_controllers.new_pod(made, workload, hold)
 
     async def _has_started(self, workload: Object, pod: str) -> bool:
-        """Whether a later version than the good one may have changed the new pod's data. A hold
-        of release 0.3.0 or earlier has that only in the status."""
+        """Returns whether a later version than the good one may have changed the new pod's data.
+        Release 0.3.0 and earlier ones record that only in the status, and not in the hold."""
         hold = read_hold(workload)
         if hold.started.includes(pod):
             return True
@@ -120,7 +120,7 @@ class ControllerWebhook:
         status = found.read_status()
         if status.started.includes(pod):
             return True
-        # A Deployment is asked only when it has no pods. Nothing shows which ones it has had while
+        # A Deployment gets here only when it has no pods. Nothing shows which ones it has had while
         # the webhook did not answer, and the operator ends such a hold anyway.
         is_empty = workload["kind"] == "Deployment" and not watched_set.goes_back(hold)
         if not (is_empty or watched_set.may_have_missed_pod(workload)):
@@ -146,6 +146,6 @@ def _with_status(before: Object, made: Object) -> Object:
 
 
 def _must_wait(error: ApiError, deletes: bool) -> bool:
-    """Whether the controller is to try again. An operator that is cut off from the API server must
-    not keep pods from starting, but a deletion cannot be taken back."""
+    """Returns whether the controller must try again. An operator that is cut off from the API
+    server must not keep pods from starting, but a deletion cannot be taken back."""
     return error.status == 429 or error.status >= 500 or (deletes and not error.refused)

@@ -32,7 +32,7 @@ SECONDS = 3.0  # the webhook must still answer in time
 async def delete_before_undo(
     cluster: Cluster, namespace: str, before: Object, after: Object
 ) -> None:
-    """after: the workload as the webhook admits it. Raises no ApiError: the hold matters more."""
+    """`after` is the admitted workload. API errors are only logged, as the hold matters more."""
     if after["kind"] != KIND or _is_undone(read_hold(before)) or not _is_undone(read_hold(after)):
         return
     name = after["metadata"]["name"]
@@ -61,7 +61,7 @@ def _is_undone(hold: Hold) -> bool:
 
 
 def _crashing(pods: Iterable[Object], held: HoldRecord, started: Collection[str]) -> dict[str, str]:
-    """The UIDs by name. started: the names of the pods that have had the failed version."""
+    """Returns the crashing pods' UIDs by name. `started` names those with the failed version."""
     return {
         pod["metadata"]["name"]: pod["metadata"]["uid"]
         for pod in pods
@@ -70,8 +70,8 @@ def _crashing(pods: Iterable[Object], held: HoldRecord, started: Collection[str]
 
 
 def _crashes(whole: Object, held: HoldRecord) -> bool:
-    """After each exit, the kubelet takes a while to report CrashLoopBackOff again. But a container
-    that gets an image from the operator also exits, and clients wait for that one."""
+    """Counts a plain exit too, because the kubelet reports CrashLoopBackOff only after a while.
+    That excludes a container that got an image hot: it exits by design, and clients wait for it."""
     pod = msgspec.convert(whole, Pod)
     own = (each for each in pod.status.container_statuses if each.name == held.container)
     has_exited = any(each.state.terminated and each.restart_count for each in own)

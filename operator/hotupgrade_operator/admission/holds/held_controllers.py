@@ -1,7 +1,8 @@
-"""What the controller of a held workload may do: scale, and replace pods that have ended.
+"""Decides what a workload's controller may do while its rollout is held.
 
-It may not replace a running pod, and its new pods get the last good image. The status that it
-writes shows the hold to kubectl, Helm, Flux and Argo CD.
+It may scale, and replace pods that have ended. It may not replace a running pod, and its new pods
+get the last good image. Otherwise users would reach a version that has not proven itself. The
+status that it writes shows the hold to kubectl, Helm, Flux and Argo CD.
 """
 
 from collections.abc import Sequence
@@ -41,7 +42,7 @@ def replica_set(
     hold: HoldRecord,
     others: Sequence[Object],
 ) -> Object:
-    """The ReplicaSet to store in place of `after`. others: the Deployment's other ones.
+    """Returns the ReplicaSet to store in place of `after`, given the Deployment's other ones.
 
     It is changed and not refused, because the controller writes no status after an error.
     """
@@ -62,8 +63,8 @@ def replica_set(
 
 
 def new_pod(pod: Object, workload: Object, hold: HoldRecord) -> Object:
-    """The pod of a StatefulSet or DaemonSet, with the good image. Its labels tell the controller
-    that it does not have the template."""
+    """Gives a new pod of a StatefulSet or DaemonSet the good image. Its labels tell the controller
+    that it does not have the present template."""
     template = workload["spec"]["template"]
     if hold.good_image == hold.image and not hold.new_settings(template):
         return pod
@@ -74,8 +75,7 @@ def new_pod(pod: Object, workload: Object, hold: HoldRecord) -> Object:
 
 
 def is_replaced(pod: Object, workload: Object, hold: HoldRecord, pods: Sequence[Object]) -> bool:
-    """Whether this new pod is one of those that a step gives the held image. pods: of a
-    DaemonSet."""
+    """Returns whether a step gives this pod the new image. Only a DaemonSet needs `pods`."""
     count, spec = read_hold(workload).replaced, workload["spec"]
     if workload["kind"] == "StatefulSet":
         return count > 0 and _index(pod, workload) >= spec.get("replicas", 1) - count
@@ -84,14 +84,14 @@ def is_replaced(pod: Object, workload: Object, hold: HoldRecord, pods: Sequence[
 
 
 def is_surge(pod: Object, pods: Sequence[Object]) -> bool:
-    """Whether a DaemonSet starts this pod beside the one that it is to replace."""
+    """Returns whether a DaemonSet starts this pod beside the one that it is to replace."""
     node = node_name(pod["spec"])
     return any(node_name(each["spec"]) == node and not has_ended(each) for each in pods)
 
 
 def may_delete(pod: Object, workload: Object, node: Node | None) -> bool:
-    """Whether the controller has another reason than the rollout. node: that of a DaemonSet's pod;
-    None if it is gone."""
+    """Returns whether the controller has another reason than the rollout to delete the pod. `node`
+    is that of a DaemonSet's pod, or None if it is gone."""
     if has_ended(pod):
         return True
     spec = workload["spec"]
@@ -112,7 +112,7 @@ def has_ended(pod: Object) -> bool:
 
 
 def held_status(before: Object, after: Object, now: datetime) -> Object:
-    """The workload to store in place of `after`, whose status its controller writes."""
+    """Returns the workload to store, with its controller's status changed to show the hold."""
     status, hold = after["status"], read_hold(after)
     is_deployment = after["kind"] == "Deployment"
     if is_deployment and hold.state is HoldState.FAILED:
@@ -137,7 +137,7 @@ def held_status(before: Object, after: Object, now: datetime) -> Object:
 
 
 def _index(pod: Object, stateful_set: Object) -> int:
-    """Its ordinal, counted from the first one."""
+    """Returns the pod's ordinal, counted from the StatefulSet's first one."""
     first: int = (stateful_set["spec"].get("ordinals") or {}).get("start", 0)
     return int(pod["metadata"]["name"].rpartition("-")[2]) - first
 

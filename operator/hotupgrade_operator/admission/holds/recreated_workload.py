@@ -62,7 +62,7 @@ class _Workload(msgspec.Struct):
 
 
 def continuing(pods: Iterable[ExistingPod], workload: Object) -> Object:
-    """The workload to store. pods: those with the label of its HotUpgrade."""
+    """Returns the new workload to store. `pods` are those with the label of its HotUpgrade."""
     new = msgspec.convert(workload, _Workload)
     ref = WorkloadRef(api_version=APPS, kind=new.kind, name=new.metadata.name)
     own = [pod.metadata for pod in pods if _is_adopted(pod.metadata, new.spec.selector, ref)]
@@ -95,14 +95,14 @@ def _with_later_generation(daemon_set: Object, pods: Iterable[_Metadata]) -> Obj
 
 
 def _is_adopted(pod: _Metadata, selector: LabelSelector, ref: WorkloadRef) -> bool:
-    """The pods of a Deployment keep their ReplicaSet, and the others have no owner."""
+    """A Deployment's orphaned pods still have their ReplicaSet. Other orphans have no owner."""
     other = other_workload(pod.owner_references, pod.labels.get(TEMPLATE_HASH, ""), ref)
     return selector.matches(pod.labels) and not (other or pod.deletion_timestamp)
 
 
 def _recency(pod: _Metadata, ref: WorkloadRef) -> tuple[int, str]:
-    """Highest for the pod with the last template. Below its partition, a StatefulSet also creates
-    new pods from an earlier one."""
+    """Returns a key that is highest for the pod with the last template. Age is not enough: below
+    its partition, a StatefulSet creates new pods from an earlier template."""
     ordinal = pod.name.rpartition("-")[2]
     is_ordered = ref.kind == "StatefulSet" and ordinal.isdecimal()
     return int(ordinal) if is_ordered else -1, pod.creation_timestamp or ""

@@ -1,4 +1,4 @@
-"""Answers for changed workloads: holds those rollouts that the operator can bring hot."""
+"""Answers for changed workloads, and holds the rollouts that a hot upgrade can replace."""
 
 import logging
 from collections.abc import Collection
@@ -113,7 +113,7 @@ class RolloutWebhook:
         return hold(before, workload, name, container, user, also=also)
 
     async def _facts(self, request: Request, before: Object, spec: HotUpgradeSpec) -> Facts | None:
-        """None if there is no rollout."""
+        """Returns None if the template is unchanged, so that there is no rollout."""
         after = request.object
         if before["spec"]["template"] == after["spec"]["template"]:
             return None
@@ -124,7 +124,7 @@ class RolloutWebhook:
 
 
 def _rolls(facts: Facts, found: Delivery, resource: HotUpgradeObject) -> bool:
-    """Whether the rollout is left to Kubernetes at once."""
+    """Returns whether the rollout is left to Kubernetes at once."""
     if not found.may_overlap and _awaits_command(facts.workload, facts.spec, resource):
         return False  # the old pod serves until a new one can be created at once
     # Pauses and gates come before a rolling update too. They need a hold, and an obstacle that
@@ -135,7 +135,7 @@ def _rolls(facts: Facts, found: Delivery, resource: HotUpgradeObject) -> bool:
 
 
 def _awaits_command(workload: Workload, spec: HotUpgradeSpec, resource: HotUpgradeObject) -> bool:
-    """Whether new pods need the command of an image that no node has reported yet."""
+    """Returns whether new pods need the command of an image that no node has reported yet."""
     view = ImageView.stored(resource, resource.read_status(), enabled=True)
     app = workload.app(spec.container)
     return not (app.command or view.own_command(spec) or view.find(app.image))

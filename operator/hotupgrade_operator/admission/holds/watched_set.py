@@ -1,6 +1,6 @@
-"""Whether the webhook knows the image of every pod that a held StatefulSet has had.
+"""Decides whether the webhook has seen every pod that a StatefulSet created during a hold.
 
-While the webhook does not answer, the controller creates pods with the held image. Such a pod may
+While the webhook does not answer, the controller creates pods with the new image. Such a pod may
 change its data, and be gone before the operator has seen it. But the controller also writes the
 status then. So the webhook adds a condition to the first status of a hold, and passes it on with
 the counts of each later one. After a write that the webhook has missed, the condition has other
@@ -22,7 +22,7 @@ COUNTS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas")
 
 
 def with_condition(before: Object, after: Object, now: datetime) -> Object:
-    """The held StatefulSet to store in place of `after`, whose status its controller writes."""
+    """Returns the StatefulSet to store, with the condition in the status that is being written."""
     hold, found = read_hold(after), _condition(before)
     is_first = _update_revision(before) != _update_revision(after) and not has_old_pods(before)
     if is_first and not found:
@@ -38,16 +38,16 @@ def with_condition(before: Object, after: Object, now: datetime) -> Object:
 
 
 def may_have_missed_pod(workload: Object) -> bool:
-    """Whether a pod may have run the held image, although the hold does not say so. A restored
-    StatefulSet has no status, and has not created a pod yet."""
+    """Returns whether a pod may have run the new image, although the hold does not say so. A
+    restored StatefulSet has no status, and has not created a pod yet."""
     if workload["kind"] != "StatefulSet" or not _update_revision(workload):
         return False
     return not (_condition(workload) or goes_back(read_hold(workload)))
 
 
 def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
-    """Whether the controller has written no status during the hold, so that none can have the
-    condition. It creates a missing pod first, as when one edit changes the image and scales up."""
+    """Returns whether the status predates the hold, and so cannot have the condition. The
+    controller creates a missing pod first, as when one edit changes the image and scales up."""
     hold, name = hold_record(workload), _update_revision(workload)
     template = next((each.template for each in revisions if each.label == name), None)
     if hold is None or template is None or has_old_pods(workload):
@@ -56,8 +56,8 @@ def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> boo
 
 
 def goes_back(hold: Hold) -> bool:
-    """Whether no doubt gives a pod the held image. After a rollback, the chart's
-    admission-rejected.yaml refuses such a pod, so none can be missed."""
+    """Returns whether new pods get the good image even in doubt. After a rollback, the chart's
+    admission-rejected.yaml refuses a pod with the rejected image, so none can be missed."""
     return hold.has_good_image or (hold.state is HoldState.FAILED and not hold.started.revision)
 
 
@@ -70,7 +70,7 @@ def _conditions(workload: Object) -> list[Object]:
 
 
 def _condition(workload: Object) -> list[Object]:
-    """Empty if it is that of another status."""
+    """Returns the condition in a list, or [] if it is missing or has another status's counts."""
     own = (each for each in _conditions(workload) if each["type"] == WATCHED)
     return [each for each in own if each.get("message") == _counts(workload)]
 

@@ -1,4 +1,4 @@
-"""The UID of boot and agent.
+"""Chooses the UID of boot and agent, so that the app cannot act as the agent.
 
 Their files are readable by everyone, so any user but root will do. But in a pod whose containers
 see each other's processes, a container with the same UID could read the agent's token and write to
@@ -17,16 +17,16 @@ RARE_UID = 60944
 
 
 def run_as_user(spec: Object) -> int | None:
-    """None: leave it to the pod or the image. OpenShift's restricted-v2 refuses a pod that names a
-    UID outside of its namespace's range. spec: of the pod, without boot and agent."""
+    """Chooses from the spec without boot and agent. None leaves the UID to the pod or the image:
+    OpenShift's restricted-v2 refuses a pod that names one outside of its namespace's range."""
     if spec.get("shareProcessNamespace") or spec.get("hostPID"):
         return _unused_uid([*_uids(spec)])
     return IMAGE_UID if _uid(spec) == 0 else None
 
 
 def _unused_uid(uids: list[int | None]) -> int:
-    """uids: of the containers; None if the image decides. If every container names one, as on
-    OpenShift, the next number is in the same range."""
+    """Returns a UID that no container has; None in `uids` means that an image decides. If every
+    container names one, as on OpenShift, the next number is in the allowed range too."""
     used = {uid for uid in uids if uid}
     first = min(used) + 1 if used and None not in uids else RARE_UID
     return next(uid for uid in count(first) if uid not in used)

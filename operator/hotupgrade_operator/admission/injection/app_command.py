@@ -1,4 +1,4 @@
-"""The command and the stop signal of a new pod's app. It never gets another image's command."""
+"""Finds the command and the stop signal of a new pod's app. It never uses another image's."""
 
 import msgspec
 
@@ -11,8 +11,8 @@ from hotupgrade_operator.release.model.image_process import SET_COMMAND, unknown
 
 
 class CommandUnknown(NotInjected):
-    """Without a launcher, the node runs the image's command. is_awaited: the operator is about to
-    learn it."""
+    """The image's command is unknown, so the pod gets no launcher and the node runs that command.
+    `is_awaited` means that the operator is about to learn it."""
 
     def __init__(self, why: str, app: Object, restart: int, is_awaited: bool) -> None:
         super().__init__(f"cannot inject: {why}", "command", app["name"])
@@ -23,13 +23,13 @@ class CommandUnknown(NotInjected):
 
 
 def chosen_command(app: Object, injection: Injection) -> list[str]:
-    """Empty if the user leaves it to the image."""
+    """Returns the command that the user has set, or [] if it is left to the image."""
     return app.get("command") or injection.images.own_command(injection.spec)
 
 
 def command_of_image(app: Object, injection: Injection, restart: int) -> list[str]:
-    """Empty if the container's `args` are all of it. restart: for the record. Raises
-    NotInjected."""
+    """Returns the image's command, or [] if the container's `args` are all of it. Raises
+    NotInjected, whose record gets `restart`."""
     view, image, has_arguments = injection.images, app["image"], bool(app.get("args"))
     if not view.enabled:
         raise NotInjected(
@@ -57,7 +57,7 @@ def command_of_image(app: Object, injection: Injection, restart: int) -> list[st
 
 
 def with_stop_signal(app: Object, injection: Injection) -> HotUpgradeSpec:
-    """The spec with the signal that the kubelet will send, if it names none itself."""
+    """Returns the spec with the signal that the kubelet will send, unless it names its own."""
     spec, config = injection.spec, injection.images.find(app["image"])
     signal = (app.get("lifecycle") or {}).get("stopSignal") or (config and config.stop_signal)
     if injection.images.own_stop_signal(spec) or signal not in SIGNALS:

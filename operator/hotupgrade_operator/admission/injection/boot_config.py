@@ -1,4 +1,4 @@
-"""Which revision a new pod starts with."""
+"""Decides which revision a new pod starts with. An older one could damage migrated data."""
 
 import msgspec
 
@@ -22,7 +22,7 @@ from hotupgrade_operator.release.model.revisions import entry, is_rejected, want
 
 
 def started_in(pod: Object, status: HotUpgradeStatus) -> StartedVersion:
-    """The version that may have changed the data which this new pod gets."""
+    """Returns the version that may have changed the data which this new pod gets."""
     return (
         status.started if status.started.includes(pod["metadata"].get("name", "")) else NOT_STARTED
     )
@@ -35,9 +35,10 @@ def boot_config(
     image: str,
     started: StartedVersion = NOT_STARTED,
 ) -> BootConfig:
-    """image: of the app's container. A revision that was made for another image is not started: the
-    user has rolled out something newer. Nor is a revision that the operator does not accept.
-    started: from `started_in`.
+    """Chooses the revision for a pod whose app has `image`. `started` is from `started_in`.
+
+    A revision that was made for another image is not started, because the user has rolled out
+    something newer. Nor is a revision that the operator does not accept.
     """
     only_image = BootConfig(on_fetch_failure=spec.new_pods.on_fetch_failure.value)
     if follows_workload(spec.artifact):
@@ -71,8 +72,8 @@ def boot_config(
 def unknown_to_status(
     noted: DataVersion | None, status: HotUpgradeStatus, pod: Object, image: str
 ) -> BootConfig | None:
-    """The named version that has the pod's data, if only the workload knows it, as after a restore.
-    image: of the app's container; empty if that is not known."""
+    """Returns the named version that last used the pod's data, if only the workload knows it, as
+    after a restore. `image` is that of the app's container, or "" if it is not known."""
     found = noted.of_pod(pod["metadata"].get("name", "")) if noted else None
     if found is None or found.artifact is None or entry(status, found.revision):
         return None
@@ -82,7 +83,7 @@ def unknown_to_status(
 def _starts_with_its_image(
     artifact: Artifact, spec: HotUpgradeSpec, status: HotUpgradeStatus
 ) -> bool:
-    """Whether the pod starts with its own program, and gets one out of a container image later.
+    """Returns whether the pod starts with its own program, and gets the version's image later.
 
     An init container whose image cannot be pulled blocks the pod for ever, which BootImage rules
     out. But if running pods cannot be upgraded, only new ones can bring the version.
@@ -94,6 +95,6 @@ def _starts_with_its_image(
         status.fallback_revision or status.started.revision or status.image.refused
     )
     boots_image = spec.new_pods.on_fetch_failure is OnFetchFailure.BOOT_IMAGE
-    # Its node may not be allowed to pull from the repository that the digest is of.
+    # The pod's node may not be allowed to pull from the repository that has this digest.
     elsewhere = source.ref == status.image.image != name_to_pull(source.ref, status.image.ref)
     return ((boots_image or elsewhere) and not only_new_pods) or not image_digest(source.ref)

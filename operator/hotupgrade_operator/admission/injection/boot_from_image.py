@@ -1,7 +1,7 @@
-"""The init containers of a new pod whose program comes out of a container image.
+"""Builds the init containers of a new pod whose program comes out of a container image.
 
-Boot installs the launcher and then stages the program. The image's container needs the one and
-makes the other, so it runs between two of them.
+Boot installs the launcher and then stages the program. The image's container needs the launcher to
+copy the program, so boot runs twice: before and after it.
 """
 
 from hotupgrade_api import pod_layout as layout
@@ -23,8 +23,8 @@ OPENSHIFT = "openshift.io/scc"  # an annotation that OpenShift sets before it ca
 def with_image(
     pod: Object, boot: Object, config: BootConfig, app: Object, runner: str
 ) -> list[Object]:
-    """Boot, after the containers that it needs. pod: before the injection. app: its container.
-    runner: as for `image_container`."""
+    """Returns boot, preceded by the containers that it needs. `pod` and its container `app` are not
+    injected yet. `image_container` explains `runner`."""
     source = image_source(config.artifact)
     if source is None:
         return [boot]
@@ -57,8 +57,8 @@ def with_image(
 
 
 def _security(pod: Object, boot: Object) -> Object:
-    """Those of boot, with its UID, which owns the store. If the pod does not name it, it comes from
-    boot's image, or OpenShift adds it to each container."""
+    """Returns boot's security context with boot's UID, which owns the store. If the pod names no
+    UID, it comes from boot's image, or OpenShift adds it to each container."""
     user = agent_user.run_as_user(pod["spec"])
     by_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
     annotations = pod.get("metadata", {}).get("annotations") or {}

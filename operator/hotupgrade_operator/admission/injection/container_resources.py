@@ -1,4 +1,4 @@
-"""The resources of boot and agent.
+"""Chooses the resources of boot and agent.
 
 They change neither the pod's QoS class nor what the app may use, and fit quotas and LimitRanges.
 An autoscaler divides by the pod's requests, so a small Burstable pod gets a small CPU request.
@@ -36,8 +36,8 @@ from hotupgrade_operator.runtime.agent_resources import (
 
 CPU, DISK, MEMORY = "cpu", "ephemeral-storage", "memory"
 MIN_CPU = "50m"  # a quarter of the default limit; a limit of 0 would mean none
-# The agent's CPU is this part of the pod's at most. A keeper may add as much, and autoscalers
-# ignore a tenth.
+# The agent requests at most a twentieth of the pod's CPU. A keeper may add as much, and autoscalers
+# ignore a change of a tenth.
 PARTS_OF_POD = 20
 # With less, the probes that run in the agent's container would be slow on a busy node.
 LEAST_CPU_REQUEST = "10m"
@@ -69,7 +69,7 @@ class Allocation:
 def allocate(
     spec: Object, given: AgentResources, store_limit_bytes: int, ranges: Sequence[Range]
 ) -> Allocation:
-    """spec: of the pod, without boot and agent. Raises LimitRangeTooLow."""
+    """`spec` is the pod's, without boot and agent. Raises LimitRangeTooLow."""
     wanted = _with_disk(spec, _compute(spec, given), store_limit_bytes)
     resources = limit_range.fit_resources(wanted, spec, ranges)
     limits = resources.get("limits", {})
@@ -90,8 +90,8 @@ def allocate(
 
 
 def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) -> Object | None:
-    """`spec.resources` of the pod, raised by what the agent needs, as far as LimitRanges allow: all
-    containers share them. None if the pod has none."""
+    """Raises the pod's `spec.resources` by what the agent needs, as far as LimitRanges allow,
+    because all containers share them. Returns None if the pod has none."""
     before = spec.get("resources")
     if not before:
         return None
@@ -102,7 +102,7 @@ def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) 
         # Without a limit of its own, the agent starts with the CPU that the app does not use yet.
         limits[CPU] = own.get("limits", {}).get(CPU) or own["requests"][CPU]
         more["requests"] = limits
-    # Otherwise the API server would make a missing request of the agent's, which changes the class.
+    # Otherwise a missing request would default to the agent's, which changes the QoS class.
     defaults = {
         name: format_quantity(request)
         for name in COMPUTE
@@ -119,8 +119,8 @@ def pod_resources(spec: Object, given: AgentResources, ranges: Sequence[Range]) 
 
 
 def with_reserved_memory(spec: Object, app: str) -> list[Object]:
-    """The containers of an injected pod. If the app shares the pod's memory limit, its launcher is
-    told what the others request: a cgroup namespace hides what they use."""
+    """Returns the containers of an injected pod. If the app shares the pod's memory limit, its
+    launcher is told what the others request, because a cgroup namespace hides what they use."""
 
     def changed(container: Object) -> Object:
         if (
@@ -137,25 +137,25 @@ def with_reserved_memory(spec: Object, app: str) -> list[Object]:
 
 
 def reserved_memory(spec: Object, app: str) -> int:
-    """The bytes that the containers beside the app request, or that the agent may use."""
+    """Returns the bytes that the containers beside the app request, or that the agent may use."""
     sidecars = [c for c in spec["initContainers"] if c.get("restartPolicy") == "Always"]
     others = [c for c in (*spec["containers"], *sidecars) if c["name"] != app]
     return sum(max(memory_of(c, "requests") or memory_of(c, "limits"), _cap(c)) for c in others)
 
 
 def _cap(container: Object) -> int:
-    """Of the agent's supervisor; 0 for other containers."""
+    """Returns the memory cap that the agent's supervisor enforces, or 0 for other containers."""
     words = container.get("command") or [] if container["name"] == AGENT_CONTAINER else []
     return next((int(cap) for option, cap in pairwise(words) if option == CAP_OPTION), 0)
 
 
 def memory_of(owner: Object, kind: str) -> int:
-    """In bytes; 0 if not set. owner: a container or the pod's spec. kind: requests or limits."""
+    """Returns the bytes in the `requests` or `limits` (`kind`) of a container or pod spec, or 0."""
     return int(parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get(MEMORY, 0)))
 
 
 def _compute(spec: Object, given: AgentResources) -> Object:
-    """cpu and memory, which decide the pod's QoS class."""
+    """Chooses CPU and memory so that the pod keeps its QoS class."""
     found = qos_class(spec)
     requests = _as_dict(_requests_for(spec, given.requests))
     limits = _as_dict(given.limits)
@@ -171,7 +171,7 @@ def _compute(spec: Object, given: AgentResources) -> Object:
 
 
 def _requests_for(spec: Object, given: Amounts) -> Amounts:
-    """With less CPU in a small pod. An amount that an administrator has chosen stays."""
+    """Lowers the default CPU request in a small pod. An administrator's own amount stays."""
     of_pod = pod_request(spec, CPU)
     share = max(of_pod / PARTS_OF_POD, parse_quantity(LEAST_CPU_REQUEST))
     if given.cpu != DEFAULT.requests.cpu or not of_pod or share >= parse_quantity(given.cpu):

@@ -1,4 +1,4 @@
-"""The containers boot and agent, and the volumes that they share with the app.
+"""Builds the containers boot and agent, and the volumes that they share with the app.
 
 The Secrets of private artifacts are mounted into these two, never into the app. The operator knows
 only their names. A pod keeps those that its HotUpgrade named when it was created.
@@ -55,7 +55,7 @@ Secrets = Mapping[str, str]  # names of Secrets, by volume
 def boot_and_agent(
     spec: Object, app: Object, injection: Injection, health: HealthDefault, allocation: Allocation
 ) -> list[Object]:
-    """spec: of the pod, without boot and agent. app: its container."""
+    """`spec` is the pod's, without boot and agent. `app` is the app's container in it."""
     common = _common(spec, injection, allocation)
     common["env"] += _volumes_of(app)
     boot = {**common, "name": layout.BOOT_CONTAINER, "command": [*BOOT]}
@@ -63,15 +63,15 @@ def boot_and_agent(
 
 
 def with_boot_config(container: Object, config: BootConfig) -> Object:
-    """container: boot or the agent."""
+    """Sets the version to start with in the container boot or agent."""
     own = {"name": layout.ENV_BOOT, "value": _json(config)}
     env = [own if each["name"] == layout.ENV_BOOT else each for each in container["env"]]
     return {**container, "env": env}
 
 
 def with_boot_as_hook(agent: Object) -> Object:
-    """For a pod that fetches nothing. The kubelet starts no other container before the hook has
-    ended, whereas it takes up to a second to notice the end of an init container."""
+    """Runs boot as a hook, in a pod that fetches nothing. The kubelet starts no other container
+    before the hook has ended. An init container's end would be noticed up to a second later."""
     return {
         **agent,
         "env": [*agent["env"], {"name": layout.ENV_BOOT_IS_HOOK, "value": "true"}],
@@ -80,7 +80,7 @@ def with_boot_as_hook(agent: Object) -> Object:
 
 
 def with_boot_apart(agent: Object) -> list[Object]:
-    """Boot and agent, from an agent that has boot as its hook."""
+    """Splits an agent that has boot as its hook into the two containers boot and agent."""
     env = [each for each in agent["env"] if each["name"] != layout.ENV_BOOT_IS_HOOK]
     agent = {key: value for key, value in agent.items() if key != "lifecycle"} | {"env": env}
     shared = ("image", "imagePullPolicy", "securityContext", "resources")
@@ -126,7 +126,7 @@ def volumes(store_limit_bytes: int, secrets: Secrets) -> list[Object]:
 
 
 def mounted_secrets(spec: HotUpgradeSpec, boot: BootConfig) -> Secrets:
-    """Those of the spec and of the version that the pod starts with."""
+    """Returns the Secrets of the spec, and of the version that the pod starts with."""
     wanted, first = _secret(spec.artifact), _secret(boot.artifact)
     found = {layout.SECRET_VOLUME: wanted}
     if first != wanted:
@@ -136,7 +136,7 @@ def mounted_secrets(spec: HotUpgradeSpec, boot: BootConfig) -> Secrets:
 
 
 def secret_volumes(secrets: Secrets) -> list[Object]:
-    """Optional: a pod starts without the Secret, and the kubelet mounts it when it exists."""
+    """The volumes are optional: a pod starts without a Secret, and gets it once it exists."""
     return [
         {"name": volume, "secret": {"secretName": name, "optional": True}}
         for volume, name in secrets.items()
@@ -192,8 +192,8 @@ def _volumes_of(app: Object) -> list[Object]:
 
 
 def _outbound(injection: Injection) -> list[Object]:
-    """Variables that are not set here may be set by others: some clusters set a proxy in every
-    container."""
+    """Omits empty variables, so that others can set them: some clusters give every container a
+    proxy."""
     proxies = injection.proxies
     values = {
         HTTP_PROXY: proxies.http,

@@ -1,4 +1,4 @@
-"""Which pods the webhook can inject, and which of their containers is the app."""
+"""Decides which pods the webhook can inject, and which of their containers is the app."""
 
 from collections.abc import Collection
 
@@ -15,7 +15,7 @@ OS_LABEL = "kubernetes.io/os"
 
 
 class NotInjected(Exception):
-    """The pod starts without launcher and agent. It gets the record, which says what to change."""
+    """The pod starts without launcher and agent. Its record tells the user what to change."""
 
     def __init__(self, why: str, lacks: str = "", container: str = "") -> None:
         super().__init__(why)
@@ -23,7 +23,7 @@ class NotInjected(Exception):
 
 
 class Suspended(NotInjected):
-    """The record says which version the pod runs, so that a release can end with it."""
+    """Injection is suspended. The record still names the pod's version, so a release can end."""
 
     def __init__(self, why: str, app: Object, restart: int) -> None:
         super().__init__(f"cannot inject: {why}", container=app["name"])
@@ -33,10 +33,8 @@ class Suspended(NotInjected):
 
 
 def check_pod(pod: Object, ports: Collection[int]) -> None:
-    """Raises NotInjected if no HotUpgrade could make the pod eligible.
-
-    pod: without boot and agent. ports: of the agent.
-    """
+    """Raises NotInjected if no HotUpgrade could make the pod eligible. `pod` is without boot and
+    agent, and `ports` are the agent's."""
     spec = pod["spec"]
     system = (spec.get("os") or {}).get("name") or (spec.get("nodeSelector") or {}).get(OS_LABEL)
     if system == "windows":
@@ -61,13 +59,12 @@ def check_workload(pod: Object, ref: WorkloadRef, adopted: frozenset[str]) -> No
 
 
 def is_member(pod: Object, ref: WorkloadRef, adopted: frozenset[str]) -> bool:
-    """See ownership.is_member."""
     policy = pod["spec"].get("restartPolicy") or "Always"
     return ownership.is_member(*_origin(pod), policy, ref, adopted)
 
 
 def find_app(spec: Object, wanted: HotUpgradeSpec) -> Object:
-    """The app's container. Raises NotInjected if the HotUpgrade must name one."""
+    """Returns the app's container. Raises NotInjected if the HotUpgrade must name one."""
     names = [container["name"] for container in spec["containers"]]
     name = app_container(names, wanted.container)
     if not name:
@@ -80,7 +77,7 @@ def find_app(spec: Object, wanted: HotUpgradeSpec) -> Object:
 
 
 def app_image(pod: Object, wanted: HotUpgradeSpec) -> str:
-    """The image of the app's container; empty if `inject` will refuse the pod."""
+    """Returns the image of the app's container, or "" if `inject` will refuse the pod."""
     try:
         app = find_app(pod["spec"], wanted)
     except NotInjected:
@@ -90,8 +87,8 @@ def app_image(pod: Object, wanted: HotUpgradeSpec) -> str:
 
 
 def port_conflict(spec: Object, ports: Collection[int]) -> str:
-    """Which container declares one of these ports; empty if none does. A container that listens on
-    an undeclared port is noticed when it runs."""
+    """Says which container declares one of these ports, or returns "". A container that listens on
+    an undeclared port is noticed only when it runs."""
     for container in [*spec["containers"], *(spec.get("initContainers") or [])]:
         for port in container.get("ports") or []:
             if port["containerPort"] in ports and port.get("protocol", "TCP") == "TCP":
@@ -104,19 +101,18 @@ def port_conflict(spec: Object, ports: Collection[int]) -> str:
 
 
 def replica_set_to_look_up(pod: Object, ref: WorkloadRef) -> str:
-    """See ownership.replica_set_to_look_up."""
     return ownership.replica_set_to_look_up(*_origin(pod), ref)
 
 
 def _origin(pod: Object) -> tuple[list[Owner], str]:
-    """Its owners, and the hash of its pod template."""
+    """Returns the pod's owners, and the hash of its template."""
     metadata = pod.get("metadata", {})
     owners = msgspec.convert(metadata.get("ownerReferences") or [], list[Owner])
     return owners, (metadata.get("labels") or {}).get(TEMPLATE_HASH, "")
 
 
 def _check_restart_policy(part: Object, name: str) -> None:
-    """part: the spec of the pod or of a container, which may have its own policy (KEP-5307)."""
+    """Checks the spec of the pod, or of a container, which may have its own policy (KEP-5307)."""
     policy = part.get("restartPolicy") or "Always"
     if policy != "Always":
         raise NotInjected(

@@ -1,4 +1,4 @@
-"""The containers that check, compare or copy files of their image, in a pod with the launcher.
+"""Builds the containers that check, compare or copy files of their image in an injected pod.
 
 The image's variables come along with the program, unless the pod sets them. So a container gets the
 names of the pod's variables, with a prefix that keeps them from having an effect there. For a
@@ -52,9 +52,9 @@ KEYS = ("configMapKeyRef", "secretKeyRef")
 def image_container(
     name: str, image: str, path: str, copy: str, agent_user: int | None, runner: str = ""
 ) -> Object:
-    """copy: its name in the store; empty: only check that the path is in the image. agent_user: the
-    UID of the pod's agent, which owns the store; None if the agent's image decides it. runner: the
-    program that runs the path if it is a folder; empty: unknown."""
+    """Builds a container that copies the path into the store as `copy`, or only checks the path if
+    `copy` is empty. `agent_user` owns the store; it is None if the agent's image decides. `runner`
+    is the program that runs the path if that is a folder, or "" if it is not known."""
     options = ["--to", f"{STORE_IMAGES}/{copy}"] if copy else ["--check"]
     if copy and runner:
         options += ["--runner", literal(runner)]
@@ -63,42 +63,42 @@ def image_container(
 
 
 def followed_copier(name: str, image: str, path: str, copy: str, app: Object) -> Object:
-    """Copies the path of a followed image. app: the pod's container."""
+    """Builds a container that copies the path of a followed image. `app` is the pod's container."""
     words = ["take", "--to", f"{STORE_IMAGES}/{copy}", "--followed", literal(path)]
     return {**_as_app(name, image, words, app), **variables_with_values(app)}
 
 
 def settings_reader(name: str, settings: str, app: Object) -> Object:
-    """Gets today's values of ConfigMaps and Secrets from the kubelet. settings: their name in the
-    store."""
+    """Builds a container that gets the present values of ConfigMaps and Secrets from the kubelet,
+    and writes them to the store under the name `settings`."""
     words = ["take", "--settings", f"{STORE_IMAGES}/{settings}{SETTINGS}"]
     container = _as_app(name, app["image"], words, app)
     return {**container, **variables_with_values(app), "imagePullPolicy": AT_NEED}
 
 
 def with_store_memory(container: Object, volumes: Collection[str]) -> Object:
-    """Lets one of these two keep the values off the node's disk. volumes: of the pod."""
+    """Mounts the pod's volume in memory, if it has one, so that no value reaches the disk."""
     if layout.STORE_MEMORY_VOLUME not in volumes:
         return container
     return {**container, "volumeMounts": [*container["volumeMounts"], STORE_MEMORY]}
 
 
 def lister(comparison: Comparison, app: Object) -> Object:
-    """Lists the pod's first image, which the node has already."""
+    """Builds a container that lists the pod's first image, which the node has already."""
     words = ["compare", "--list", _listing(comparison)]
     return {**_as_app(comparison.lister, app["image"], words, app), "imagePullPolicy": AT_NEED}
 
 
 def comparer(comparison: Comparison, app: Object) -> Object:
-    """Compares the followed image with that listing."""
+    """Builds a container that compares the followed image with the listing from `lister`."""
     described = msgspec.json.encode(_described(as_written(app), comparison.wanted)).decode()
     words = ["compare", "--with", _listing(comparison), literal(described)]
     return _as_app(comparison.container, comparison.ref, words, app)
 
 
 def image_checker(name: str, image: str, app: Object, mounted_files: Collection[str]) -> Object:
-    """Fails if the app's container would not start with this image. app: the pod's container.
-    mounted_files: those of its mount points that are not folders."""
+    """Builds a container that fails if the pod's container `app` would not start with this image.
+    `mounted_files` are those of its mount points that are not folders."""
     files = sorted({posixpath.normpath(path) for path in mounted_files})
     paths = [mount["mountPath"] for mount in app.get("volumeMounts") or []]
     asked = {posixpath.normpath(posixpath.join("/", path)) for path in paths}
@@ -111,8 +111,8 @@ def image_checker(name: str, image: str, app: Object, mounted_files: Collection[
 
 
 def init_copy(name: str, image: str, init: Object) -> Object:
-    """Runs the command of the pod's init container when the agent consents: init_run.py in the
-    API's package. A policy compares all of AS_INIT."""
+    """Builds a copy of an init container, which runs its command when the agent consents (see
+    init_run.py in the API's package). An admission policy compares all fields of AS_INIT."""
     copy = _container(name, image, ["init", name, "--", *(init.get("command") or [])], {})
     del copy["securityContext"]
     mounts = [*(init.get("volumeMounts") or []), *copy["volumeMounts"]]
@@ -122,7 +122,7 @@ def init_copy(name: str, image: str, init: Object) -> Object:
 
 
 def variables_set_by_pod(app: Object) -> Object:
-    """`env` and `envFrom` of the container. app: that of the pod."""
+    """Returns `env` and `envFrom` with the prefixed names of the app's variables."""
     env = [{"name": SET_BY_POD + each["name"]} for each in _own(app)]
     env_from = [_renamed(each) for each in app.get("envFrom") or []]
     found = {"env": env, "envFrom": env_from}
@@ -130,7 +130,7 @@ def variables_set_by_pod(app: Object) -> Object:
 
 
 def variables_with_values(app: Object) -> Object:
-    """The same, with the values that come from ConfigMaps and Secrets."""
+    """Adds the values that come from ConfigMaps and Secrets to `variables_set_by_pod`."""
     keys = {each["name"]: _optional(each.get("valueFrom") or {}, KEYS) for each in _own(app)}
     texts = [each.get("value") or "" for each in _own(app)]
     texts += [*(app.get("command") or []), *(app.get("args") or [])]
@@ -172,8 +172,8 @@ def _as_app(name: str, image: str, words: list[str], app: Object) -> Object:
 
 
 def _security_of(app: Object) -> Object:
-    """With the user that the app would have in this image, so it can read what the app can. Of
-    root's capabilities, it gets only the one for that, and only if the app has it."""
+    """Uses the user that the app would have in this image, to read what the app can. Of root's
+    capabilities, it keeps only the one for reading, and only if the app has it."""
     own = app.get("securityContext") or {}
     security: Object = {**SECURITY, **{key: own[key] for key in USER if key in own}}
     if "runAsNonRoot" not in own:
@@ -205,5 +205,5 @@ def _renamed(source: Object) -> Object:
 
 
 def _optional(source: Object, kinds: tuple[str, ...]) -> Object:
-    """The object may have been deleted since the pod started."""
+    """Makes a reference optional, as its object may have been deleted since the pod started."""
     return {kind: {**source[kind], "optional": True} for kind in kinds if source.get(kind)}

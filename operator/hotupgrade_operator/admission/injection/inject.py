@@ -96,15 +96,15 @@ def is_injected(pod: Object) -> bool:
 
 
 def trusts(pod: Object, ca_bundle: str) -> bool:
-    """Whether the agent of an injected pod trusts this operator. It trusts another one if the pod
-    comes from a backup or from another cluster."""
+    """Returns whether the agent of an injected pod trusts this operator. It trusts another one if
+    the pod comes from a backup or from another cluster."""
     trusted = {"name": layout.ENV_CA_BUNDLE, "value": ca_bundle}
     return trusted in (_agent(pod).get("env") or [])
 
 
 def fits(pod: Object, ranges: Sequence[Range]) -> bool:
-    """Whether the LimitRanges still allow the agent's limits. A later webhook may have added a
-    container."""
+    """Returns whether the LimitRanges still allow the agent's limits. A later webhook may have
+    added a container."""
     limits: Object = (_agent(pod).get("resources") or {}).get("limits") or {}
     fitting = fit_resources(
         {"limits": limits}, _spec_of_others(twin_container.without_twin(pod)), ranges
@@ -113,7 +113,7 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
 
 
 def _spec_of_others(pod: Object) -> Object:
-    """The pod's spec without our containers."""
+    """Returns the pod's spec without our containers."""
     others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
     return {**pod["spec"], "initContainers": others}
 
@@ -203,7 +203,7 @@ def inject(pod: Object, injection: Injection) -> Object:
 
 
 def _without_other_version(pod: Object, config: BootConfig) -> dict[str, str]:
-    """The pod's annotations. Boot would prefer the version that a restored pod names there."""
+    """Returns the annotations without a restored pod's other version, which boot would prefer."""
     notes = annotations_of(pod)
     named = running_version.read(notes.get(running_version.ANNOTATION, ""))
     if named and named.revision == config.revision:
@@ -220,8 +220,8 @@ def _trusted_probes(app: Object, pod: Object, injection: Injection) -> dict[str,
 def _completed(
     pod: Object, support: TwinSupport, has_twin: bool, stop_first: bool, last: Object | None = None
 ) -> Object:
-    """Adds what is derived from the pod's containers, which other webhooks may change. last: the
-    pod with what an earlier call has derived."""
+    """Adds what is derived from the pod's containers, which other webhooks may change. `last` is
+    the pod with what an earlier call has derived."""
     after = with_late_proxy_named(pod)
     after = twin_container.with_twin(after, support, stop_first, last) if has_twin else after
     after = probe_gate.with_gate(after) if stop_first else after
@@ -255,7 +255,7 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
 
 
 def with_version(pod: Object, config: BootConfig) -> Object:
-    """An injected pod that starts with this named version. Like a new one, it has no twin."""
+    """Makes an injected pod start with this named version. Like a new pod, it then has no twin."""
     record = record_of(pod)
     if record.revision == config.revision:
         return pod
@@ -275,7 +275,7 @@ def with_version(pod: Object, config: BootConfig) -> Object:
 
 
 def without_injection(pod: Object) -> Object:
-    """The pod as it would be without injection; the same pod if it was not injected."""
+    """Returns the pod as it would be without injection."""
     if not is_injected(pod):
         return pod
     single = _plain(pod)
@@ -284,14 +284,14 @@ def without_injection(pod: Object) -> Object:
 
 
 def not_injected(pod: Object, record: InjectionRecord) -> Object:
-    """The pod without injection, and with the record of the reason, which the operator shows in the
-    HotUpgrade's status."""
+    """Removes the injection and records the reason, which the operator shows in the HotUpgrade's
+    status."""
     after = copy.deepcopy(without_injection(pod))
     return with_record(after, record, annotations_of(after))
 
 
 def pod_patch(before: Object, after: Object) -> list[Object]:
-    """The JSON patch (RFC 6902) between two pods: whole parts of the spec, and annotations."""
+    """Returns the JSON patch between two pods. It sets whole parts of the spec, and annotations."""
     operations = []
     for name in SPEC_FIELDS:
         if name in before["spec"] and name not in after["spec"]:
@@ -305,7 +305,8 @@ def pod_patch(before: Object, after: Object) -> list[Object]:
 
 
 def _restart_of(pod: Object, container: str, last: Restart) -> int:
-    """A new pod has today's ConfigMaps and Secrets. During a hold, it has the former template."""
+    """Returns the number of the restart whose values a new pod has. It reads the present ConfigMaps
+    and Secrets, but has the former template while the rollout is held."""
     is_former = last.template and last.template != restart_digest(last, pod, container)
     return last.number - bool(is_former)
 

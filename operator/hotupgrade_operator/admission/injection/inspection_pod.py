@@ -1,4 +1,4 @@
-"""Makes the manifests of the short-lived pods. `_placement` decides where each of them runs.
+"""Builds the manifests of the short-lived pods. `_placement` decides where each of them runs.
 
 In two pods, a node reports an image's command and stop signal. The app runs in neither.
 
@@ -58,7 +58,7 @@ MOUNT = {"name": VOLUME, "mountPath": FOLDER}
 
 @dataclass(frozen=True)
 class Surroundings:
-    """template: the spec of the workload's pods."""
+    """What a short-lived pod takes from outside. `template` is the spec of the workload's pods."""
 
     template: Object
     pull_secrets: Sequence[str]
@@ -70,7 +70,7 @@ class Surroundings:
 def inspection_pod(
     wanted: Wanted, asked: Question, program: Program | None, around: Surroundings, node: str = ""
 ) -> Object:
-    """program: the result of the first pod, whose node has the same image."""
+    """Builds the next of the two pods. The second gets the first one's `program` and node."""
     own = around.template.get("containers") or [{}]
     app = next((each for each in own if each.get("name") == wanted.app.name), own[0])
     policy = app.get("imagePullPolicy") or AT_NEED
@@ -110,7 +110,7 @@ def trial_pod(wanted: Wanted, label: str, node: str, around: Surroundings) -> Ob
 def check_pod(
     seen: Observation, pod: Object, app: Object, checker: Object, ranges: Sequence[Range]
 ) -> Object:
-    """Runs the checker beside the pod. app: its container. checker: from `image_checker`."""
+    """Builds a pod that runs `checker`, from `image_checker`, beside the pod of the app."""
     own, uid = pod["spec"], pod["metadata"]["uid"]
     agent = next(each for each in own["initContainers"] if each["name"] == AGENT_CONTAINER)
     around = Surroundings(own, pull_secrets(own), agent["image"], AT_NEED)
@@ -187,7 +187,7 @@ def _placement(seen: Observation, template: Object, node: str = "") -> Object:
 
 
 def _spec(app: Object, around: Surroundings) -> Object:
-    """The pod has the app's user, who can reach the program, and whom the namespace allows."""
+    """Uses the app's user, who can reach the program, and whom the namespace allows."""
     template = around.template
     security = (template.get("securityContext") or {}) | (app.get("securityContext") or {})
     return {

@@ -1,4 +1,4 @@
-"""The keeper: the twin of a pod whose app is stopped first.
+"""Builds the keeper, which is the twin of a pod whose app is stopped first.
 
 It never runs the app. Its launcher only keeps the sockets while the app's container restarts with
 another image. So it has the agent's image, and none of the app's devices, volumes or variables.
@@ -31,7 +31,7 @@ OF_AGENT = ("image", "imagePullPolicy", "securityContext")
 
 
 def keeper_of(app: Object, agent: Object, name: str, resources: Object, last: Object) -> Object:
-    """app, agent: the containers of an injected pod. last: the keeper after other webhooks."""
+    """Builds the keeper of an injected pod. `last` is its earlier one, after other webhooks."""
     others = [each for each in last.get("env", ()) if each["name"] not in APP_ENV]
     derived = {
         "env": [*(each for each in app["env"] if each["name"] in APP_ENV), *others],
@@ -53,10 +53,10 @@ def keeper_of(app: Object, agent: Object, name: str, resources: Object, last: Ob
 def pull_beforehand(
     spec: Object, app: Object, agent: Object, resources: Object, last: Sequence[Object]
 ) -> None:
-    """With the policy Always, the kubelet would pull while the clients wait. So an init container
-    gets that policy: a new pod still has the tag's newest image, and needs the right to pull it.
-    resources: the keeper's, so that the pod needs no more for it. last: the init containers after
-    other webhooks."""
+    """Moves the pull policy Always to an init container, or the kubelet would pull while clients
+    wait. A new pod still gets the tag's newest image, and needs the right to pull it. The container
+    has the keeper's `resources`, so the pod needs no more. `last` has the init containers as other
+    webhooks left them."""
     if app.get(POLICY) != ALWAYS:
         return
     own: Object = {"name": layout.PULL_CONTAINER, "command": [RUN[0], "version"]}
@@ -78,16 +78,16 @@ def pull_as_before(spec: Object, app: Object) -> None:
 
 
 def keep_forced_pull(before: Object, after: Object, app: str) -> None:
-    """If a policy such as AlwaysPullImages has set Always again, it would refuse anything else.
-    before, after: the pod's spec at this call of the webhook."""
+    """Keeps Always if a policy such as AlwaysPullImages has set it again, and would refuse anything
+    else. `before` and `after` are the pod's spec in this call of the webhook."""
     if any(each["name"] == app and each.get(POLICY) == ALWAYS for each in before["containers"]):
         pull_as_before(after, next(each for each in after["containers"] if each["name"] == app))
 
 
 def allocate(spec: Object, ranges: Sequence[Range], given: Object) -> TwinResources:
-    """Keeps the pod's QoS class. It names only the resources that other containers name, because a
-    quota or an autoscaler may demand those of each. spec: of the injected pod. given: the
-    keeper's resources after other webhooks, which stay."""
+    """Chooses the keeper's resources so that the injected pod keeps its QoS class. It names only
+    those that other containers name, because a quota or an autoscaler may demand them of each.
+    Resources that other webhooks have `given` the keeper stay."""
     limits = {n: v for n, v in LIMITS.items() if n in resource_names(spec, "limits")}
     requested = {*resource_names(spec, "requests"), *limits}
     requests = {n: v for n, v in REQUESTS.items() if n in requested}

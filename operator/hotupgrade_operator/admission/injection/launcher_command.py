@@ -1,4 +1,4 @@
-"""The app's container with the launcher before its command.
+"""Puts the launcher before the command of the app's container.
 
 The launcher does not start the app if an option for the modes Activation and Signal is wrong. So
 those are left out if the spec is not valid: the operator reports the problem, and the pod runs.
@@ -25,7 +25,6 @@ APP_ENV = (layout.ENV_SOCKET, layout.ENV_STORE, layout.ENV_IMAGE, layout.ENV_PEE
 
 
 def with_launcher(app: Object, command: list[str], spec: HotUpgradeSpec) -> Object:
-    """The app's container, its command prefixed with the launcher."""
     values = (layout.SOCKET_PATH, layout.STORE_PATH, app["image"], "any")
     env = [{"name": name, "value": value} for name, value in zip(APP_ENV, values, strict=True)]
     words = [*command, *(app.get("args") or [])]
@@ -43,17 +42,17 @@ def with_launcher(app: Object, command: list[str], spec: HotUpgradeSpec) -> Obje
 
 
 def gate_of(probe: str) -> list[str]:
-    """probe: one of PROBES."""
+    """Returns the gate's command for one of PROBES."""
     return [*GATE, probe.removesuffix("Probe")]
 
 
 def wrapper_of(name: str) -> list[str]:
-    """The words before the command of this probe or hook."""
+    """Returns the words before the command of this probe or hook."""
     return [*gate_of(name), END] if name in PROBES else EXEC
 
 
 def with_exec_commands(container: Object, change: Callable[[str, list[str]], list[str]]) -> Object:
-    """Changes the commands of its probes and hooks. change: also gets the field's name."""
+    """Changes the commands of all probes and hooks. `change` gets the field's name too."""
 
     def changed(parent: Object, names: tuple[str, ...]) -> Object:
         commands = {n: ((parent.get(n) or {}).get("exec") or {}).get("command") for n in names}
@@ -79,7 +78,7 @@ def _on_exit(app: Object, spec: HotUpgradeSpec) -> str:
 
 
 def _options(spec: HotUpgradeSpec, words: Collection[str]) -> list[str]:
-    """words: of the app's command."""
+    """Returns the launcher's options. `words` are the app's command and arguments."""
     handoff, options = spec.handoff, list[str]()
     excluded = [str(port) for port in handoff.exclude_ports]
     if handoff.exclude_unix_sockets:
@@ -109,7 +108,6 @@ def _activation_options(activation: Activation | None) -> list[str]:
 
 
 def _signal_options(spec: HotUpgradeSpec, words: Collection[str]) -> list[str]:
-    """words: of the app's command."""
     signal = spec.handoff.signal
     if signal is None or restart_epoch(spec, words):
         return []
@@ -129,7 +127,7 @@ def _signal_options(spec: HotUpgradeSpec, words: Collection[str]) -> list[str]:
 
 
 def _stop_signal(spec: HotUpgradeSpec) -> str:
-    """Empty for the default of the spec: each profile has its own default."""
+    """Returns "" if the spec has its default, because each profile has a default of its own."""
     signal, stop = spec.handoff.signal, spec.handoff.stop_signal
     custom = signal is not None and signal.profile is SignalProfile.CUSTOM
     return stop if custom or stop != "SIGTERM" else ""

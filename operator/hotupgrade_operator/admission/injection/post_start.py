@@ -1,4 +1,4 @@
-"""The app's own postStart hook in a pod with a keeper.
+"""Keeps the app's own postStart hook working in a pod with a keeper.
 
 During a gap the launcher runs it, and clients wait until it has succeeded. So its command moves
 into a variable. At any other start of the container, the launcher's command `hook` runs it for the
@@ -19,7 +19,7 @@ ONLY_OWN = {"exec": {"command": [*HOOK, "--post-start"]}}  # READY runs the app'
 
 
 def with_hook_of(before: Object, app: Object) -> Object:
-    """before, app: the app's container before and after `app_with_moved_probes`."""
+    """Moves the hook of `before` into `app`, which is the result of `app_with_moved_probes`."""
     own = (before.get("lifecycle") or {}).get(POST_START) or {}
     if (sleep := own.get("sleep")) is not None:
         words = [*SLEEP, str(sleep.get("seconds") or 0)]
@@ -37,8 +37,8 @@ def with_hook_of(before: Object, app: Object) -> Object:
 
 
 def restored(app: Object) -> Object:
-    """Undoes `with_hook_of`. app: after `twin_probes.restored`. A hook that another webhook has
-    set meanwhile stays."""
+    """Undoes `with_hook_of`, after `twin_probes.restored`. A hook that another webhook has set
+    meanwhile stays."""
     variable = next((each for each in app["env"] if each["name"] == layout.ENV_POST_START), None)
     if variable is None:
         return app

@@ -72,12 +72,12 @@ IS_CALLED = {"name": layout.ENV_KUBELET_CALLS, "value": "true"}
 
 
 def can_gate(app: Object) -> bool:
-    """Whether the gate can run each probe of this container as the kubelet would."""
+    """Returns whether the gate can run each probe of this container as the kubelet would."""
     return all(gate_words(name, app[name], app) for _, name in _probes([app]))
 
 
 def with_gate(pod: Object) -> Object:
-    """pod: injected, with its twin if it gets one. The same pod if a probe cannot be gated."""
+    """Gates an injected pod's probes, unless one cannot be gated. Add a twin before this."""
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
     named = {each["name"]: each for each in (*spec["containers"], *spec["initContainers"])}
     app, agent = named[record.container], named[layout.AGENT_CONTAINER]
@@ -96,7 +96,7 @@ def with_gate(pod: Object) -> Object:
 
 
 def put_gate(named: Mapping[str, Object], container: Object, name: str) -> None:
-    """Changes one probe of a container. named: all containers of its pod."""
+    """Gates one probe of a container. `named` has all containers of its pod."""
     probe = container[name]
     if not command_of(probe):
         add_probe_program(named, container)
@@ -120,7 +120,7 @@ def add_probe_program(named: Mapping[str, Object], container: Object) -> None:
 
 
 def without_gate(pod: Object) -> Object:
-    """Undoes `with_gate`; the same pod if it has no gate. A copy of a pod may lack the record."""
+    """Undoes `with_gate`, if the pod has a gate. A copy of a pod may lack the record."""
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
     containers = (*spec["containers"], *spec["initContainers"])
     for container, name in _probes(containers):
@@ -145,23 +145,23 @@ def without_gate(pod: Object) -> Object:
 
 
 def _probes(containers: Iterable[Object]) -> list[tuple[Object, str]]:
-    """Without the kubelet's call of the agent."""
+    """Lists the containers' probes, except for the kubelet's call of the agent."""
     found = ((each, name) for each in containers for name in PROBES if each.get(name))
     return [(each, name) for each, name in found if name != LIVENESS or not _is_called(each)]
 
 
 def _is_called(container: Object) -> bool:
-    """Not by the probe itself, which Istio may have rewritten."""
+    """Checks a variable and not the probe itself, which Istio may have rewritten."""
     return container["name"] == layout.AGENT_CONTAINER and IS_CALLED in container.get("env", ())
 
 
 def _is_added(name: str, words: list[str]) -> bool:
-    """Whether this command is a gate without a probe of the pod's own."""
+    """Returns whether the command is a gate that wraps no probe of the user."""
     return [word for word in words if not word.startswith(STARTUP_OPTION)] == gate_of(name)
 
 
 def gate_words(name: str, probe: Object, container: Object) -> list[str]:
-    """The gate's command; empty if it would not do what the kubelet does."""
+    """Returns the gate's command, or [] if it would not do what the kubelet does."""
     gate = gate_of(name)
     timed = [*gate, f"{TIMEOUT}{_timeout(probe)}"]
     if words := command_of(probe):
@@ -178,7 +178,7 @@ def gate_words(name: str, probe: Object, container: Object) -> list[str]:
 
 
 def as_json(value: object) -> str:
-    """For a word of a probe's command, in which the kubelet would expand $(NAME)."""
+    """Encodes a word of a probe's command, and escapes `$`, which the kubelet would expand."""
     return msgspec.json.encode(value).decode().replace("$", r"\u0024")
 
 
@@ -198,7 +198,7 @@ def _original(probe: Object) -> Object:
 
 
 def _seconds_to_fail(probe: Object) -> int:
-    """If the gate fails it, which takes no time."""
+    """Leaves out timeouts, because the gate fails a probe at once."""
     return int((probe.get("failureThreshold") or 3) * (probe.get("periodSeconds") or 10))
 
 
@@ -207,6 +207,6 @@ def _timeout(probe: Object) -> int:
 
 
 def _add(container: Object, variable: Object) -> None:
-    """Boot and agent may share one list."""
+    """Replaces the list of variables, because boot and agent may share one."""
     if all(each["name"] != variable["name"] for each in container["env"]):
         container["env"] = [*container["env"], variable]

@@ -28,13 +28,13 @@ END_IN_TEXT = re.compile(f"{GAP}{WORD.format(END)}{GAP}+")
 
 
 def agent_ports(init: Iterable[Object]) -> set[int]:
-    """init: the init containers of an injected pod."""
+    """Returns the agent's ports, given the init containers of an injected pod."""
     ours = [container for container in init if container["name"] in CONTAINERS]
     return {port["containerPort"] for each in ours for port in each.get("ports") or []}
 
 
 def without_injection(pod: Object, record: InjectionRecord) -> Object:
-    """pod: without a twin. record: of its injection."""
+    """Undoes what the record describes. The twin must have been removed before."""
     spec = {**pod["spec"]}
     init = spec.get("initContainers") or []
     spec["containers"] = [
@@ -55,8 +55,8 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
 
 
 def as_written(container: Object) -> Object:
-    """Any container without the launcher: other webhooks wrap the app's command, or copy its mounts
-    into their own."""
+    """Removes the launcher from any container, because other webhooks wrap the app's command, or
+    copy its mounts into their own containers."""
     after = with_exec_commands(container, _without_exec)
     if mounts := container.get("volumeMounts"):
         after["volumeMounts"] = [mount for mount in mounts if not _is_ours(mount["name"])]
@@ -75,7 +75,7 @@ def _is_ours(volume: str) -> bool:
 
 
 def _without_exec(name: str, command: list[str]) -> list[str]:
-    """Earlier releases put EXEC before a probe, too."""
+    """Removes the launcher before a probe or hook. Earlier releases put EXEC before probes too."""
     found = (each for each in (wrapper_of(name), EXEC) if command[: len(each)] == each)
     return command[len(next(found, [])) :]
 

@@ -1,4 +1,4 @@
-"""A pod that is created from the backup of a running one. It becomes a new pod of its version.
+"""Gives a restored pod the version that it last ran, so that no older one starts on its data.
 
 It keeps its injection, because Velero restores a pod before its HotUpgrade.
 """
@@ -25,7 +25,7 @@ EPHEMERAL = "ephemeralContainers"
 
 
 def as_new(pod: Object) -> Object:
-    """Without the operator's ephemeral containers, and with the version that it last ran."""
+    """Removes the operator's ephemeral containers, and sets the version that the pod last ran."""
     if added := pod["spec"].get(EPHEMERAL):
         others = [each for each in added if not each["name"].startswith(PREFIX)]
         pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
@@ -53,13 +53,13 @@ def _with_image(pod: Object, image: str) -> Object:
 
 
 def named_version(pod: Object) -> BootConfig | None:
-    """The one that may have changed its data. None for a pod that is not from a backup."""
+    """Returns the version that may have changed the pod's data, or None unless it is restored."""
     found = running_version.read(annotations_of(pod).get(running_version.ANNOTATION, ""))
     return found if found and inject.is_injected(pod) and record_of(pod).container else None
 
 
 def trusting(pod: Object, ca_bundle: str) -> Object:
-    """An injected pod from another cluster, whose agent now obeys this operator."""
+    """Makes the agent of an injected pod from another cluster trust this operator."""
     after = copy.deepcopy(pod)
     for each in after["spec"]["initContainers"]:
         _set_variable(each, layout.ENV_CA_BUNDLE, ca_bundle)
@@ -67,7 +67,7 @@ def trusting(pod: Object, ca_bundle: str) -> Object:
 
 
 def _from_same_place(image: str, first: str, present: str) -> str:
-    """The restore or a webhook may have replaced the first image's repository by a mirror."""
+    """Keeps a mirror that the restore or a webhook has put in place of the first repository."""
     own, named, used = (TAG.sub("", each.partition("@")[0]) for each in (image, first, present))
     return used + image.removeprefix(own) if own == named else image
 

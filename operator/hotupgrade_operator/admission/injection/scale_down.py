@@ -1,5 +1,4 @@
-"""The annotation that lets the cluster autoscaler remove a node although our volumes are on its
-disk.
+"""Lets the cluster autoscaler remove a node although our volumes are on its disk.
 
 https://github.com/kubernetes/autoscaler/blob/master/cluster-autoscaler/FAQ.md
 """

@@ -40,8 +40,8 @@ ADDED = {"periodSeconds": 5, "failureThreshold": 2, "timeoutSeconds": 60}
 
 
 def with_startup_in_gates(pod: Object) -> Object:
-    """pod: with its twin, and with the gate if it stops first. The same pod if the gate cannot send
-    its probes; then the liveness probe keeps its long delay. `without_gate` undoes it."""
+    """Call this after the twin and the gate were added. If the gate cannot send the probes, nothing
+    changes, and the liveness probe keeps its long delay. `without_gate` undoes it."""
     record = record_of(pod)
     if not (startup := record.probes.get(STARTUP)):
         return pod
@@ -89,7 +89,7 @@ def _run_first(gated: Object, startup: Object, option: str) -> None:
 
 
 def _option(startup: Object, app: Object, remote: bool) -> str:
-    """remote: for the agent's container, which cannot run a command of the app by itself."""
+    """`remote` is for the agent's container, which cannot run a command of the app by itself."""
     options = [f"--socket={layout.SOCKET_PATH}", f"--delay={startup.get(DELAY) or 0}"]
     options.append(f"{LIMIT}{seconds_to_start(startup)}")
     words = gate_words(STARTUP, startup, app)[AFTER_KIND:]

@@ -66,8 +66,8 @@ class TwinSupport:
 def why_no_twin(
     spec: Object, record: InjectionRecord, support: TwinSupport, keeps: bool, last: Object
 ) -> str:
-    """The first reason, with what would be right; empty if the pod can have a twin. spec: of the
-    injected pod, without a twin. keeps: the twin is a keeper. last: the twin that it had."""
+    """Returns the first reason why the injected pod cannot have a twin, and the remedy, or "". With
+    `keeps`, the twin is a keeper. `last` is the twin that the pod had before."""
     container = record.container
     if not support.enabled:
         return "the operator may not change the images of pods: set images.whole in its chart"
@@ -92,8 +92,8 @@ def why_no_twin(
 
 
 def with_twin(pod: Object, support: TwinSupport, keeps: bool, before: Object | None) -> Object:
-    """pod: injected, without a twin. If it cannot have one, only its record changes. keeps: the app
-    is stopped first, so the twin is a keeper. before: the pod with the twin that it had."""
+    """Adds the twin to an injected pod, or records why it cannot have one. With `keeps`, the app
+    stops first, so the twin is a keeper. `before` is the pod with its earlier twin."""
     had = before["spec"] if before else {"containers": [], "initContainers": []}
     last: Object = next((each for each in had["containers"] if _has_role(each, Role.TWIN)), {})
     record, annotations = record_of(pod), annotations_of(pod)
@@ -135,7 +135,7 @@ def with_twin(pod: Object, support: TwinSupport, keeps: bool, before: Object | N
 
 
 def without_twin(pod: Object) -> Object:
-    """Undoes `with_twin`; the same pod if it has no twin. A copy of a pod may lack the record."""
+    """Undoes `with_twin`, if the pod has a twin. A copy of a pod may lack the record."""
     if not has_twin(pod):
         return pod
     spec, record = copy.deepcopy(pod["spec"]), record_of(pod)
@@ -167,7 +167,7 @@ def has_twin(pod: Object) -> bool:
 
 
 def has_first_image(pod: Object) -> bool:
-    """False for a copy of a pod whose app got another image than HOTUPGRADE_IMAGE names."""
+    """Returns False for a copy of a pod whose app got another image than HOTUPGRADE_IMAGE."""
     return annotations_of(pod).get(ANNOTATION_APP, FIRST_IMAGE) == FIRST_IMAGE
 
 
@@ -181,8 +181,8 @@ def _resources(
 
 
 def _of_table(spec: Object, container: str, handoff: Handoff, keeps: bool) -> str:
-    """Only obstacles that no edit of the HotUpgrade removes. Only a keeper's pod can have a
-    postStart hook: the kubelet would run it in an idle container."""
+    """Returns an obstacle from release/delivery that no edit of the HotUpgrade removes. Only a
+    keeper's pod can have a postStart hook, because the kubelet would run it in an idle twin."""
     wanted = msgspec.structs.replace(UNREAD, container=container, handoff=handoff)
     read = read_spec({"template": {"spec": spec}})
     facts = Facts.of_admission(wanted, read, frozenset(), can_change_images=True)
@@ -232,6 +232,6 @@ def _named(items: list[Object], name: str) -> Object:
 
 
 def _replace(container: Object, by: Object) -> None:
-    """by: another object."""
+    """Replaces the content in place, so `by` must be another object."""
     container.clear()
     container.update(by)

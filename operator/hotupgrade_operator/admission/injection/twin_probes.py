@@ -1,4 +1,4 @@
-"""The probes and hooks of a pod with a twin.
+"""Moves the probes and hooks of a pod with a twin, so that it stays ready during an upgrade.
 
 A container with a readiness or startup probe is not ready after each restart, and an upgrade
 restarts both. So the agent's container has the readiness probe; the app still answers it, and the
@@ -28,7 +28,7 @@ PRINTABLE = "".join(map(chr, range(0x21, 0x7F)))
 
 
 def probes_of(app: Object) -> Object:
-    """What `restored` needs. Without a startup probe, the liveness probe stays as it is."""
+    """Returns what `restored` needs. Without a startup probe, the liveness probe is unchanged."""
     names = PROBES if app.get(STARTUP) else (READINESS,)
     return {name: dict(sorted(app[name].items())) for name in names if app.get(name)}
 
@@ -55,7 +55,7 @@ def readiness_of_agent(app: Object) -> Object | None:
 
 
 def app_with_moved_probes(app: Object) -> Object:
-    """The app's container without the probes that make it unready after a restart."""
+    """Removes the probes that would make the app's container unready after a restart."""
     after = with_idle_sleep({k: v for k, v in app.items() if k not in (STARTUP, READINESS)})
     if (startup := app.get(STARTUP)) and (liveness := app.get(LIVENESS)):
         # startup_gate.py takes this delay back, if the gate can send the probes.
@@ -86,8 +86,8 @@ def with_idle_sleep(container: Object) -> Object:
 
 
 def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
-    """Undoes `app_with_moved_probes`. probes: from `probes_of`; empty if the record is lost.
-    of_agent: its readiness probe."""
+    """Undoes `app_with_moved_probes`. `probes` is from `probes_of`, or empty if the record is lost.
+    `of_agent` is the agent's readiness probe."""
     moved = {name: probes[name] for name in (STARTUP, READINESS) if name in probes}
     if of_agent and _target(of_agent) != _target(readiness_of_agent({**app, **moved}) or {}):
         # Istio has redirected the probe to its proxy, and is not called again. With mutual TLS, the
@@ -114,7 +114,7 @@ def restored(app: Object, probes: Object, of_agent: Object | None) -> Object:
 
 
 def _await_ready(app: Object) -> list[str]:
-    """The postStart hook; empty if there is nothing to wait for.
+    """Returns the command of the postStart hook, or [] if there is nothing to wait for.
 
     After a crash, the agent's probe still counts as passed, so the pod would be ready as soon as
     the container runs again. The kubelet reports that only when the hook has ended. The launcher
@@ -137,8 +137,8 @@ def _await_ready(app: Object) -> list[str]:
 
 
 def _own_words(probe: Object, app: Object) -> list[str]:
-    """The command of a probe as the kubelet would run it in the app's container, without the
-    launcher before it; empty for another kind."""
+    """Returns an exec probe's command as the kubelet would run it in the app's container, without
+    the launcher before it. Returns [] for any other probe."""
     words = command_of(probe)
     return expanded(
         words[words.index(END) + 1 :] if words[:1] == [RUN[0]] and END in words else words, app
@@ -146,12 +146,12 @@ def _own_words(probe: Object, app: Object) -> list[str]:
 
 
 def seconds_to_start(startup: Object) -> int:
-    """From the container's start until this startup probe has failed."""
+    """Returns the seconds from the container's start until this startup probe has failed."""
     return min((startup.get(DELAY) or 0) + _tries(startup), MAX_INT32)
 
 
 def _tries(probe: Object) -> int:
-    """The seconds that it needs to fail."""
+    """Returns the seconds that the probe needs to fail."""
     period = max(probe.get("periodSeconds") or 10, probe.get("timeoutSeconds") or 1)
     seconds: int = (probe.get("failureThreshold") or 3) * period
     return seconds
@@ -162,7 +162,7 @@ def _action(probe: Object) -> Object:
 
 
 def _target(probe: Object) -> list[tuple[object, ...]]:
-    """Without the fields that the API server gives defaults."""
+    """Returns what the probe calls, without the fields that the API server gives defaults."""
     return [
         (kind, each.get("port"), each.get("path") or "/") for kind, each in _action(probe).items()
     ]
@@ -173,5 +173,5 @@ def _exec(words: list[str]) -> Object:
 
 
 def command_of(hook: Object | None) -> list[str]:
-    """Of a probe or hook; empty unless it is of kind exec."""
+    """Returns the command of an exec probe or hook, and [] for any other."""
     return ((hook or {}).get("exec") or {}).get("command") or []

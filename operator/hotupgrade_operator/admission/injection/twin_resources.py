@@ -1,4 +1,4 @@
-"""The resources of the twin. They keep the pod's QoS class, and its requests if LimitRanges allow.
+"""Chooses the twin's resources. The pod keeps its QoS class and, if LimitRanges allow, requests.
 
 The twin has the app's limits, because runtimes size themselves by them. Its requests are an
 explicit 0: a missing one would default to the limit, and autoscalers need one in each container.
@@ -28,8 +28,8 @@ class TwinResources:
 
 
 def allocate(spec: Object, app: Object, ranges: Sequence[Range], given: Object) -> TwinResources:
-    """spec: of the injected pod, without the twin. app: its container. given: the twin's resources
-    after other webhooks. An autoscaler would evict a pod that has lost its requests."""
+    """Chooses from the injected pod's spec without a twin. Requests that other webhooks have
+    `given` the twin stay, because an autoscaler would evict a pod that has lost them."""
     own = app.get("resources") or {}
     limits = {**(own.get("limits") or {})}
     requests = dict.fromkeys([*(own.get("requests") or {}), *limits], "0")
@@ -50,8 +50,8 @@ def allocate(spec: Object, app: Object, ranges: Sequence[Range], given: Object) 
 
 
 def why_too_large(spec: Object, resources: TwinResources, ranges: Sequence[Range]) -> str:
-    """Why the API server would refuse the pod with the twin, or give it another QoS class; empty if
-    it would not."""
+    """Returns why the API server would refuse the pod with the twin, or give it another QoS class.
+    Returns "" if it would do neither."""
     both, whole = _with(spec, resources.of_twin), resources.of_pod or spec.get("resources") or {}
     if is_guaranteed(spec) and not has_own_limits(spec):
         return (

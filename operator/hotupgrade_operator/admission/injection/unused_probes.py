@@ -13,12 +13,12 @@ from hotupgrade_operator.objects.kube.pod_template import PROBES
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.injection_record import record_of
 
-# With the gate, so that the operator knows that it would not notice a gap.
+# It has the gate, so that the operator knows that this probe keeps passing during a gap.
 ACTION = {"command": [*gate_of(LIVENESS), END, RUN[0], "version"]}
 
 
 def with_unused_probes(pod: Object, before: Object) -> Object:
-    """before: the pod without twin and gate. If its app has no probe, no policy demands one."""
+    """If the app has no probe in `before` (the pod without twin and gate), no policy needs one."""
     record = record_of(pod)
     apps = (each for each in before["spec"]["containers"] if each["name"] == record.container)
     if not any(app.get(name) for app in apps for name in PROBES):

@@ -1,4 +1,4 @@
-"""spec.restartOn: mounts ConfigMaps and Secrets into the agent's container.
+"""Mounts ConfigMaps and Secrets into the agent's container, for spec.restartOn.
 
 The kubelet reads them, and the agent reports which ones it has updated. So the operator needs no
 right on them. Those of other containers show whether a new checksum is about them.
@@ -41,7 +41,6 @@ class Watches:
 
 
 def watches(app: Object, pod_spec: Object, restart_on: Collection[RestartOn]) -> Watches:
-    """app: the pod's container."""
     kinds = watched_kinds(restart_on)
     own = _by_object(each for each in references_of(app, pod_spec) if each.kind in kinds)
     containers = [*pod_spec["containers"], *(pod_spec.get("initContainers") or [])]
@@ -66,7 +65,7 @@ def _by_object(references: Iterable[Reference]) -> list[list[Reference]]:
 
 
 def _volume(number: int, uses: Sequence[Reference]) -> Object:
-    """Optional: it must never keep the pod from starting. With only the keys that are used."""
+    """Mounts only the keys that are used. It is optional, so it never blocks the pod's start."""
     first = uses[0]
     is_secret = first.kind == RestartOn.SECRET
     source: Object = {"secretName" if is_secret else "name": first.name, "optional": True}
