@@ -1,4 +1,4 @@
-"""The core's plan, with the measurements of the analysis and the patches of routes.
+"""Makes the core's plan, and adds the measurements of the analysis and the patches of routes.
 
 The reconciler then lets NetworkPolicies and autoscalers change the plan, in this order.
 """

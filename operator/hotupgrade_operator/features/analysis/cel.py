@@ -53,7 +53,7 @@ class Program:
     _compiled: Any
 
     def evaluate(self, values: Mapping[str, object]) -> bool:
-        """values: numbers as float. Raises EvaluationError, also if a variable has no value."""
+        """Takes numbers as float. Raises EvaluationError, also if a variable has no value."""
         if UNAVAILABLE:
             raise EvaluationError(f"cannot evaluate `{self.text}`: {UNAVAILABLE}")
         try:
@@ -132,7 +132,7 @@ def _language(variables: tuple[tuple[str, Kind], ...]) -> _Language:
 
 
 def _where(error: str, names: str) -> str:
-    """The first error only: the others mostly follow from it."""
+    """Explains only the first error, because the others mostly follow from it."""
     found = POSITION.search(error)
     if found is None:
         return _plain(error)
@@ -149,7 +149,7 @@ def _where(error: str, names: str) -> str:
 
 
 def _plain(error: str) -> str:
-    """The first line, without the library's error codes."""
+    """Returns the first line, without the library's error codes."""
     first = error.splitlines()[0] if error else ""
     return re.sub(r"^[A-Z_]+: | \[[A-Z_]+\]$", "", first)
 
@@ -203,7 +203,7 @@ _EQUALITIES = {"_==_": "equals", "_!=_": "not_equals"}
 
 
 def _reduced(kept: Iterable[tuple[str, tuple[str, ...]]]) -> str:
-    """The configuration of an environment, in YAML."""
+    """Returns the configuration of an environment, in YAML."""
     return "\n".join(
         [
             "stdlib:",

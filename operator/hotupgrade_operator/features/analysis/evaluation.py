@@ -37,15 +37,15 @@ class Evaluation:
 
 
 def variables(metric: Metric) -> dict[str, Kind]:
-    """The variables that the metric's conditions may use."""
+    """Returns the variables that the metric's conditions may use."""
     return UPDATE | STABLE if metric.compare_with else UPDATE
 
 
 def evaluate(
     metric: Metric, samples: tuple[float, ...], stable: tuple[float, ...] | None = None
 ) -> Evaluation:
-    """samples: one for each series; NaN (0/0: no requests) counts as no sample. stable: the samples
-    of the stable revision, with compareWith."""
+    """Judges one sample for each series. NaN (0/0, as without requests) counts as no sample. With
+    compareWith, `stable` has the samples of the stable revision."""
     values: dict[str, object] = {}
     if not _add(values, "result", samples):
         return Evaluation(Outcome.INCONCLUSIVE, message="no samples")

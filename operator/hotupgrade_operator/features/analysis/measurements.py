@@ -1,4 +1,7 @@
-"""Records the measurements of the analysis in the status, and says which ones are due."""
+"""Records the measurements of the analysis in the status, and decides which ones are due.
+
+It distrusts a result that may come from an old process, which could let a bad version pass.
+"""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -108,8 +111,8 @@ def measured(
 
 
 def _awaits_route(wanted: Wanted, status: HotUpgradeStatus) -> bool:
-    """Whether the step's route sends no request to the new version yet. A measurement would find
-    nothing, and pause the upgrade."""
+    """Returns whether the step's route sends no request to the new version yet. A measurement would
+    find nothing, and pause the upgrade."""
     steps = wanted.spec.strategy.steps[status.current_step_index :]
     if wanted.spec.traffic_routing is None or not (steps and steps[0].set_weight):
         return False
@@ -118,7 +121,7 @@ def _awaits_route(wanted: Wanted, status: HotUpgradeStatus) -> bool:
 
 
 def _must_wait(standings: Standings) -> bool:
-    """Whether an old process without weight still has clients. Prometheus may be one of them."""
+    """Returns whether an old process without weight has clients, one of which may be Prometheus."""
     in_use = any(progress.old_in_use and progress.weight == 100 for progress in _held(standings))
     return in_use or any(pod.in_probation for pod, _ in standings)
 
@@ -129,7 +132,7 @@ def _held(standings: Standings) -> list[Progress]:
 
 
 def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSample, ...]:
-    """Held pods come first: only they have both processes."""
+    """Prefers pods whose new process is held, because only they have both processes."""
     order = sorted(standings, key=lambda each: (each[1] is not Standing.HELD, each[0].name))
     samples = [found for each in order if (found := _sample(*each, target, now))]
     upgraded = [each for each in samples if each.upgraded]
@@ -139,8 +142,8 @@ def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSa
 def _sample(
     pod: AssessedPod, standing: Standing, target: Target, now: datetime
 ) -> PodSample | None:
-    """None if its restarts are not known. A pod that began with the new version counts anyway:
-    its launcher does not respond while it crashes."""
+    """Returns None if the pod's restarts are not known. A pod that began with the new version
+    counts anyway, because its launcher does not respond while it crashes."""
     launcher = pod.launcher
     born = pod.first_revision == pod.committed_revision == target.revision
     if standing is Standing.ABSENT or (launcher is None and not born):
@@ -155,7 +158,7 @@ def _sample(
     if standing is not Standing.HELD or not (pod.agent and launcher and launcher.upgrade):
         return sample
     alive = {each.number: each for each in live_processes(launcher)}
-    # Released launchers do not report which process it replaces.
+    # Launchers of earlier releases do not report which process the new one replaces.
     earlier = (number for number in alive if number < launcher.upgrade.generation)
     return replace(
         sample,

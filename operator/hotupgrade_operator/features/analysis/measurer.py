@@ -26,7 +26,7 @@ class Measurer:
         self._secrets = secrets
         self.prometheus = Sender(prometheus_hosts)
         self.webhooks = Sender(webhook_hosts)
-        # Of the last upgrade of each HotUpgrade: when it began, and the tracks by metric.
+        # For the last upgrade of each HotUpgrade: when it began, and the tracks by metric.
         self._tracks: dict[ObjectKey, tuple[str, dict[str, processes.Tracks]]] = {}
 
     async def close(self) -> None:

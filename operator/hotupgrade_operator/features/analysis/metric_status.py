@@ -32,8 +32,8 @@ WAITS = "waits until the old processes have no connections in use: they may answ
 
 @dataclass(frozen=True)
 class Measurement:
-    """started_at: of the MetricStatus that the query was sent for. A metric may start over before
-    the answer arrives, and the measurement does not count then."""
+    """`started_at` is that of the MetricStatus for which the query was sent. If the metric starts
+    over before the answer arrives, the measurement does not count."""
 
     metric: str
     started_at: str
@@ -48,8 +48,8 @@ def updated(
     now: datetime,
     serving: bool = True,
 ) -> list[MetricStatus]:
-    """status.analysis with the new measurements. serving: whether a pod serves the new revision;
-    until then, only gates are measured."""
+    """Returns status.analysis with the new measurements. Until a pod is `serving` the new revision,
+    only gates are measured."""
     if spec.analysis is None:
         return []
     before = {metric.name: metric for metric in status.analysis}
@@ -78,7 +78,7 @@ def updated(
 
 
 def waiting(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
-    """A measurement could be of an old process: each metric needs another good one."""
+    """Makes each scraped metric wait for another good result: the last may be an old process's."""
     # A comparison keeps its count, because no pod may be left to compare with.
     metrics, scraped = spec.analysis.metrics if spec.analysis else (), metric_results.scraped(spec)
     most = {m.name: m.count - (not m.compare_with) for m in metrics if m.name in scraped}
@@ -97,13 +97,13 @@ def waiting(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[Metr
 
 
 def mixed(spec: HotUpgradeSpec, statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
-    """Both processes of a pod have users, and a scrape reaches either of them."""
+    """Marks scraped metrics while both processes have users, as a scrape reaches either one."""
     scraped = metric_results.scraped(spec)
     return [msgspec.structs.replace(s, mixed=s.name in scraped) for s in statuses]
 
 
 def after_waiting(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:
-    """The next measurement comes after a whole interval, so that its range has no old samples."""
+    """Delays the next measurement by a whole interval, so that its range has no old samples."""
     return [
         msgspec.structs.replace(s, measured_at=format_time(now), message="")
         if s.message == WAITS
@@ -158,7 +158,7 @@ def _phase(metric: Metric, counts: MetricStatus) -> MetricPhase:
 
 
 def success_text(analysis: Analysis, metric: Metric) -> str:
-    """For people: when a measurement is good."""
+    """Describes for people when a measurement is good."""
     if process := provider_of(analysis, metric).process:
         return f"at most {process.tolerance_percent} % more than the old process"
     if test := rank_test_of(metric):

@@ -40,7 +40,7 @@ WORST_FIRST = (
 
 @dataclass(frozen=True)
 class PodSample:
-    """new, old: the processes of a pod that is held; old is None if it has ended."""
+    """`new` and `old` are set while the pod's new process is held; `old` is None once it ended."""
 
     uid: str
     age_seconds: float
@@ -73,7 +73,7 @@ Tracks = Mapping[str, Track]  # by the pod's UID
 
 
 def tracked(tracks: Tracks, samples: Iterable[PodSample], late: bool = False) -> Tracks:
-    """Adds the samples. late: earlier ones were lost with a restart of the operator."""
+    """Adds the samples. `late` means that a restart of the operator has lost earlier ones."""
     return {each.uid: _added(tracks.get(each.uid), each, late) for each in samples}
 
 
@@ -108,7 +108,7 @@ NO_OLD = Evaluation(Outcome.NOTHING_TO_COMPARE, message="no old process was seen
 
 @dataclass(frozen=True)
 class _Use:
-    """Of one pod. limit: the most that a good version could need, with the tolerance."""
+    """What one pod uses. `limit` is the most that a good version could need, with the tolerance."""
 
     new: float
     old: float
@@ -219,7 +219,7 @@ def _restarts(tracks: Sequence[Track], warm_up_seconds: int) -> Evaluation:
 
 
 def _binomial_tail(new: int, old: int, share: float) -> float:
-    """The probability of so many of all restarts in the new version's share of the time."""
+    """Returns how likely so many of all restarts are in the new version's share of the time."""
     new, total = min(new, MOST_RESTARTS), min(new, MOST_RESTARTS) + min(old, MOST_RESTARTS)
     terms = range(new, total + 1)
     return sum(math.comb(total, k) * share**k * (1 - share) ** (total - k) for k in terms)

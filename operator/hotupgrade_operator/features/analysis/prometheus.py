@@ -73,13 +73,13 @@ class Prometheus:
     access: Access = ANONYMOUS
 
     async def query(self, text: str, at: datetime) -> tuple[float, ...]:
-        """The sample of each series at that time, including NaN."""
+        """Returns the sample of each series at that time, including NaN."""
         return await self._ask("query", {"query": text, "time": _time(at)}, _values)
 
     async def query_range(
         self, text: str, start: datetime, end: datetime, step: timedelta
     ) -> tuple[float, ...]:
-        """The samples of one series, including NaN."""
+        """Returns the samples of one series, including NaN."""
         if start > end:
             return ()
         times = {"start": _time(start), "end": _time(end), "step": f"{step.total_seconds():.3f}"}

@@ -1,4 +1,4 @@
-"""Which measurements are due, and what each needs: its queries, the request to a
+"""Decides which measurements are due, and builds what each needs: its queries, the request to a
 webhook, or the samples of the processes."""
 
 import hashlib
@@ -37,7 +37,7 @@ class RevisionPods:
 
 @dataclass(frozen=True)
 class Upgrade:
-    """What is measured. name, uid: of the HotUpgrade."""
+    """The upgrade that is measured. `name` and `uid` are those of the HotUpgrade."""
 
     namespace: str
     name: str
@@ -106,7 +106,7 @@ def metric_query(
 def _before(
     metric: Metric, status: HotUpgradeStatus, new: RevisionPods
 ) -> tuple[str, datetime, datetime] | None:
-    """Not from before stableSince: a version that was rolled back is no baseline."""
+    """Starts the baseline at stableSince at the earliest, to omit a rolled-back version."""
     try:
         start, end = (
             datetime.fromisoformat(text)
@@ -132,7 +132,6 @@ def substitute(text: str, serving: RevisionPods) -> str:
 
 
 def due(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> list[Metric]:
-    """The metrics to measure now."""
     if (analysis := spec.analysis) is None:
         return []
     statuses, of_steps = {each.name: each for each in status.analysis}, gates(spec)
@@ -153,8 +152,8 @@ def due(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> list[M
 
 
 def _pattern(pods: tuple[str, ...], most_characters: int) -> str:
-    """Of the first pods that fit, and at least one. A dot is written [.], because PromQL reads a
-    backslash in quotes as an escape of its own."""
+    """Matches the first pods that fit, and at least one. A dot is written [.], because PromQL reads
+    a backslash in quotes as an escape of its own."""
     names = [name.replace(".", "[.]") for name in sorted(pods)[:MAX_PODS]] or [NO_POD]
     fitting = sum(end <= most_characters for end in accumulate(len(name) + 1 for name in names))
     return "|".join(names[: max(1, fitting)])

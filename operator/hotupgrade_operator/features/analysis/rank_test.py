@@ -33,19 +33,19 @@ Series = Sequence[float]  # in the order of time
 
 
 def rank_test_of(metric: Metric) -> RankTest | None:
-    """None if conditions judge the metric."""
+    """Returns None if conditions judge the metric."""
     return (metric.rank_test or RankTest()) if metric.compare_with and not metric.success else None
 
 
 def longest_range(query: str) -> float:
-    """In seconds; 0 if the query has no range such as [5m]."""
+    """Returns the seconds of the query's longest range, such as [5m], or 0 if it has none."""
     ranges = (DURATION.findall(text) for text in RANGE.findall(query))
     return max((sum(int(n) * SECONDS[unit] for n, unit in parts) for parts in ranges), default=0)
 
 
 def judge(test: RankTest, new: Series, stable: Series, before: Series) -> Evaluation:
-    """stable: of the pods with the stable version. before: of the new version's pods, before the
-    upgrade. NaN (0/0: no requests) counts as no sample."""
+    """Compares `new` with the pods that have the `stable` version, and with its own pods `before`
+    the upgrade. NaN (0/0, as without requests) counts as no sample."""
     new, stable, before = ([x for x in each if not math.isnan(x)] for each in (new, stable, before))
     if len(new) < MIN_SAMPLES:
         message = f"{len(new)} samples in {test.window_seconds} s: must be {MIN_SAMPLES} or more"
@@ -65,8 +65,8 @@ def judge(test: RankTest, new: Series, stable: Series, before: Series) -> Evalua
 
 
 def p_value(higher: Series, lower: Series, inflation: float = 1.0) -> float:
-    """The probability of a U this large if `higher` does not tend to be higher. inflation: the
-    factor for the variance of U."""
+    """Returns the probability of a U this large if `higher` does not tend to be higher. The
+    variance of U is multiplied by `inflation`."""
     m, n, both = len(higher), len(lower), [*higher, *lower]
     u = sum(_ranks(both)[:m]) - m * (m + 1) / 2
     ties = sum(count**3 - count for count in Counter(both).values())
@@ -77,7 +77,7 @@ def p_value(higher: Series, lower: Series, inflation: float = 1.0) -> float:
 
 
 def variance_inflation(first: Series, second: Series) -> float:
-    """1 for independent samples."""
+    """Returns the factor for the variance of U, which is 1 for independent samples."""
     count = min(len(first), len(second))
     r = (_autocorrelation(first) + _autocorrelation(second)) / 2
     r += (1 + 4 * r) / count  # the estimate of a short series is too low by about this much
@@ -93,7 +93,7 @@ def _p_of_worse(test: RankTest, new: Series, baseline: Series) -> float:
 
 
 def _ranks(samples: Series) -> list[float]:
-    """From 1. Equal samples get the mean of their ranks."""
+    """Ranks the samples from 1. Equal samples get the mean of their ranks."""
     rank, below = {}, 0
     for value, count in sorted(Counter(samples).items()):
         rank[value], below = below + (count + 1) / 2, below + count

@@ -26,7 +26,7 @@ class QueryRunner:
         self._webhook_limit = NamespaceLimit(MAX_AT_ONCE)
 
     def subscribe(self, listener: Subscriber) -> None:
-        """listener: called with the HotUpgrade's namespace and name after each measurement."""
+        """The listener gets the HotUpgrade's namespace and name after each measurement."""
         self._listeners.append(listener)
 
     def start(self, hot_upgrade: ObjectKey, query: MetricQuery, at: datetime) -> None:

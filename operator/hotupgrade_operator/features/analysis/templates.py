@@ -37,7 +37,7 @@ def checked_analysis(
     try:
         spec = expanded(seen.spec, templates, hosts)
     except TemplateError as error:
-        # A refusal would end the hold of a followed image, which would roll without an analysis.
+        # A refusal would end the hold of the rollout, and the image would roll without an analysis.
         status, before = seen.status, accepted_spec(seen.status)
         upgrading = seen.workload.held or status.update_revision != status.stable_revision
         if not (before and upgrading and status.accepted_generation == seen.generation):
@@ -80,7 +80,7 @@ class TemplateError(Exception):
 
 
 def metrics_of(template: AnalysisTemplateSpec, args: Mapping[str, str]) -> list[Metric]:
-    """With the template's provider, and with the arguments filled in. Raises TemplateError."""
+    """Fills in the template's provider and the arguments. Raises TemplateError."""
     known = [each.name for each in template.args]
     if unknown := sorted(set(args) - set(known)):
         raise TemplateError(f"it has no argument {unknown[0]!r}: must be one of {known}")

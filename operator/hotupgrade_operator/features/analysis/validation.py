@@ -66,7 +66,7 @@ def steps_problem(spec: HotUpgradeSpec) -> str:
 
 
 def metrics_problem(analysis: Analysis, hosts: AnalysisHosts, taken: Sequence[str] = ()) -> str:
-    """Begins with the path of a field of the analysis. taken: names of other metrics."""
+    """Returns a problem that begins with a field's path, or "". Other metrics use `taken` names."""
     if problem := _provider_problem(analysis.provider, hosts):
         return problem
     names = set(taken)

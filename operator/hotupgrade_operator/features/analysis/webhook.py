@@ -1,4 +1,4 @@
-"""The request to a webhook, and the verdict in its answer.
+"""Defines the request to a webhook, and judges the new version by the answer.
 
 In a condition, `status` is the answer's HTTP status, and `body` its JSON. The server is not
 trusted, so no text of an answer gets into a message.
@@ -75,7 +75,7 @@ def judge(metric: Metric, status: int, raw: bytes) -> Evaluation:
 
 
 def _body(raw: bytes) -> tuple[dict[str, object], str]:
-    """The variable, or why there is none. A condition that uses only `status` needs none."""
+    """Returns the variable `body`, or why there is none. A condition on `status` needs none."""
     if len(raw) > MAX_BODY_BYTES:
         return {}, f"the body is too large: must have {MAX_BODY_BYTES} bytes at most"
     try:

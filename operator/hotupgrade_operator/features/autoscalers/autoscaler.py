@@ -1,5 +1,5 @@
-"""What both kinds of autoscalers have in common: a held one has a label with the HotUpgrade's name,
-and an annotation with the values that the operator replaced.
+"""Defines what both kinds of autoscalers share. A held autoscaler has a label with the HotUpgrade's
+name, and an annotation with the values that the operator replaced.
 
 The annotation alone is enough to restore them. So this also works after a restart of the operator,
 or if the HotUpgrade is deleted during its upgrade.
@@ -25,8 +25,8 @@ class Metadata(json_patch.Metadata, frozen=True, rename="camel"):
 
     @property
     def is_of_keda(self) -> bool:
-        """Whether the object belongs to a ScaledObject. KEDA reverts changes of such an autoscaler,
-        and copies the ScaledObject's labels to it."""
+        """Returns whether the object belongs to a ScaledObject. KEDA reverts changes of such an
+        autoscaler, and copies the ScaledObject's labels to it."""
         return any(owner.kind == "ScaledObject" for owner in self.owner_references)
 
 
@@ -38,7 +38,7 @@ class Target(msgspec.Struct, frozen=True, rename="camel"):
     name: str = ""
 
     def is_workload(self, ref: WorkloadRef) -> bool:
-        """In any version of its API group."""
+        """Accepts any version of the workload's API group."""
         groups = {version.partition("/")[0] for version in (self.api_version, ref.api_version)}
         return len(groups) == 1 and (self.kind, self.name) == (ref.kind, ref.name)
 
@@ -55,36 +55,35 @@ class Autoscaler(Protocol):
 
     @property
     def is_paused(self) -> bool:
-        """Whether it does not scale, so that there is nothing to hold."""
+        """Returns whether the autoscaler does not scale, so that it need not be held."""
 
     @property
     def is_resumed(self) -> bool:
-        """Whether `resume` was applied, and nobody has changed it since."""
+        """Returns whether `resume` was applied, and nobody has changed the autoscaler since."""
 
     def resume(self) -> Object | None:
-        """The merge patch that lets it scale again, if `release` has to wait until the load of the
-        upgrade is forgotten. None: it can be released at once."""
+        """Returns a merge patch that lets the autoscaler scale again, if `release` must wait until
+        the upgrade's load is forgotten. Returns None if it can be released at once."""
 
     def hold(self, hot_upgrade: str) -> Object:
-        """The merge patch that holds it for the HotUpgrade."""
+        """Returns the merge patch that holds the autoscaler for the HotUpgrade."""
 
     def release(self) -> Object:
-        """The merge patch that restores what `hold` replaced. Values that somebody else has changed
-        since then stay."""
+        """Returns the merge patch that restores what `hold` replaced. Values that somebody else has
+        changed since then stay."""
 
 
 def held_for(autoscaler: Autoscaler) -> str:
-    """The name of the HotUpgrade; empty if it is not held."""
+    """Returns the name of the HotUpgrade that holds the autoscaler, or "" if none does."""
     return autoscaler.metadata.labels.get(LABEL_HELD, "")
 
 
 def name_of(autoscaler: Autoscaler) -> str:
-    """For people."""
     return f"{autoscaler.kind} {autoscaler.metadata.name}"
 
 
 def original(metadata: Metadata, kind: type[Values]) -> Values:
-    """Without values if somebody has removed or damaged the annotation."""
+    """Returns empty values if somebody has removed or damaged the annotation."""
     try:
         return decode(metadata.annotations.get(ANNOTATION, "{}"), kind)
     except msgspec.DecodeError:
@@ -92,7 +91,7 @@ def original(metadata: Metadata, kind: type[Values]) -> Values:
 
 
 def mark(metadata: Metadata, hot_upgrade: str, values: msgspec.Struct) -> Object:
-    """The part of a merge patch for a held object. It fails if the object has changed."""
+    """Returns the metadata of a patch that holds an autoscaler, and fails if that has changed."""
     return {
         "resourceVersion": metadata.resource_version,
         "labels": {LABEL_HELD: hot_upgrade},
@@ -101,7 +100,7 @@ def mark(metadata: Metadata, hot_upgrade: str, values: msgspec.Struct) -> Object
 
 
 def unmark(metadata: Metadata) -> Object:
-    """The same for an object that is no longer held."""
+    """Returns the metadata of a patch that releases an autoscaler, and fails if it has changed."""
     return {
         "resourceVersion": metadata.resource_version,
         "labels": {LABEL_HELD: None},

@@ -50,7 +50,7 @@ class Failure:
 
 
 class Autoscalers:
-    """enabled: whether the operator may list, watch and patch them."""
+    """`enabled` says whether the operator may list, watch and patch autoscalers."""
 
     def __init__(self, api: client.ApiClient, *, enabled: bool) -> None:
         self._clients = {
@@ -66,7 +66,7 @@ class Autoscalers:
 
     @api_call(CALL_SECONDS)
     async def find(self, namespace: str) -> tuple[Autoscaler, ...]:
-        """Without the HorizontalPodAutoscalers that KEDA manages. Raises ApiError."""
+        """Omits the HorizontalPodAutoscalers that KEDA manages. Raises ApiError."""
         horizontal = await self._list(HorizontalPodAutoscaler.kind, namespace)
         scaled = await self._list(ScaledObject.kind, namespace)
         decoded = [readable(raw, HorizontalPodAutoscaler) for raw in horizontal]
@@ -90,8 +90,8 @@ class Autoscalers:
         self._failures.pop((namespace, kind, name), None)
 
     async def release(self, namespace: str, hot_upgrade: str) -> bool:
-        """Releases those that are held for a deleted HotUpgrade. Returns whether all are released;
-        call it again until they are."""
+        """Releases the autoscalers that a deleted HotUpgrade holds. Returns whether all are
+        released; call it again until they are."""
         if not self.held.names_of(namespace, hot_upgrade):
             return True
         try:
@@ -105,7 +105,7 @@ class Autoscalers:
         return True
 
     async def list_hot_upgrades(self, namespace: str) -> set[ObjectKey]:
-        """The HotUpgrades that one is held for. namespace: empty for all. Raises ApiError."""
+        """Lists the HotUpgrades that hold an autoscaler; "" is all namespaces. Raises ApiError."""
         return {
             (each.metadata.namespace, each.metadata.labels[LABEL_HELD])
             for objects in (self._clients.values() if self.enabled else ())
@@ -113,7 +113,7 @@ class Autoscalers:
         }
 
     def failure(self, namespace: str, autoscaler: Autoscaler) -> Failure | None:
-        """Why its last patch failed; None if it did not."""
+        """Returns why the autoscaler's last patch failed, or None if it did not."""
         return self._failures.get(_key(namespace, autoscaler))
 
     async def _list(self, kind: str, namespace: str) -> tuple[msgspec.Raw, ...]:

@@ -30,11 +30,11 @@ FORGOTTEN_SECONDS = SETTLE_SECONDS + 300.0
 
 @dataclass(frozen=True)
 class ObservedAutoscaler:
-    """It scales the workload, or is held for the HotUpgrade. See `observed`."""
+    """An autoscaler that scales the workload, or that the HotUpgrade holds."""
 
     autoscaler: Autoscaler
     scales: bool  # the workload
-    held: bool  # for this HotUpgrade
+    held: bool  # the autoscaler is held for this HotUpgrade
     may_hold: bool  # it scales, and is not held for another HotUpgrade
     error: str = ""  # why the last patch failed
     retry_later: bool = False  # that was just now
@@ -45,7 +45,7 @@ class AutoscalerView:
     found: tuple[ObservedAutoscaler, ...] = ()
     problem: str = ""  # why they cannot be read
     quiet_seconds: float = 0.0  # since a pod had two processes
-    held: bool = False  # whether one is held for this HotUpgrade
+    held: bool = False  # whether an autoscaler is held for this HotUpgrade
     misread: tuple[Misreading, ...] = ()  # also if the operator may hold none
 
 
@@ -53,7 +53,6 @@ NO_AUTOSCALERS = AutoscalerView()
 
 
 def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> ObservedAutoscaler:
-    """ref: the HotUpgrade's workload."""
     holder = held_for(autoscaler)
     is_free = not holder and not autoscaler.is_paused
     return ObservedAutoscaler(
@@ -65,8 +64,8 @@ def observed(autoscaler: Autoscaler, ref: WorkloadRef, hot_upgrade: str) -> Obse
 
 
 def with_held_autoscalers(wanted: Wanted, view: AutoscalerView, plan: Plan) -> Plan:
-    """Call it for the final plan: upgrades that have to wait need no hold. If pods are rolled back,
-    the next plan patches the autoscalers."""
+    """Call it with the final plan, because an upgrade that must wait needs no held autoscaler. If
+    pods are rolled back, the autoscalers are left to the next plan."""
     misread = tuple(f"{each.advice} {each.command}".rstrip() for each in view.misread)
     report = AutoscalerReport(view.held, tuple(_problems(view, wanted.spec.workload_ref)), misread)
     plan = replace(plan, autoscalers=report)

@@ -44,7 +44,7 @@ RESUMED_DEFAULT: Object = {
 
 
 class OriginalPolicies(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """selectPolicy of both directions. Empty: the autoscaler had no `behavior`."""
+    """The selectPolicy of both directions. They are "" if the autoscaler had no `behavior`."""
 
     scale_up: str = ""
     scale_down: str = ""
@@ -113,5 +113,5 @@ class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
         return {"metadata": metadata, **spec}
 
     def _policy(self, direction: str) -> str:
-        """Empty without `behavior`. Otherwise the API server has set every policy."""
+        """Returns "" without `behavior`. Otherwise the API server has set every policy."""
         return str((self.spec.behavior or {}).get(direction, {}).get("selectPolicy", ""))

@@ -1,5 +1,5 @@
-"""Whether the added containers change what an autoscaler reads by more than a tenth, and what keeps
-its behaviour then. The operator and `kubectl hotupgrade enable` both decide by `misreadings`.
+"""Decides whether the added containers change an autoscaler's reading by over a tenth, so that it
+scales wrongly, and what corrects that. The operator and `kubectl hotupgrade enable` both use it.
 
 The controller divides what all containers of a pod use by what they request. The added ones use
 little of their CPU request, and all of their memory request. The rules for its sums are those of
@@ -29,7 +29,7 @@ USE_OF_TWIN = {"cpu": parse_quantity("1m"), "memory": parse_quantity("4Mi")}
 
 @dataclass(frozen=True)
 class PodSize:
-    """By resource, in cores and bytes. A request is missing if no utilization can be computed."""
+    """Cores and bytes, by resource. A request is missing if no utilization can be computed."""
 
     plain_requests: Mapping[str, Decimal]
     requests: Mapping[str, Decimal]  # with the added containers
@@ -41,7 +41,7 @@ class PodSize:
 
 @dataclass(frozen=True)
 class Misreading:
-    """Of one autoscaler."""
+    """Says what one autoscaler reads wrongly."""
 
     problem: str
     command: str  # for a shell; empty if no change of the autoscaler would do
@@ -54,7 +54,7 @@ class Misreading:
 
 
 def pod_size(plain: Object, injected: Object, app: str, *, has_keeper: bool) -> PodSize:
-    """plain, injected: the spec of one pod. has_keeper: its twin, if any, never runs the app."""
+    """Compares a pod's spec before and after injection. A keeper never runs the app."""
     own, has_twin = _running(plain), len(injected["containers"]) > len(plain["containers"])
     return PodSize(
         plain_requests=_requests(plain),
@@ -69,7 +69,7 @@ def pod_size(plain: Object, injected: Object, app: str, *, has_keeper: bool) -> 
 def misreadings(
     autoscalers: Iterable[ResourceAutoscaler], spec: HotUpgradeSpec, size: PodSize
 ) -> tuple[Misreading, ...]:
-    """autoscalers: of the namespace. size: of each pod of the workload."""
+    """Checks the autoscalers of a namespace. `size` is that of each pod of the workload."""
     found, is_held = [], spec.autoscaling.mode is AutoscalingMode.HOLD
     for each in sorted(autoscalers, key=lambda each: (each.kind, each.name)):
         metrics = each.metrics if each.target.is_workload(spec.workload_ref) else ()
@@ -99,7 +99,6 @@ def _of_idle_container(
 
 
 def _problem(metric: Metric, size: PodSize) -> str:
-    """Empty if there is none."""
     if metric.is_utilization and metric.resource not in size.plain_requests:
         return ""  # it does not work for plain pods either
     what = f"{metric.resource} {'utilization' if metric.is_utilization else 'use'}"
@@ -124,13 +123,13 @@ def _problem(metric: Metric, size: PodSize) -> str:
 
 
 def _loads(metric: Metric) -> list[Decimal]:
-    """The readings that matter: the target, one that removes pods, and one that adds some. The
-    error of an average value only shrinks with the load."""
+    """Returns the readings that matter: the target, one that removes pods, and one that adds some.
+    The error of an average value only shrinks with the load."""
     return [metric.target, metric.target / 2, *[PERCENT] * metric.is_utilization]
 
 
 def _reading(metric: Metric, size: PodSize, plain: Decimal) -> Decimal:
-    """plain: what it would read without the added containers."""
+    """Returns what the autoscaler reads where it would read `plain` without added containers."""
     name = metric.resource
     if not metric.is_utilization:
         return plain + size.added_use[name]
@@ -173,6 +172,6 @@ def _request(spec: Object, name: str) -> Decimal | None:
 
 
 def _running(spec: Object) -> list[Object]:
-    """The containers and the native sidecars."""
+    """Returns the containers and the native sidecars."""
     init = spec.get("initContainers") or []
     return [*spec["containers"], *(c for c in init if c.get("restartPolicy") == "Always")]

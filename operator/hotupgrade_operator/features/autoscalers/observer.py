@@ -25,8 +25,8 @@ class AutoscalerObserver:
         self._busy_at: dict[ObjectKey, float] = {}
 
     async def observe(self, seen: Observation) -> AutoscalerView:
-        """Makes no request if none is to be held.
-        Raises no error of the API server: the upgrade goes on without them."""
+        """Makes no request if no autoscaler is to be held. Raises no error of the API server,
+        because the upgrade goes on without holding them."""
         if not self._autoscalers.enabled:
             return NO_AUTOSCALERS
         key, now = seen.key, asyncio.get_running_loop().time()

@@ -34,7 +34,7 @@ class ReadingObserver:
         autoscalers: ResourceAutoscalers,
         without_injection: Callable[[Object], Object],
     ) -> None:
-        """without_injection: that of the webhook, which a feature may not import."""
+        """`without_injection` is the webhook's function, which a feature may not import."""
         self._without_injection = without_injection
         self._cluster = cluster
         self._pods = pods

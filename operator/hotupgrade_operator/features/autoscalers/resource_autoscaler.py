@@ -42,11 +42,11 @@ class Metric:
 
     @property
     def annotation(self) -> str:
-        """That has `plain_target`."""
+        """Returns the name of the annotation that has `plain_target`."""
         return _annotation(self.resource, self.is_utilization)
 
     def text(self, amount: Decimal) -> str:
-        """As a target: a whole number of percent, millicores or MiB."""
+        """Writes an amount as a target: a whole number of percent, millicores or MiB."""
         if self.is_utilization:
             return str(max(1, round(amount)))
         if self.resource == "cpu":
@@ -56,7 +56,7 @@ class Metric:
 
 @dataclass(frozen=True)
 class Adjustment:
-    """What a metric gets."""
+    """The new target of a metric."""
 
     metric: Metric
     target: str
@@ -72,8 +72,8 @@ class ResourceAutoscaler:
     metrics: tuple[Metric, ...]
 
     def command(self, adjustments: Sequence[Adjustment]) -> str:
-        """For a shell. A JSON patch leaves the other metrics alone, and does not quote them: a
-        trigger may have a password."""
+        """Returns a shell command that makes the adjustments. Its JSON patch leaves the other
+        metrics alone and does not quote them, because a trigger may have a password."""
         is_keda = self.kind == ScaledObject.kind
         what = ["scaledobject" if is_keda else "hpa", self.name, "--namespace", self.namespace]
         operations = _of_trigger if is_keda else _of_metric
@@ -144,7 +144,7 @@ class _Spec(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class StoredAutoscaler(ObjectName, frozen=True):
-    """As the API server has it. Its lists do not name the kind of their items."""
+    """An autoscaler as the API server has it. Lists of them do not name their items' kind."""
 
     kind: ClassVar[str]
     resource: ClassVar[Resource]
@@ -152,7 +152,7 @@ class StoredAutoscaler(ObjectName, frozen=True):
     spec: _Spec = _Spec()
 
     def read(self) -> ResourceAutoscaler | None:
-        """None if it measures neither CPU nor memory."""
+        """Returns None if the autoscaler measures neither CPU nor memory."""
         metrics = tuple(filter(None, self._metrics()))
         found = ResourceAutoscaler(self.kind, *self.key, self.spec.scale_target_ref, metrics)
         return found if metrics else None
@@ -206,7 +206,7 @@ def _annotation(resource: str, is_utilization: bool) -> str:
 
 
 def _amount(text: str, is_utilization: bool) -> Decimal | None:
-    """None if no autoscaler would take it for a target."""
+    """Returns None if no autoscaler would accept the text as a target."""
     try:
         amount = parse_quantity(text)
     except ValueError:

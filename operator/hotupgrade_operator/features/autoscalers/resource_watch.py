@@ -85,7 +85,7 @@ class ResourceAutoscalers:
         return [found for each in kinds for found in each.found.get(namespace, {}).values()]
 
     async def run(self) -> None:
-        """Until cancelled."""
+        """Watches until it is cancelled."""
         await run_until_one_ends(*(self._watch(k, at) for k in KINDS for at in self._namespaces))
 
     async def _watch(self, kind: type[StoredAutoscaler], namespace: str) -> None:

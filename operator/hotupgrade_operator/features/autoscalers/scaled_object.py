@@ -23,7 +23,7 @@ PAUSED_REPLICAS = "autoscaling.keda.sh/paused-replicas"  # pauses it at this num
 
 
 class OriginalPause(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The value of the annotation PAUSED. Empty: there was none."""
+    """The former value of the annotation PAUSED, or "" if there was none."""
 
     paused: str = ""
 
@@ -52,7 +52,7 @@ class ScaledObject(msgspec.Struct, frozen=True):
         return False
 
     def resume(self) -> None:
-        """KEDA creates a new HorizontalPodAutoscaler."""
+        """No patch is needed, because KEDA creates a new HorizontalPodAutoscaler."""
 
     def hold(self, hot_upgrade: str) -> Object:
         before = OriginalPause(self.metadata.annotations.get(PAUSED, ""))

@@ -1,4 +1,4 @@
-"""Which of the needed paths are blocked, by which policies, and which upgrades wait for it.
+"""Decides which needed paths are blocked. An upgrade waits for them, so that it does not fail.
 
 What was tried counts more than what the policies say. An agent that answered, or that reached the
 artifact's host, is not cut off, even if the policies seem to deny it; and a new policy that allows
@@ -22,7 +22,7 @@ ReachErrors = Mapping[str, str]
 
 @dataclass(frozen=True)
 class PathCheck:
-    """One path of one pod. reach_error: None if nothing tried the path, empty if it works."""
+    """One path of one pod. `reach_error` is None if nothing tried it, and "" if it works."""
 
     pod: str
     path: Path
@@ -48,8 +48,8 @@ class PathCheck:
 
 
 def pods_to_try(view: NetworkView, starting: frozenset[str]) -> frozenset[str]:
-    """The pods whose agent must try the artifact's host before the upgrade starts, because a policy
-    selects the pod or may block the path. For other pods the fetch itself tells."""
+    """Returns the pods whose agent must try the artifact's host before the upgrade starts, because
+    a policy selects the pod or may block the path. For other pods, the fetch itself tells."""
     decisions = Decisions(view.policies + view.own)
     return frozenset(
         pod
@@ -67,7 +67,7 @@ def pods_to_try(view: NetworkView, starting: frozenset[str]) -> frozenset[str]:
 def pods_to_hold(
     view: NetworkView, starting: frozenset[str], reach_errors: ReachErrors
 ) -> frozenset[str]:
-    """The pods whose upgrade must not start yet."""
+    """Returns the pods whose upgrade must not start yet."""
     checks = fetch_checks(view, view.own, reach_errors)
     return frozenset(check.pod for check in checks if check.pod in starting and check.blocked)
 
@@ -75,7 +75,7 @@ def pods_to_hold(
 def fetch_checks(
     view: NetworkView, own: tuple[Policy, ...], reach_errors: ReachErrors
 ) -> list[PathCheck]:
-    """From each pod to the artifact's host. own: the operator's policies to take into account."""
+    """Checks each pod's paths to the artifact's host, counting the operator's policies in `own`."""
     decisions = Decisions(view.policies + own)
     return [
         PathCheck(pod, path, path.decide(decisions), reach_errors.get(pod))
@@ -87,7 +87,7 @@ def fetch_checks(
 def agent_checks(
     view: NetworkView, own: tuple[Policy, ...], reached: frozenset[str]
 ) -> list[PathCheck]:
-    """From the operator to each agent. reached: the pods whose agent answered."""
+    """Checks the path from the operator to each agent. `reached` names the pods that answered."""
     decisions = Decisions(view.policies + own)
     return [
         PathCheck(pod, path, path.decide(decisions), "" if pod in reached else None)
@@ -103,7 +103,7 @@ def condition(
     own: tuple[Policy, ...],
     blocking: bool,
 ) -> NetworkCondition:
-    """own: the operator's policies, with those that it creates only while a pod fetches."""
+    """`own` has the operator's policies, including those that exist only while a pod fetches."""
     if not view.isolated:
         return NetworkCondition("True", Reason.NO_POLICIES, "no NetworkPolicy selects the pods")
     blocked = [check for check in checks if check.blocked]

@@ -51,7 +51,7 @@ class NetworkPolicyClient:
         self._answers.forget((namespace, ""))
 
     async def in_namespace(self, namespace: str) -> tuple[Policy, ...]:
-        """Without those that are being deleted."""
+        """Omits the policies that are being deleted."""
         return await self._answers.get((namespace, ""), frozenset(), lambda: self._list(namespace))
 
     async def _list(self, namespace: str) -> Answer[tuple[Policy, ...]]:
@@ -85,20 +85,19 @@ class NetworkPolicyClient:
             self.changed(meta.namespace)
 
     async def namespace_labels(self, name: str) -> dict[str, str]:
-        """Empty if the namespace does not exist."""
+        """Returns {} if the namespace does not exist."""
         raw = await self._namespaces.get("", name)
         return (await decode_answer(raw, _Namespace)).metadata.labels if raw else {}
 
     async def pods_by_label(self, namespace: str, selector: str) -> tuple[Pod, ...]:
-        """At most MAX_PODS."""
+        """Returns at most MAX_PODS pods."""
         return await self._list_pods(namespace, {"labelSelector": selector, "limit": MAX_PODS})
 
     async def pods_by_name(self, namespace: str, name: str) -> tuple[Pod, ...]:
-        """One pod, or none."""
         return await self._list_pods(namespace, {"fieldSelector": f"metadata.name={name}"})
 
     async def pods_by_address(self, namespace: str, address: str) -> tuple[Pod, ...]:
-        """The running pods with this IP address. namespace: empty for all."""
+        """Returns the running pods with this IP address. An empty namespace means all."""
         found = await self._list_pods(namespace, {"fieldSelector": f"status.podIP={address}"})
         return tuple(pod for pod in found if pod.started)
 

@@ -12,7 +12,7 @@ from hotupgrade_operator.features.network_policies.types import Direction, Peer,
 
 
 class Allowed(IntEnum):
-    """MAYBE: the policies alone do not tell, for example because a host name is not resolved."""
+    """MAYBE means that the policies alone do not tell, as for a host name that is not resolved."""
 
     NO = 0
     MAYBE = 1
@@ -35,7 +35,7 @@ class PodEndpoint:
 
     @cached_property
     def identity(self) -> Hashable:
-        """The same for pods that policies cannot tell apart by anything but their address."""
+        """Returns a key that is equal for pods that policies tell apart only by their address."""
         labels = (frozenset(each.items()) for each in (self.labels, self.namespace_labels))
         return self.namespace, *labels, self.port_set
 
@@ -46,8 +46,8 @@ class PodEndpoint:
 
 @dataclass(frozen=True)
 class Endpoint:
-    """One end of a connection. Without a pod: a Service, or a host outside the cluster. Without an
-    address: a host name."""
+    """One end of a connection. Without a pod, it is a Service or a host outside the cluster.
+    Without an address, it is a host name."""
 
     address: str = ""
     pod: PodEndpoint | None = None
@@ -63,14 +63,14 @@ class Connection:
 
 @dataclass(frozen=True)
 class Decision:
-    """selected_by: the policies that select an end, if they do not surely allow the connection."""
+    """Unless the result is YES, `selected_by` has the policies that select one of the ends."""
 
     allowed: Allowed
     selected_by: tuple[Policy, ...] = ()
 
 
 class Decisions:
-    """Of the same policies for many connections. The pods of a workload differ only in their
+    """Applies the same policies to many connections. The pods of a workload differ only in their
     addresses, so each end is decided once for all of them."""
 
     def __init__(self, policies: Iterable[Policy]) -> None:

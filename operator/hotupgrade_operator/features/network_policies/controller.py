@@ -144,8 +144,8 @@ class NetworkPolicyController:
     async def _reach_errors(
         self, view: NetworkView, plan: Plan, starting: frozenset[str], pods: Sequence[Pod]
     ) -> dict[str, str]:
-        """By the pod's name. Agents of older releases do not know this request, and are left
-        out."""
+        """Returns by pod why its agent cannot reach the artifact's host, or "". Agents of older
+        releases do not know this request, and are left out."""
         artifact = plan.target.artifact
         if artifact is None:
             return {}
@@ -179,7 +179,7 @@ def _is_ignored(wanted: Wanted) -> bool:
 def _without_starts(
     wanted: Wanted, plan: Plan, held: frozenset[str], condition: NetworkCondition
 ) -> Plan:
-    """held: the pods whose upgrade must wait."""
+    """Removes from the plan the starts of the pods in `held`, whose upgrade must wait."""
     actions = tuple(
         action
         for action in plan.actions

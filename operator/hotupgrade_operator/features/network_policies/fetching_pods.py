@@ -1,4 +1,4 @@
-"""The pods that fetch an artifact, or are about to."""
+"""Finds the pods that fetch an artifact or are about to. Only these need a rule for egress."""
 
 from hotupgrade_api.resource import IMAGE_REVISION, NewPodsRevision
 from hotupgrade_api.revision import program_of
@@ -10,7 +10,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 
 def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozenset[str]:
-    """booting: the new pods that may fetch their first version."""
+    """`booting` names the new pods that may be fetching their first version."""
     moving = (Standing.RUNNING, Standing.OTHER)
     running = {
         pod.name
@@ -28,8 +28,8 @@ def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozen
 
 
 def starting_pods(plan: Plan) -> frozenset[str]:
-    """The pods whose upgrade may have to wait for the network. A rollback never waits: the pod
-    still has the artifact of the version before."""
+    """Returns the pods whose upgrade may have to wait for the network. A rollback never waits,
+    because the pod still has the artifact of the version before."""
     return _told_to_fetch(plan) if plan.goal is Goal.UPGRADE else frozenset()
 
 

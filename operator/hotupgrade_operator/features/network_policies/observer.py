@@ -20,8 +20,8 @@ DNS_NAMESPACE, DNS_PODS = "kube-system", "k8s-app=kube-dns"  # in most distribut
 
 @dataclass(frozen=True)
 class _Peers:
-    """The other ends of the pods' paths, and the policies of their namespaces. labels: of the
-    pods' own namespace."""
+    """The other ends of the pods' paths, and the policies of their namespaces. `labels` are those
+    of the pods' own namespace."""
 
     policies: tuple[Policy, ...]
     operator: Endpoint
@@ -36,8 +36,8 @@ class NetworkObserver:
         self._settings = settings
 
     async def view(self, seen: Observation, host: Host | None, pods: Sequence[Pod]) -> NetworkView:
-        """host: where the artifact comes from. Reads only the policies of the pods' namespace if
-        none of them selects a pod."""
+        """`host` is where the artifact comes from. If no policy of the pods' namespace selects one
+        of them, nothing else is read."""
         policies = await self._client.in_namespace(seen.namespace)
         injected = [
             pod

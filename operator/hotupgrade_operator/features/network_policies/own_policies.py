@@ -1,4 +1,4 @@
-"""The NetworkPolicies that the operator creates with spec.networkPolicy.mode Manage.
+"""Decides which NetworkPolicies the operator creates with spec.networkPolicy.mode Manage.
 
 A pod that a policy selects may only use connections that some policy allows. So a policy of the
 operator alone would cut the app off. Each therefore extends one policy of the user: it selects only
@@ -38,8 +38,7 @@ NAME_LENGTH = 200  # of the HotUpgrade's name; the policy's name may have 253 ch
 
 
 def owner_of(labels: Mapping[str, str]) -> str:
-    """labels: of a policy. Returns the name of the HotUpgrade that the operator created it for;
-    empty if it did not."""
+    """Returns the HotUpgrade for which the operator created a policy with these labels, or ""."""
     return labels.get(LABEL_NAME, "") if labels.get(MANAGED_BY) == MANAGER else ""
 
 
@@ -54,7 +53,7 @@ def desired_policies(
     fetching: frozenset[str],
     operator: Peer,
 ) -> tuple[Policy, ...]:
-    """fetching: the pods that fetch, or are about to. operator: selects the operator's pods."""
+    """`fetching` names the pods that fetch or are about to. `operator` selects the operator."""
     if network.mode is not NetworkPolicyMode.MANAGE:
         return ()
     agents = tuple(Port(port=port) for port in sorted(set(view.agent_ports.values())))
@@ -96,7 +95,7 @@ def _peer(rule: resource.EgressRule) -> Peer:
 
 
 def _host_network_peer(operator: Endpoint) -> Peer | None:
-    """For an operator in its node's network, which no pod selector matches."""
+    """Selects an operator in its node's network by address, as no pod selector matches it."""
     if not operator.address or operator.pod is not None:
         return None
     return Peer(ip_block=IPBlock(str(ip_network(operator.address))))
@@ -122,15 +121,15 @@ def _without_host_access(view: NetworkView, fetching: frozenset[str]) -> list[st
 
 
 def _selecting(view: NetworkView, pods: list[str], direction: Direction) -> list[Policy]:
-    """Every policy that selects one of the pods. Each is extended, because any of them may be
-    deleted."""
+    """Returns every policy that selects one of the pods. Each is extended, because any of them may
+    be deleted."""
     found = {p.metadata.uid: p for pod in pods for p in view.isolating(pod, direction)}
     return list(found.values())
 
 
 def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
-    """The operator's policy that adds rules to this one. Its name contains a hash of its content,
-    so that changed rules make a new policy, which exists before the old one is deleted."""
+    """Builds the operator's policy that adds rules to this one. Its name has a hash of its content,
+    so changed rules make a new policy, which exists before the old one is deleted."""
     selector = policy.spec.pod_selector
     selector = msgspec.structs.replace(
         selector, match_labels={**selector.match_labels, LABEL_NAME: hot_upgrade}

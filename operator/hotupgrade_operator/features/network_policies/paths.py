@@ -1,4 +1,4 @@
-"""The network paths that an upgrade needs, from the observed policies and pods."""
+"""Derives the network paths that an upgrade needs from the observed policies and pods."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ UNKNOWN = Endpoint()
 
 @dataclass(frozen=True)
 class Path:
-    """One of the connections is enough. name: for messages."""
+    """A path is open if one of its connections is. `name` is for messages."""
 
     name: str
     connections: tuple[Connection, ...]
@@ -38,9 +38,9 @@ class Path:
 class NetworkView:
     """What was observed of the network of one HotUpgrade's pods.
 
-    own: the policies that the operator created for this HotUpgrade; policies: all others, of each
-    namespace that a path touches. pods and agent_ports: by the pod's name. host: where the artifact
-    comes from; source: the endpoint behind it. dns: the cluster's DNS pods.
+    `own` has the policies that the operator created for this HotUpgrade, and `policies` all others
+    in the namespaces that a path touches. `pods` and `agent_ports` are by the pod's name. The
+    artifact comes from `host`, whose endpoint is `source`. `dns` has the cluster's DNS pods.
     """
 
     policies: tuple[Policy, ...] = ()
@@ -58,7 +58,7 @@ class NetworkView:
         return Path(f"operator to agent (TCP {port})", (connection,))
 
     def fetch_paths(self, pod: str) -> tuple[Path, ...]:
-        """Empty if there is nothing to fetch."""
+        """Returns () if there is nothing to fetch."""
         if self.host is None:
             return ()
         end = self.pods[pod]
@@ -71,7 +71,7 @@ class NetworkView:
         return Path("pod to DNS", servers), source
 
     def isolating(self, pod: str, direction: Direction) -> tuple[Policy, ...]:
-        """The policies that select the pod, without the operator's own."""
+        """Returns the policies that select the pod, without the operator's own."""
         found = self.pods[pod].pod
         if found is None:
             return ()
@@ -83,12 +83,12 @@ class NetworkView:
 
     @property
     def isolated(self) -> bool:
-        """Whether a policy selects one of the pods."""
+        """Returns whether a policy selects one of the pods."""
         return any(self.isolating(pod, direction) for pod in self.pods for direction in Direction)
 
 
 def _dns_port(server: Endpoint) -> int:
-    """The port that the pod listens on, which may differ from the port of the Service."""
+    """Returns the port that the pod listens on, which may differ from the port of the Service."""
     ports = server.pod.ports if server.pod else ()
     named = (p.number for p in ports if (p.name, p.protocol) == (DNS_PORT_NAME, "UDP"))
     return next(named, DNS_PORT)

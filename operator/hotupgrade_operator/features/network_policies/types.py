@@ -28,8 +28,8 @@ class IPBlock(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class Peer(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """Either ip_block or selectors. Both selectors: the selected pods of the selected
-    namespaces."""
+    """A peer has either `ip_block` or selectors. With both selectors, it means the selected pods of
+    the selected namespaces."""
 
     pod_selector: LabelSelector | None = None
     namespace_selector: LabelSelector | None = None
@@ -37,7 +37,7 @@ class Peer(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
 
 
 class Port(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
-    """port: a number, the name of a container port of the destination, or None for all ports."""
+    """`port` is a number, the name of a container port of the destination, or None for all."""
 
     protocol: str = "TCP"
     port: int | str | None = None
@@ -83,12 +83,12 @@ class Policy(msgspec.Struct, frozen=True):
 
     @property
     def directions(self) -> tuple[Direction, ...]:
-        """Without policyTypes: Ingress, and Egress if there are egress rules."""
+        """The default is Ingress, and also Egress if there are egress rules."""
         egress = (Direction.EGRESS,) if self.spec.egress else ()
         return self.spec.policy_types or (Direction.INGRESS, *egress)
 
     def isolates(self, namespace: str, labels: Mapping[str, str], direction: Direction) -> bool:
-        """Whether it selects the pod: then only connections that a policy allows are possible."""
+        """Returns whether the policy selects the pod, which then has only allowed connections."""
         return (
             direction in self.directions
             and self.metadata.namespace == namespace
@@ -100,5 +100,5 @@ class Policy(msgspec.Struct, frozen=True):
 
 
 def _within(address: str, cidr: str) -> bool:
-    """False if one is IPv4 and the other IPv6."""
+    """Returns False if one is IPv4 and the other IPv6."""
     return ipaddress.ip_address(address) in ipaddress.ip_network(cidr, strict=False)

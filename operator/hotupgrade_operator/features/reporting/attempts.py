@@ -25,8 +25,8 @@ Send = Callable[[], Awaitable[None]]  # one try; raises NotSent
 
 
 class NotSent(Exception):
-    """The message contains no URL. final: another try would fail, too. after_seconds: how long the
-    server asks to wait."""
+    """A try has failed; the message contains no URL. `final` means that another would fail too.
+    `after_seconds` is how long the server asks to wait."""
 
     def __init__(self, message: str, *, final: bool = False, after_seconds: float = 0.0) -> None:
         super().__init__(message)
@@ -34,7 +34,7 @@ class NotSent(Exception):
 
 
 def refusal(status: int, retry_after: str) -> NotSent:
-    """For an answer that is no success. retry_after: its header."""
+    """Returns the error for an answer that is no success, given its header Retry-After."""
     final = status < HTTPStatus.INTERNAL_SERVER_ERROR and status not in TEMPORARY
     is_number = retry_after.isascii() and retry_after.isdigit() and len(retry_after) < 10
     seconds = float(retry_after) if is_number else 0.0
@@ -42,7 +42,7 @@ def refusal(status: int, retry_after: str) -> NotSent:
 
 
 def pause_seconds(error: NotSent, tries: int, age_seconds: float) -> float | None:
-    """Until the next try; None if the message is given up. age_seconds: since its event."""
+    """Returns the pause until the next try, or None to give up. The age counts from the event."""
     pause = max(min(2.0 ** (tries - 1), MAX_PAUSE_SECONDS), error.after_seconds)
     # The count of tries is a bound also if the event's time is wrong.
     is_late = age_seconds + pause > RETRY_SECONDS or tries > RETRY_SECONDS / MAX_PAUSE_SECONDS + 6
@@ -51,7 +51,7 @@ def pause_seconds(error: NotSent, tries: int, age_seconds: float) -> float | Non
 
 @dataclass(frozen=True)
 class Delivery:
-    """namespace, name, uid: of the HotUpgrade."""
+    """Sends one message. `namespace`, `name` and `uid` are those of the HotUpgrade."""
 
     namespace: str
     name: str
@@ -60,7 +60,7 @@ class Delivery:
     events: EventRecorder
 
     async def run(self, send: Send | None, first: asyncio.Task[None] | None) -> None:
-        """send: None if the message cannot be made. first: what has to end before."""
+        """Sends after the task `first` has ended. `send` is None if no message could be made."""
         if send is None:
             return self.dropped()
         if first is not None:

@@ -1,4 +1,4 @@
-"""Pure: whose log status.failureLog gets, and which lines of it.
+"""Decides which pod's log goes into status.failureLog, and which lines of it. It does no IO.
 
 The old and the new process write to the same output of their container, and nothing is put between
 an app and its output. So the new process's lines can only be told by their time, and by how they
@@ -57,7 +57,7 @@ def with_failure_log(
 
 
 def read_lines(raw: bytes) -> list[Line]:
-    """raw: what the kubelet returns with timestamps=true."""
+    """Parses what the kubelet returns with timestamps=true."""
     lines = []
     for line in raw.decode(errors="replace").split("\n"):
         time, _, text = line.partition(" ")
@@ -73,7 +73,7 @@ def read_lines(raw: bytes) -> list[Line]:
 def with_lines(
     log: FailureLog, before: Sequence[Line], during: Sequence[Line], most: int
 ) -> FailureLog:
-    """before, during: lines that were read for the time before the upgrade, and for that of it."""
+    """Picks the unusual lines of the time `during` the upgrade, by those from `before` it."""
     since, until = map(datetime.fromisoformat, (log.since, log.until))
     usual = _usual([line.text for line in before if line.time < since])
     texts = [
@@ -96,8 +96,8 @@ def with_lines(
 
 
 def last_line(lines: Sequence[Line], since: str, is_alone: bool = False) -> str:
-    """Of a process whose upgrade began at this time, and that the launcher has rolled back.
-    is_alone: no other version has run in its container."""
+    """Returns the last line of a process that the launcher has rolled back, and whose upgrade began
+    at `since`. `is_alone` means that no other version has run in its container."""
     ends = [each.time for each in lines if OF_LAUNCHER in each.text and ROLLED_BACK in each.text]
     ends = [each.time for each in lines] if is_alone else ends
     if not ends:
@@ -108,7 +108,7 @@ def last_line(lines: Sequence[Line], since: str, is_alone: bool = False) -> str:
 
 
 def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureLog:
-    """If the analysis or the deadline is the reason, any pod that has run the revision."""
+    """If the analysis or the deadline is the reason, any pod that has run the revision will do."""
     if rejection.pod and rejection.reason not in OF_PROCESS:
         return FailureLog()
     for pod in wanted.pods:
@@ -128,14 +128,14 @@ def _failed_pod(wanted: Wanted, rejection: Rejection, now: datetime) -> FailureL
 
 
 def _usual(texts: Sequence[str]) -> set[str]:
-    """The shapes that the old process repeats. Only lines after the launcher's last one count:
-    those before it may be of an earlier try, with the same error."""
+    """Returns the shapes that the old process repeats. Only lines after the launcher's last one
+    count, because those before it may be of an earlier try, with the same error."""
     begin = max((at + 1 for at, text in enumerate(texts) if OF_LAUNCHER in text), default=0)
     return {shape for shape, count in Counter(map(_shape, texts[begin:])).items() if count > 1}
 
 
 def _shape(text: str) -> str:
-    """Without times, addresses, IDs and other words with a digit."""
+    """Masks times, addresses, IDs and other words with a digit."""
     return WORD_WITH_DIGIT.sub("#", text[:MAX_LINE_CHARACTERS])
 
 

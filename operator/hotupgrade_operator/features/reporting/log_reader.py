@@ -33,7 +33,7 @@ class LogReader:
         self._limit = asyncio.Semaphore(MAX_AT_ONCE)
 
     async def read(self, namespace: str, container: str, log: FailureLog, most: int) -> FailureLog:
-        """With its lines, or with a note that says why it has none. container: the app's."""
+        """Returns the log with lines, or with a note why it has none. `container` is the app's."""
         name = log.twin or container
         query: Query = {"container": name} if name else {}
         await asyncio.sleep(LATE_SECONDS)

@@ -1,4 +1,4 @@
-"""The metrics of one HotUpgrade."""
+"""Computes the metrics of one HotUpgrade."""
 
 from collections import Counter
 from datetime import datetime
@@ -34,8 +34,8 @@ def hot_upgrade_metrics(wanted: Wanted, plan: Plan, after: HotUpgradeStatus) -> 
 
 
 def _revisions(wanted: Wanted) -> int:
-    """How many revisions the pods run. The revision label counts for a pod whose agent does not
-    respond."""
+    """Counts the revisions that the pods run. If an agent does not respond, its pod's label
+    counts."""
     return len(
         {
             pod.agent.revision if pod.agent else pod.revision_label or IMAGE_REVISION

@@ -1,4 +1,4 @@
-"""Pure: what a notification says, and its request for each type of receiver.
+"""Words a notification, and builds its request for each type of receiver. It does no IO.
 
 Versions, authors and messages are texts of users. Slack and Teams get them only in elements that
 have no markup, so they cannot mention anybody or disguise a link.
@@ -48,8 +48,8 @@ WORDINGS: Mapping[UpgradeEvent, _Wording] = MappingProxyType(
 
 @dataclass(frozen=True)
 class Notice:
-    """time: of the event, RFC 3339. text: what the upgrade waits for. halted: the revision that
-    pods keep although it has failed."""
+    """`time` is that of the event, in RFC 3339. `text` says what the upgrade waits for. `halted` is
+    the revision that pods keep although it has failed."""
 
     namespace: str
     name: str
@@ -61,12 +61,12 @@ class Notice:
 
     @property
     def halts(self) -> bool:
-        """Whether pods keep the failed version, because it may have changed their data."""
+        """Returns whether pods keep the failed version, as it may have changed their data."""
         return self.event is UpgradeEvent.ROLLED_BACK and "" != self.halted == self.record.revision
 
     @property
     def upgrade(self) -> UpgradeRecord:
-        """A message may be late. That of a start or a wait does not tell the result."""
+        """Hides the result from the message of a start or a wait, which may be sent late."""
         if self.event not in (UpgradeEvent.STARTED, UpgradeEvent.WAITING_FOR_PROMOTE):
             return self.record
         later = {"ended_at": "", "result": "", "method": "", "reason": "", "message": ""}
@@ -104,7 +104,7 @@ def body(kind: ReceiverType, notice: Notice) -> bytes:
 
 
 def signing_keys(text: str) -> list[bytes]:
-    """text: one key, or two during a rotation. Raises ValueError, which does not quote it."""
+    """Reads one key, or two during a rotation. Raises ValueError, which does not quote them."""
     try:
         keys = [base64.b64decode(x.removeprefix("whsec_"), validate=True) for x in text.split()]
     except (binascii.Error, ValueError):
@@ -118,7 +118,7 @@ def signing_keys(text: str) -> list[bytes]:
 
 
 def signature_headers(keys: list[bytes], message: str, seconds: int, raw: bytes) -> dict[str, str]:
-    """Those of Standard Webhooks. message: its ID. seconds: the Unix time of this try."""
+    """Signs as Standard Webhooks does. `message` is the ID, and `seconds` this try's Unix time."""
     signed = f"{message}.{seconds}.".encode() + raw
     digests = (base64.b64encode(hmac.digest(key, signed, hashlib.sha256)).decode() for key in keys)
     return {
@@ -157,7 +157,7 @@ def _slack(notice: Notice) -> Object:
 
 
 def _teams(notice: Notice) -> Object:
-    """An Adaptive Card. A TextBlock would read Markdown; a TextRun does not."""
+    """Builds an Adaptive Card of TextRuns, because a TextBlock would read Markdown."""
 
     def line(text: str, **style: str) -> Object:
         # Both read {{DATE(...)}} and {{TIME(...)}}.

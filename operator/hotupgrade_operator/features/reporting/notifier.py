@@ -24,7 +24,7 @@ class Notifier:
         self._limit = NamespaceLimit(MAX_AT_ONCE)
 
     async def send(self, receiver: Receiver, message_id: str, notice: Notice) -> None:
-        """One try. Raises NotSent."""
+        """Tries once. Raises NotSent."""
         raw = body(receiver.type, notice)
         try:
             async with self._limit.semaphore(notice.namespace):

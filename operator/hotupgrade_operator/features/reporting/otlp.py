@@ -23,7 +23,7 @@ SCOPE = InstrumentationScope("hotupgrade", VERSION)
 
 class Exporter:
     def __init__(self, endpoint: str, headers: dict[str, str]) -> None:
-        """endpoint: the collector's base URL."""
+        """`endpoint` is the collector's base URL."""
         url = endpoint.rstrip("/").removesuffix(PATH) + PATH
         self._exporter = OTLPSpanExporter(endpoint=url, headers=headers, timeout=SECONDS)
         service = {"service.name": "hotupgrade-operator", "service.version": VERSION}

@@ -1,4 +1,4 @@
-"""Pure: which events a change of the status has, and status.unsent.
+"""Derives events from a change of the status, and keeps their messages in status.unsent.
 
 A message is written with the status that it tells about, and removed after it was sent. So it is
 sent at least once, always with the same ID.
@@ -31,7 +31,7 @@ class Happened:
 
 
 def happened(before: HotUpgradeStatus, after: HotUpgradeStatus) -> Iterator[Happened]:
-    """The oldest first."""
+    """Yields the events between two statuses, the oldest first."""
     known = {each.number: each for each in before.upgrades}
     for record in after.upgrades:
         was = known.get(record.number)
@@ -49,7 +49,7 @@ def happened(before: HotUpgradeStatus, after: HotUpgradeStatus) -> Iterator[Happ
 
 
 def with_trace_ids(seen: Observation, after: HotUpgradeStatus) -> HotUpgradeStatus:
-    """Gives one to each upgrade that had not ended before."""
+    """Gives a trace ID to each upgrade that had not ended before."""
     ended = _ended(seen.status)
     records = [
         replace(each, trace_id=_digest(seen.uid, each.number, each.started_at))
@@ -63,7 +63,7 @@ def with_trace_ids(seen: Observation, after: HotUpgradeStatus) -> HotUpgradeStat
 def with_unsent(
     wanted: Wanted, after: HotUpgradeStatus, done: Container[str], tracing: bool, time: str
 ) -> HotUpgradeStatus:
-    """done: the IDs of messages that were sent or given up. time: RFC 3339."""
+    """Adds new messages with `time` (RFC 3339), and drops those whose IDs are in `done`."""
     secrets = {each.secret_ref.name for each in wanted.spec.notifications}
     messages = {
         each.id: each
@@ -106,7 +106,7 @@ def _wait(status: HotUpgradeStatus) -> Condition | None:
 
 
 def _end(record: UpgradeRecord) -> UpgradeEvent | None:
-    """A superseded upgrade has none: the start of the next one says it."""
+    """Returns no event for a superseded upgrade, because the start of the next one tells that."""
     if record.result == Result.STABLE:
         return UpgradeEvent.ROLLED if record.method == Method.ROLLED else UpgradeEvent.SUCCEEDED
     return UpgradeEvent.ROLLED_BACK if record.result == Result.REJECTED else None

@@ -1,4 +1,4 @@
-"""Adds what is to be told to a status, and does it in the background once that is written."""
+"""Adds pending messages to a status, and sends them in the background once that is written."""
 
 import asyncio
 import logging
@@ -36,8 +36,8 @@ log = logging.getLogger("hotupgrade.operator")
 
 @dataclass
 class _Work:
-    """For one HotUpgrade. tasks: by the ID of a message, or by the time of a log. One that is done
-    stays until the status says so."""
+    """The background work for one HotUpgrade. `tasks` are keyed by a message's ID or a log's time.
+    A finished task stays until the status records that it is done."""
 
     uid: str
     tasks: dict[str, asyncio.Task[None]] = field(default_factory=dict)
@@ -52,19 +52,19 @@ class Reporter:
     def __init__(
         self, events: EventRecorder, notifier: Notifier, logs: LogReader, tracer: Tracer | None
     ) -> None:
-        """tracer: None if tracing is off."""
+        """`tracer` is None if tracing is off."""
         self._events, self._notifier, self._logs, self._tracer = events, notifier, logs, tracer
         self._work: dict[ObjectKey, _Work] = {}
         self._listeners: list[Subscriber] = []
 
     def subscribe(self, listener: Subscriber) -> None:
-        """listener: called with a HotUpgrade whose status has to be amended again."""
+        """The listener is called with a HotUpgrade whose status has to be amended again."""
         self._listeners.append(listener)
 
     def amend(
         self, wanted: Wanted, plan: Plan, status: HotUpgradeStatus, now: datetime
     ) -> HotUpgradeStatus:
-        """The status to write. Changes nothing else, because the write may fail."""
+        """Returns the status to write. It changes nothing else, because the write may fail."""
         work = self._work_of(wanted.seen)
         status = with_failure_log(wanted, plan.rejection, status, now)
         if _log_name(status.failure_log) == _log_name(work.log) != "":
@@ -152,8 +152,8 @@ class Reporter:
     def _sender(
         self, wanted: Wanted, status: HotUpgradeStatus, message: UnsentMessage
     ) -> Send | None:
-        """Takes the content now: a rollback replaces what the agents report. None if the status
-        was edited, or is that of a later release."""
+        """Captures the content now, because a rollback replaces what the agents report. Returns
+        None if the status was edited, or is that of a later release."""
         record = numbered(status, message.upgrade)
         if record is not None and message.event == outbox.TRACE and self._tracer is not None:
             return partial(self._tracer.send, record.trace_id, spans_of(wanted, record))
@@ -166,7 +166,7 @@ class Reporter:
 
 
 def _log(notice: Notice) -> None:
-    """The history outlives the status in a log store."""
+    """Logs the event, so that a log store keeps the history for longer than the status does."""
     record = notice.upgrade
     fields = {
         "event": WORDINGS[notice.event].type,

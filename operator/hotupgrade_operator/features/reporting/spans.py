@@ -1,4 +1,4 @@
-"""Pure: the spans of an upgrade that has ended.
+"""Builds the spans of an upgrade that has ended. It does no IO.
 
 They are made from its record and from what the agents report, so it does not matter which operator
 saw the upgrade begin. Their IDs follow from the trace's.
@@ -21,7 +21,7 @@ CLOCK_SECONDS = 60.0  # by which the clock of a node may differ
 
 @dataclass(frozen=True)
 class Span:
-    """Times are in Unix seconds. parent: 0 for the root. error: empty if it has not failed."""
+    """Times are in Unix seconds. `parent` is 0 for the root, and `error` is "" after a success."""
 
     id: int
     parent: int
@@ -68,7 +68,7 @@ def spans_of(wanted: Wanted, record: UpgradeRecord) -> list[Span]:
 
 
 def _upgraded_pods(wanted: Wanted, record: UpgradeRecord) -> list[tuple[str, Progress]]:
-    """The failed ones first."""
+    """Returns the pods that took part in the upgrade, the failed ones first."""
     earliest = _seconds(record.started_at) - CLOCK_SECONDS
     found = [
         (pod.name, progress)
@@ -97,7 +97,7 @@ def _of_pod(record: UpgradeRecord, name: str, progress: Progress) -> Iterator[Sp
 
 
 def _bounded(milliseconds: float) -> float:
-    """In seconds. An agent may report any number."""
+    """Converts to seconds, and to a day at most, because an agent may report any number."""
     return min(max(milliseconds / 1000, 0.0), 86400.0)
 
 

@@ -17,14 +17,14 @@ if TYPE_CHECKING:
 
 class Tracer:
     def __init__(self, endpoint: str, headers: str = "") -> None:
-        """headers: one `NAME: VALUE` in each line."""
+        """`headers` has one `NAME: VALUE` in each line."""
         self._headers = headers
         self._endpoint = endpoint
         # A collector that hangs must not take the threads that others need.
         self._thread = ThreadPoolExecutor(1, thread_name_prefix="traces")
 
     async def send(self, trace_id: str, spans: Sequence[Span]) -> None:
-        """One try. Raises NotSent."""
+        """Tries once. Raises NotSent."""
         loop = asyncio.get_running_loop()
         await loop.run_in_executor(self._thread, lambda: self._exporter.export(trace_id, spans))
 

@@ -34,7 +34,7 @@ log = logging.getLogger("hotupgrade.operator")
 
 
 def watched_routes(settings: Settings) -> dict[str, Resource]:
-    """The kinds of routes that the chart's values give the right for."""
+    """Returns the kinds of routes that the chart's values give the right for."""
     istio = {"VirtualService": VIRTUAL_SERVICES} if settings.istio else {}
     return istio | (ROUTES if settings.gateway_api else {})
 
@@ -114,7 +114,7 @@ class RouteController:
         return not routes
 
     async def must_restore(self, namespace: str, name: str) -> bool:
-        """Whether a route has original weights to restore for this HotUpgrade."""
+        """Returns whether a route has original weights to restore for this HotUpgrade."""
         return bool(await self._to_restore(namespace, name))
 
     async def _to_restore(self, namespace: str, name: str) -> tuple[ObservedRoute, ...]:

@@ -19,26 +19,26 @@ class ObservedRoute(Protocol):
 
     @property
     def settled_weights(self) -> bool:
-        """Whether the weights have been unchanged for long enough that the proxies know them."""
+        """Returns whether the weights have been unchanged long enough for the proxies to know."""
 
     @property
     def settled_binding(self) -> bool:
-        """The same for the pods that the tracks select."""
+        """Returns whether the proxies have had the time to learn which pods the tracks select."""
 
     @property
     def problem(self) -> str:
-        """Why its weights cannot be changed; empty if they can."""
+        """Returns why the route's weights cannot be changed, or "" if they can."""
 
     @property
     def canary_weights(self) -> tuple[int, ...]:
-        """The canary's weight in percent, for each rule that splits traffic; empty if there is a
-        problem."""
+        """Returns the canary's weight in percent for each rule that splits traffic, or () if there
+        is a problem."""
 
     def is_shifted_for(self, hot_upgrade: str) -> bool:
-        """Whether its annotation has the original weights for this HotUpgrade."""
+        """Returns whether its annotation has the original weights for this HotUpgrade."""
 
     def revision_of(self, track: str) -> str:
-        """The revision that the track is bound to; empty if it selects pods of every revision."""
+        """Returns the revision that the track is bound to, or "" if it selects every revision."""
 
     def shift(self, weight: int, hot_upgrade: str) -> list[Patch]:
         """Gives the canary this weight, and keeps the original weights in the annotation."""
@@ -55,8 +55,8 @@ class ObservedRoute(Protocol):
 
 @dataclass(frozen=True)
 class TrafficView:
-    """named: the route that the spec names. routes: that one, and every other that still has to be
-    restored."""
+    """`named` is the route that the spec names. `routes` has that one, and every other that still
+    has to be restored."""
 
     named: ObservedRoute | None = None
     routes: tuple[ObservedRoute, ...] = ()
@@ -68,7 +68,7 @@ NO_TRAFFIC = TrafficView()
 
 
 def route_of(seen: Observation, view: TrafficView) -> Route:
-    """What the core gets to know."""
+    """Summarizes the routes for the core."""
     routing, named = seen.spec.traffic_routing, view.named
     if routing is None or named is None:
         problem = (view.problem or not_found(_route_name(routing))) if routing else ""

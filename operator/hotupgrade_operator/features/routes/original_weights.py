@@ -21,7 +21,7 @@ W = TypeVar("W")  # the OriginalWeights of a provider
 
 
 def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
-    """By the HotUpgrade's name. Ignores an annotation that the operator did not write."""
+    """Returns the entries by HotUpgrade. Ignores an annotation that the operator did not write."""
     raw = metadata.annotations.get(ANNOTATION, "{}")
     try:  # mypy takes kind for a value, not for a type
         return decode(raw, dict[str, kind])  # type: ignore[valid-type]
@@ -30,12 +30,12 @@ def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
 
 
 def names(metadata: Metadata) -> tuple[str, ...]:
-    """The HotUpgrades that have an entry."""
+    """Returns the HotUpgrades that have an entry."""
     return tuple(read(metadata, msgspec.Raw))
 
 
 def write(metadata: Metadata, originals: Mapping[str, object]) -> Iterator[Operation]:
-    """Removes the annotation if there are none."""
+    """Writes the entries to the annotation, or removes it if there are none."""
     if not originals:
         yield {"op": "remove", "path": ANNOTATION_PATH}
         return
@@ -52,7 +52,7 @@ def restore(
     kind: type[W],
     weight_operations: Callable[[W], Iterable[Operation]],
 ) -> Patch | None:
-    """Restores the weights, and removes the HotUpgrade's entry. None if it has no entry."""
+    """Restores the weights and removes the HotUpgrade's entry. Returns None if it has no entry."""
     originals = read(metadata, kind)
     original = originals.pop(hot_upgrade, None)
     if original is None:
@@ -66,7 +66,7 @@ def restore(
 
 
 def set_weight(path: str, weight: int | None, observed: int | None) -> Iterator[Operation]:
-    """path: of the destination. weight: None removes the field."""
+    """Sets the weight of the destination at `path`. None removes the field."""
     if weight is not None:
         yield {"op": "add", "path": f"{path}/weight", "value": weight}
     elif observed is not None:

@@ -25,11 +25,11 @@ class LastChange:
 
 
 class ChangeTimes:
-    """How long observed values have been unchanged. No API tells when the proxies know a change, so
-    the operator waits for a while after it. A restart of the operator starts the wait again."""
+    """Measures how long observed values have been unchanged. No API tells when the proxies know a
+    change, so the operator waits for a while. A restart of the operator starts the wait again."""
 
     def __init__(self, before: Mapping[Hashable, LastChange], now: float) -> None:
-        """before: `current` of the last observation."""
+        """`before` is the attribute `current` of the last observation."""
         self.current: dict[Hashable, LastChange] = {}
         self._before = before
         self._now = now
@@ -44,7 +44,7 @@ class ChangeTimes:
 
 @dataclass(frozen=True)
 class FoundRoute:
-    """named: whether the spec names it; otherwise it still has our annotation."""
+    """Unless the spec has `named` the route, it was found because it still has our annotation."""
 
     route: ObservedRoute
     named: bool
@@ -56,10 +56,10 @@ class RouteProvider(Protocol):
     propagation_seconds: float = PROPAGATION_SECONDS  # until its proxies know a change
 
     def is_named(self, routing: TrafficRouting | None) -> bool:
-        """Whether the spec names a route of this provider."""
+        """Returns whether the spec names a route of this provider."""
 
     async def find(self, seen: Observation, changes: ChangeTimes) -> list[FoundRoute]:
-        """The routes of one HotUpgrade. Raises ApiError."""
+        """Returns the routes of one HotUpgrade. Raises ApiError."""
 
 
 class RouteClient:
@@ -72,7 +72,7 @@ class RouteClient:
         return await ObjectClient(self._api, resource).list(namespace)
 
     async def get_raw(self, resource: Resource, namespace: str, name: str) -> bytes | None:
-        """None if it does not exist."""
+        """Returns None if the object does not exist."""
         return await ObjectClient(self._api, resource).get(namespace, name)
 
     async def endpoint_slices(self, namespace: str, service: str) -> bytes:

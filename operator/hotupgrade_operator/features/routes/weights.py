@@ -54,7 +54,7 @@ def _shift(seen: Observation, route: ObservedRoute, desired: DesiredTraffic) -> 
 
 
 def _weight(seen: Observation, route: ObservedRoute, desired: DesiredTraffic) -> int:
-    """The canary's weight now. It stays 0 until both tracks are bound."""
+    """Returns the weight that the canary may have now. It stays 0 until both tracks are bound."""
     current, bound_to = max(route.canary_weights), route.revision_of(STABLE)
     rolling_back = not desired.may_increase and desired.weight == 0
     if rolling_back and bound_to == UNBOUND and route.settled_binding:
@@ -74,13 +74,13 @@ def _is_bound(route: ObservedRoute, desired: DesiredTraffic, current: int) -> bo
 
 
 def _next_weight(seen: Observation, desired: DesiredTraffic, current: int) -> int:
-    """The next weight on the way to the desired one, by the pods that each track has."""
+    """Returns the next weight on the way to the desired one, by the pods that each track has."""
     stable, canary = pods_of(seen, desired.stable), pods_of(seen, desired.canary)
     if not canary:
         return 0 if stable else current
     if not stable:
         return 100
-    # A pod that stops first has the label before its gap.
+    # A pod that stops first gets the new label before its gap, and does not serve yet.
     ready = sum(not pod.is_stopping_first for pod in _settled_pods_of(seen, desired.canary))
     # The last stable pod keeps its label until the stable track has no weight.
     needed = min(desired.canary_pods, desired.pods - 1)

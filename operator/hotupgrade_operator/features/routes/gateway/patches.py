@@ -1,4 +1,4 @@
-"""JSON patches that shift the weights of an HTTPRoute or GRPCRoute between two Services.
+"""Builds JSON patches that shift the weights of an HTTPRoute or GRPCRoute between two Services.
 
 Weights are relative to those of the other backends of a rule. The two Services therefore keep the
 sum of their weights, so that the other backends keep their share. As with Istio, each patch changes
@@ -65,14 +65,14 @@ class RuleSplit:
         return 100 * canary // self.sum if self.sum else 0
 
     def weights_for(self, percent: int) -> tuple[int, int]:
-        """For the stable track and the canary. Rounded up, so that canary_percent is `percent`."""
+        """Returns the stable and the canary weight. It rounds up, so `canary_percent` matches."""
         whole = self.sum if self.others else 100
         canary = -(-whole * percent // 100)
         return whole - canary, canary
 
 
 def splits(route: HttpRoute, tracks: TrackServices, names: Sequence[str]) -> tuple[RuleSplit, ...]:
-    """The splits of the named rules, or of every rule that has both tracks if no rule is named.
+    """Returns the splits of the named rules, or of every rule with both tracks if none is named.
     Raises RouteMismatch."""
     rules, where = route.spec.rules, f"{route.kind} {route.metadata.name}"
     known, wanted = {rule.name for rule in rules}, set(names)
@@ -112,7 +112,7 @@ def shift(
     tracks: TrackServices,
 ) -> Patch | None:
     """Gives the canary this weight in percent, and keeps the original weights in the annotation.
-    None if nothing changes."""
+    Returns None if nothing changes."""
     originals = original_weights.read(route.metadata, OriginalWeights)
     before = originals[hot_upgrade].weights if hot_upgrade in originals else {}
     new = {split.key: split.weights for split in found if split.key not in before}
@@ -131,7 +131,7 @@ def shift(
 
 
 def restore(route: HttpRoute, hot_upgrade: str) -> Patch | None:
-    """Restores the original weights of the rules that still exist. None if there are none."""
+    """Restores the weights of the rules that still exist. Returns None if none were saved."""
 
     def operations(original: OriginalWeights) -> Iterator[Operation]:
         tracks = TrackServices(original.stable_service, original.canary_service)
@@ -145,7 +145,7 @@ def restore(route: HttpRoute, hot_upgrade: str) -> Patch | None:
 
 
 def _every_split(route: HttpRoute, tracks: TrackServices) -> tuple[RuleSplit, ...]:
-    """Of each rule that has each track exactly once."""
+    """Returns a split for each rule that has each track exactly once."""
     found = []
     for index, rule in enumerate(route.spec.rules):
         stable = _backend_indexes(route, rule, tracks.stable)

@@ -90,7 +90,7 @@ class GatewayProvider:
         return True
 
     async def _services(self, namespace: str, tracks: TrackServices) -> dict[str, Service]:
-        """By track, without those that do not exist."""
+        """Returns the Services by track, without those that do not exist."""
         found = {}
         for track, name in ((STABLE, tracks.stable), (CANARY, tracks.canary)):
             if raw := await self._client.get_raw(SERVICES, namespace, name):

@@ -15,9 +15,9 @@ from hotupgrade_operator.release.model.features import CANARY, STABLE
 
 @dataclass(frozen=True)
 class GatewayRoute:
-    """services: by track, without those that do not exist. rules: the names of the rules to use;
-    empty for every rule that has both tracks. pods: the labels of the workload's pods, if they are
-    known."""
+    """`services` has the existing Services by track. `rules` names the rules to use; if it is
+    empty, every rule with both tracks is used. `pods` has the labels of the workload's pods, if
+    they are known."""
 
     route: HttpRoute
     services: Mapping[str, Service]

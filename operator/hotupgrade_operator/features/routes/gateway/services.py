@@ -15,8 +15,8 @@ PATH = f"/spec/selector/{LABEL_REVISION.replace('/', '~1')}"
 
 
 def problem(service: Service, hot_upgrade: str, pods: Mapping[str, str] | None) -> str:
-    """Why it cannot be bound to a revision; empty if it can. pods: the labels of the workload's
-    pods, if they are known.
+    """Returns why the Service cannot be bound to a revision, or "" if it can. `pods` has the labels
+    of the workload's pods, if they are known.
 
     With the label hotupgrade.io/name, the Service's owner allows the operator to change it. The
     chart denies changes of any other Service, so a stolen token of the operator cannot break
@@ -39,12 +39,12 @@ def problem(service: Service, hot_upgrade: str, pods: Mapping[str, str] | None) 
 
 
 def revision_of(service: Service) -> str:
-    """The revision that it is bound to; empty if it selects pods of every revision."""
+    """Returns the revision that the Service selects, or "" if it selects every revision."""
     return (service.spec.selector or {}).get(LABEL_REVISION, "")
 
 
 def bind(service: Service, revision: str) -> Patch | None:
-    """None if it is bound to it."""
+    """Returns None if the Service is already bound to the revision, or has no selector."""
     if not service.spec.selector or revision_of(service) == revision:
         return None
     what = f"selects revision {revision}"
@@ -52,7 +52,7 @@ def bind(service: Service, revision: str) -> Patch | None:
 
 
 def unbind(service: Service) -> Patch | None:
-    """None if it is not bound."""
+    """Returns None if the Service is not bound."""
     if not revision_of(service):
         return None
     return _patch(service, {"op": "remove", "path": PATH}, "selects pods of every revision")
@@ -80,7 +80,7 @@ class _Slices(msgspec.Struct, frozen=True):
 
 
 def ready_pods(slices: bytes) -> frozenset[str]:
-    """The UIDs of the ready pods in a list of EndpointSlices."""
+    """Returns the UIDs of the ready pods in a list of EndpointSlices."""
     found = decode(slices, _Slices)
     return frozenset(
         endpoint.target_ref.uid
@@ -91,7 +91,7 @@ def ready_pods(slices: bytes) -> frozenset[str]:
 
 
 def are_current(endpoints: frozenset[str], pods: Iterable[PodObservation], revision: str) -> bool:
-    """endpoints: UIDs of ready pods. revision: the one that the Service selects; empty for all."""
+    """Returns whether the UIDs in `endpoints` match the pods of the revision ("" means all)."""
     for pod in pods:
         if pod.terminating:
             continue

@@ -25,7 +25,7 @@ class BackendRef(msgspec.Struct, frozen=True):
 
 
 class Rule(msgspec.Struct, frozen=True, rename="camel"):
-    """matches: not decoded, only used to tell rules without a name apart."""
+    """`matches` is not decoded. It only tells rules without a name apart."""
 
     name: str = ""
     matches: Any = None
@@ -50,7 +50,7 @@ class RouteStatus(msgspec.Struct, frozen=True):
 
 
 class HttpRoute(msgspec.Struct, frozen=True):
-    """Or a GRPCRoute, which has the same fields."""
+    """An HTTPRoute, or a GRPCRoute, which has the same fields."""
 
     metadata: Metadata = Metadata()
     spec: RouteSpec = RouteSpec()
@@ -59,7 +59,7 @@ class HttpRoute(msgspec.Struct, frozen=True):
 
     @property
     def is_observed(self) -> bool:
-        """Whether the controllers of all its gateways have observed the current generation."""
+        """Returns whether the controllers of all its gateways have seen the current generation."""
         return all(
             condition.observed_generation >= self.metadata.generation
             for parent in self.status.parents
@@ -78,7 +78,7 @@ class Service(msgspec.Struct, frozen=True):
 
 
 class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):
-    """weights: by the rule's key, those of stable and canary; None if the field was not set."""
+    """`weights` has the stable and the canary weight by the rule's key; None if it was not set."""
 
     stable_service: str
     canary_service: str

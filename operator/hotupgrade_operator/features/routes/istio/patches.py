@@ -1,4 +1,4 @@
-"""JSON patches that shift the weights of a VirtualService between the subsets of two tracks.
+"""Builds JSON patches that shift the weights of a VirtualService between two tracks' subsets.
 
 Server-side apply treats the list of routes as one field: forcing it would remove the routes of
 other owners. So each patch changes only weights, and tests first that the object and the list item
@@ -44,7 +44,7 @@ class RouteSplit:
 
 
 def splits(service: VirtualService, names: Sequence[str]) -> tuple[RouteSplit, ...]:
-    """The splits of the named routes, or of the only route if none is named. Raises
+    """Returns the splits of the named routes, or of the only route if none is named. Raises
     RouteMismatch."""
     routes = service.spec.http
     where = f"VirtualService {service.metadata.name}"
@@ -63,7 +63,7 @@ def splits(service: VirtualService, names: Sequence[str]) -> tuple[RouteSplit, .
 
 
 def _split(service: VirtualService, index: int) -> RouteSplit:
-    """Of the HTTP route with this index. Raises RouteMismatch."""
+    """Returns the split of the HTTP route with this index. Raises RouteMismatch."""
     route = service.spec.http[index]
     tracks = {
         d.destination.subset: TrackDestination(j, d.destination.host, d.weight)
@@ -79,7 +79,7 @@ def _split(service: VirtualService, index: int) -> RouteSplit:
 
 
 def conflict(service: VirtualService, found: Sequence[RouteSplit], hot_upgrade: str) -> str:
-    """Whether the upgrade of another HotUpgrade uses one of these routes; empty if not."""
+    """Says which of these routes the upgrade of another HotUpgrade uses, or returns ""."""
     ours = {split.name for split in found}
     for other, original in original_weights.read(service.metadata, OriginalWeights).items():
         if other != hot_upgrade and not ours.isdisjoint(original.weights):
@@ -95,7 +95,7 @@ def shift(
     service: VirtualService, found: Sequence[RouteSplit], weight: int, hot_upgrade: str, rule: str
 ) -> Patch | None:
     """Gives the canary this weight in percent, and keeps the original weights in the annotation.
-    None if nothing changes."""
+    Returns None if nothing changes."""
     originals = original_weights.read(service.metadata, OriginalWeights)
     original = originals.get(hot_upgrade, OriginalWeights(rule, {}))
     # The spec may name another route during the upgrade: its weights are kept from then on.
@@ -120,7 +120,7 @@ def shift(
 
 
 def restore(service: VirtualService, hot_upgrade: str) -> Patch | None:
-    """Restores the original weights of the routes that still exist. None if there are none."""
+    """Restores the weights of the routes that still exist. Returns None if none were saved."""
 
     def operations(original: OriginalWeights) -> Iterator[Operation]:
         indexes: dict[str, list[int]] = {}

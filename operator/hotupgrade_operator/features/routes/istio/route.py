@@ -22,8 +22,8 @@ LABEL_KEY = LABEL_REVISION.replace("/", "~1")
 
 @dataclass(frozen=True)
 class IstioRoute:
-    """rule: None if it does not exist. routes: the names of the HTTP routes to use; empty if the
-    VirtualService has only one."""
+    """`rule` is None if it does not exist. `routes` names the HTTP routes to use, and may be empty
+    if the VirtualService has only one."""
 
     service: VirtualService
     rule: DestinationRule | None
@@ -75,13 +75,13 @@ class IstioRoute:
 
 
 def revision_of(rule: DestinationRule, subset: str) -> str:
-    """The revision that a subset is bound to; empty if it is not bound, or does not exist."""
+    """Returns the revision that a subset is bound to, or "" if it is unbound or missing."""
     found = next((s for s in rule.spec.subsets or () if s.name == subset), None)
     return (found.labels or {}).get(LABEL_REVISION, "") if found else ""
 
 
 def bind(rule: DestinationRule, revisions: Mapping[str, str]) -> Patch | None:
-    """Binds subsets to revisions, and creates missing subsets. None if nothing changes."""
+    """Binds subsets to revisions, and creates missing ones. Returns None if nothing changes."""
     operations = [
         operation
         for name, revision in revisions.items()
@@ -97,8 +97,8 @@ def bind(rule: DestinationRule, revisions: Mapping[str, str]) -> Patch | None:
 
 
 def unbind(rule: DestinationRule, subsets: Sequence[str]) -> Patch | None:
-    """Lets the subsets select pods of every revision. Keeps subsets that the operator created,
-    because a route may name them. None if nothing changes."""
+    """Lets the subsets select pods of every revision. It keeps subsets that the operator created,
+    because a route may name them. Returns None if nothing changes."""
     operations = [
         operation
         for index, subset in enumerate(rule.spec.subsets or ())

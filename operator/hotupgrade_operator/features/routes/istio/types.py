@@ -49,7 +49,7 @@ class DestinationRule(msgspec.Struct, frozen=True):
 
 
 class OriginalWeights(msgspec.Struct, frozen=True, rename="camel"):
-    """weights: by the route's name, those of stable and canary; None if the field was not set."""
+    """`weights` has the stable and the canary weight by route name; None if it was not set."""
 
     destination_rule: str
     weights: dict[str, tuple[int | None, int | None]]
