@@ -56,7 +56,7 @@ class IdleTracker:
         self._idle: dict[ObjectKey, _Idle] = {}
 
     def reset(self, key: ObjectKey) -> None:
-        """The next reconcile is a full one."""
+        """Makes the next reconcile a full one."""
         self._idle.pop(key, None)
 
     def record(self, wanted: Wanted, views: Views, plan: Plan) -> None:
@@ -70,7 +70,7 @@ class IdleTracker:
         self._idle[key] = _Idle(reconciles, wanted.seen, views, plan.network, idle, until)
 
     def next_seconds(self, key: ObjectKey) -> float:
-        """Until the next reconcile, if nothing changes."""
+        """Returns the seconds until the next reconcile, if nothing changes."""
         idle = self._idle.get(key)
         if idle is not None and idle.reconciles < IDLE_RECONCILES:
             return CONFIRM_SECONDS
@@ -79,8 +79,8 @@ class IdleTracker:
         return max(idle.until - asyncio.get_running_loop().time(), CONFIRM_SECONDS)
 
     async def still_idle(self, key: ObjectKey) -> bool:
-        """Whether a full reconcile can be left out: it is not due, and the agents report nothing
-        that needs one."""
+        """Returns whether a full reconcile can be left out: it is not due, and the agents report
+        nothing that needs one."""
         idle = self._idle.get(key)
         if idle is None or idle.reconciles < IDLE_RECONCILES:
             return False
@@ -98,13 +98,13 @@ def _is_idle(pod: PodObservation) -> bool:
 
 
 def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> float:
-    """How often an idle HotUpgrade gets a full reconcile. hot_upgrades: how many are idle."""
+    """Returns the time between full reconciles, when so many HotUpgrades are idle."""
     invalid = wanted.resolution if isinstance(wanted.resolution, Invalid) else None
     missing = invalid is not None and invalid.reason in MISSING
     unrollable = plan.replacement is Replacement.NEEDS_USER  # its rollouts may be paused
     is_waiting = not (wanted.is_accepted and all(pod.started for pod in wanted.pods))
     if wanted.release.holds_rollout and is_waiting:
-        return POLL_SECONDS  # the hold may end after a while
+        return POLL_SECONDS  # the rollout's hold may end after a while
     if invalid is not None and invalid.unwatched:
         return POLL_SECONDS
     if wrong_image.pods(wanted) and not wrong_image.why_kept(wanted):
@@ -115,15 +115,15 @@ def full_reconcile_seconds(wanted: Wanted, plan: Plan, hot_upgrades: int) -> flo
 
 
 def nothing_to_do(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, now: datetime) -> bool:
-    """status: the one to write."""
+    """`status` is the one that the reconcile would write."""
     no_work = not plan.actions and plan.route is None and not due_queries(wanted, plan, now)
-    no_work = no_work and not plan.autoscalers.held  # it is given back after a while
+    no_work = no_work and not plan.autoscalers.held  # it is released after a while
     return no_work and not is_reconciling(status) and status == wanted.seen.status
 
 
 def waits_for_pods(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> bool:
-    """Whether only a watch can report something new: no agent has to be called. status: the one to
-    write."""
+    """Returns whether only a watch can report something new, so that no agent has to be called.
+    `status` is the one that the reconcile would write."""
     return (
         not wanted.pods and not plan.actions and plan.route is None and status == wanted.seen.status
     )

@@ -33,8 +33,8 @@ JITTER = 0.5
 
 class Reconciler(Protocol):
     async def reconcile(self, namespace: str, name: str, *, changed: bool) -> float | None:
-        """changed: the queue got the HotUpgrade since the last reconcile. Returns the seconds until
-        the next one; None if the HotUpgrade was deleted and nothing is left to do."""
+        """Returns the seconds until the next reconcile, or None if the HotUpgrade was deleted and
+        nothing is left to do. `changed` means that it was added to the queue since the last one."""
 
 
 @dataclass
@@ -58,7 +58,7 @@ class ReconcileQueue:
         pods: PodCache,
         rest_after: Callable[[float], float] = lambda took: min(took, MAX_REST_SECONDS),
     ) -> None:
-        """rest_after: the seconds to rest after a reconcile, given how long it took."""
+        """`rest_after` returns the seconds to rest after a reconcile, given how long it took."""
         self._reconciler = reconciler
         self._pods = pods
         self._rest_after = rest_after
@@ -81,14 +81,14 @@ class ReconcileQueue:
         self._entries[key].changed.set()
 
     def add_urgent(self, namespace: str, name: str) -> None:
-        """For a failed upgrade: its rollback does not wait for the rest after a reconcile."""
+        """Skips the rest after a reconcile, so that a failed upgrade is rolled back at once."""
         self.add(namespace, name)
         if entry := self._entries.get((namespace, name)):
             entry.urgent.set()
 
     def add_soon(self, namespace: str, name: str) -> None:
-        """For changes that come by the thousand, as those of pods do: a reconcile for each would
-        take more time than the upgrade. A few do not wait while the operator is idle."""
+        """Batches changes that come by the thousand, as those of pods do: a reconcile for each
+        would take longer than the upgrade. A few changes do not wait while the operator is idle."""
         entry = self._entries.get((namespace, name))
         if entry is None:
             self.add(namespace, name)
@@ -146,7 +146,7 @@ class ReconcileQueue:
                 metrics.RECONCILE_ERRORS.inc()
                 failures += 1
                 if error.conflict and failures == 1:
-                    entry.changed.set()  # the HotUpgrade was: its new version is read at once
+                    entry.changed.set()  # the HotUpgrade has changed: read it again at once
                     continue
                 spread = random.random()  # noqa: S311  (no secret)
                 delay = delay_seconds(failures, error.retry_after_seconds, spread)
@@ -185,10 +185,10 @@ class ReconcileQueue:
 
 
 def delay_seconds(failures: int, retry_after_seconds: float, random: float) -> float:
-    """Doubles with each failure.
+    """Returns a delay that doubles with each failure in a row, counted from 1.
 
-    failures: in a row, from 1. retry_after_seconds: what the server asked for. random: from 0 to 1;
-    spreads the retries of those that failed together.
+    `retry_after_seconds` is what the server asked for. `random`, from 0 to 1, spreads the retries
+    of those that failed together.
     """
     own = min(FIRST_SECONDS * 2.0 ** min(failures - 1, 10), MAX_SECONDS)
     return max(own, min(retry_after_seconds, MAX_RETRY_AFTER_SECONDS)) * (1 + JITTER * random)

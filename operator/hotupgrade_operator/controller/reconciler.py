@@ -42,8 +42,8 @@ from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.hot_upgrade_collector import ConditionState, HotUpgradeMetrics
 
 CHANGING_SECONDS = 0.5  # between two reconciles during an upgrade
-COMMAND_SECONDS = 0.1  # the same while a release waits for the image's command
-LABELS_SECONDS = 2.0  # the same while only labels are written; the last one may have failed
+COMMAND_SECONDS = 0.1  # between two while a release waits for the image's command
+LABELS_SECONDS = 2.0  # between two while only labels are written; the last may have failed
 # While all agents report their changes, a HotUpgrade waits longer: so long for each of its pods,
 # and for each other HotUpgrade that is changing.
 POD_SECONDS, OTHER_SECONDS, MAX_WATCHED_SECONDS = 0.001, 0.01, 3.0
@@ -68,7 +68,7 @@ class Reconciler:
         self._changing: set[ObjectKey] = set()
 
     async def reconcile(self, namespace: str, name: str, *, changed: bool) -> float | None:
-        """Returns the seconds until the next reconcile; None if the HotUpgrade was deleted and
+        """Returns the seconds until the next reconcile, or None if the HotUpgrade was deleted and
         nothing is left to do. Raises ApiError."""
         key = (namespace, name)
         self._changing.discard(key)
@@ -99,7 +99,7 @@ class Reconciler:
         return changing
 
     async def _report_second(self, seen: Observation, version: str, now: datetime) -> float:
-        """The workload may have been its own before, so it gives back what it has changed then."""
+        """Reports a workload's second HotUpgrade, and undoes what it changed as the first."""
         status = second_status(seen, now)
         if status != seen.status:
             await self._write(seen, Plan(Goal.KEEP, stable(status), status), status, version, now)
@@ -150,7 +150,7 @@ class Reconciler:
         now: datetime,
         are_watched: bool,
     ) -> float:
-        """Also notes whether the HotUpgrade is idle. are_watched: no agent has to be called."""
+        """Also notes whether the HotUpgrade is idle. With `are_watched`, no agent needs a call."""
         key, stages = wanted.seen.key, plan.stages
         if not wanted.images.is_busy and nothing_to_do(wanted, plan, status, now):
             self._idle.record(wanted, views, plan)
@@ -173,7 +173,7 @@ class Reconciler:
         return max(LABELS_SECONDS, least) if stages.labels else self._idle.next_seconds(key)
 
     async def _find_wanted(self, observed: Observation, now: datetime) -> Wanted:
-        """Only the first result shows which images and budgets matter."""
+        """Decides again, since only the first result shows which images and budgets matter."""
         wanted = find_wanted(observed, now)
         if asked := wanted.images.open:  # another HotUpgrade may have asked the same
             wanted = find_wanted(self._observer.observe_images(observed, asked), now)
@@ -194,7 +194,7 @@ class Reconciler:
 
 
 def _changing_seconds(wanted: Wanted, status: HotUpgradeStatus) -> float:
-    """The first wave may be as short as this pause, so the next one does not wait for both."""
+    """Shortens the pause to the end of the first wave, so that the next one does not wait twice."""
     wave = first_wave_left(wanted, status, clock.now())
     return min(CHANGING_SECONDS, wave or CHANGING_SECONDS)
 

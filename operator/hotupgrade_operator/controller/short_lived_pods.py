@@ -90,7 +90,7 @@ class ShortLivedPods:
         return True
 
     def why_no_inspection(self, seen: Observation, image: str) -> str:
-        """Empty while it is still tried. A reason is given once, so that a retry begins anew."""
+        """Returns "" while it is still tried. Gives a reason only once, so a retry begins anew."""
         key = f"{seen.uid} {image}"
         error, since = self._errors.get(key) or (None, 0.0)
         if error is None or clock.monotonic() - since < REFUSED_SECONDS:
@@ -99,7 +99,7 @@ class ShortLivedPods:
         return f"cannot create a pod that inspects it: {error}"
 
     def why_no_trial(self, seen: Observation, label: str) -> str:
-        """Empty while it is still tried."""
+        """Returns "" while the pod's creation is still tried."""
         error, _ = self._errors.get(f"{seen.uid} {label}") or (None, 0.0)
         return f"cannot create a pod that tries it: {error}" if error and error.refused else ""
 
@@ -144,7 +144,7 @@ class ShortLivedPods:
         return whole["spec"] if whole else {}
 
     async def _surroundings(self, wanted: Wanted, running: Object) -> Surroundings:
-        """running: the spec of a pod. It stands in for the template of a custom workload."""
+        """The spec of a `running` pod stands in for the template of a custom workload."""
         seen, settings, template = wanted.seen, self._settings, running
         if seen.workload.containers:
             whole = await self._cluster.dry_runs.workload(seen.namespace, wanted.spec.workload_ref)

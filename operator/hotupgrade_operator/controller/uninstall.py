@@ -36,8 +36,8 @@ MAX_SECONDS = 60.0  # below the deadline of the chart's Job
 
 
 def check(hints: Collection[str]) -> None:
-    """Ends the process with exit status 1 if a HotUpgrade still needs the operator. hints: lines to
-    print after the reasons."""
+    """Exits with status 1 if a HotUpgrade still needs the operator. It then prints the reasons,
+    followed by the lines in `hints`."""
     try:
         found = asyncio.run(_find_blockers(Settings.from_environment()))
     except (SettingsError, ApiError) as error:
@@ -59,8 +59,8 @@ async def _find_blockers(settings: Settings) -> list[str]:
 
 
 async def blockers(api: client.ApiClient, settings: Settings, namespace: str) -> list[str]:
-    """A line for each HotUpgrade or pod that still needs the operator, also for a HotUpgrade that
-    was deleted. namespace: empty for all. Raises ApiError."""
+    """Returns a line for each HotUpgrade or pod that still needs the operator, even if the
+    HotUpgrade was deleted. An empty namespace means all. Raises ApiError."""
     cluster, autoscalers = Cluster(api), Autoscalers(api, enabled=settings.autoscaling)
     pods, routes = PodCache(api, [namespace]), RouteController(api, settings)
     watch = asyncio.create_task(pods.run())
@@ -89,7 +89,7 @@ async def blockers(api: client.ApiClient, settings: Settings, namespace: str) ->
 
 
 async def _held_workload(cluster: Cluster, resource: HotUpgradeObject) -> str:
-    """The workload whose rollout is held, for people; empty if it is not. Raises ApiError."""
+    """Names the workload if its rollout is held, or returns "". Raises ApiError."""
     try:
         ref = resource.read_spec().workload_ref
     except msgspec.DecodeError:
@@ -104,10 +104,10 @@ async def _held_workload(cluster: Cluster, resource: HotUpgradeObject) -> str:
 def blocker(
     status: HotUpgradeStatus, changed_route: bool, revisions: Collection[str], held: str = ""
 ) -> str:
-    """Why one HotUpgrade still needs the operator, and what to do first; empty if it does not.
+    """Returns why a HotUpgrade still needs the operator and what to do first, or "".
 
-    changed_route: a route is still to be restored. revisions: of the HotUpgrade's pods, as their
-    labels say. held: the workload whose rollout waits for the upgrade; empty: none.
+    `changed_route` means that a route is still to be restored. `revisions` are those in the pods'
+    labels. `held` names the workload whose rollout waits for the upgrade, if there is one.
     """
     if held:
         return (

@@ -1,4 +1,4 @@
-"""The messages to agents that a plan's actions stand for, and their lines in the audit log."""
+"""Builds the messages to agents that a plan's actions stand for, and their audit log lines."""
 
 from msgspec.structs import replace
 
@@ -146,7 +146,6 @@ def audit_text(action: PodAction, seen: Observation) -> str:  # noqa: PLR0912  (
 def _attempt(
     action: RollBack | SetPermit | SetWeight | Promote, seen: Observation
 ) -> dict[str, str]:
-    """The fields that name one attempt in one pod."""
     return {
         "pod_uid": action.pod.uid,
         "hot_upgrade_uid": seen.uid,
@@ -156,6 +155,6 @@ def _attempt(
 
 
 def _command_count(action: SetPermit | SetWeight | Promote) -> int | None:
-    """How many commands of this upgrade the agent had received when this one was decided."""
+    """Returns how many commands of this upgrade the agent had when this one was decided."""
     progress = action.pod.agent.progress if action.pod.agent else None
     return progress.commands if progress else None

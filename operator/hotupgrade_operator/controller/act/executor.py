@@ -27,7 +27,7 @@ from hotupgrade_operator.release.rollout.action_stages import ActionStages
 from hotupgrade_operator.runtime.tasks import for_each
 
 MAX_CONCURRENT = 50  # pods of one HotUpgrade
-MAX_LABEL_WAIT_SECONDS = 1.0  # an agent that does not answer must not hold back all labels
+MAX_LABEL_WAIT_SECONDS = 1.0  # an agent that does not answer must not delay all labels
 
 
 class Executor:
@@ -50,7 +50,7 @@ class Executor:
         self._workload_actions = WorkloadActions(cluster, pods, features, self._label_limit)
         self._orphans = OrphanCleanup(cluster, agents, pods)
         self._publishing: dict[str, asyncio.Task[None]] = {}  # by the pod's UID
-        self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the same
+        self._revisions: dict[str, PublishRevision] = {}  # the last one planned, by the pod's UID
         self._reconciled: dict[ObjectKey, asyncio.Event] = {}  # for each reconcile that runs
 
     async def close(self) -> None:
@@ -60,7 +60,7 @@ class Executor:
 
     @contextmanager
     def labels_wait(self, hot_upgrade: ObjectKey) -> Iterator[None]:
-        """During a reconcile: a rollback of thousands of pods must not wait for their labels."""
+        """Delays label writes during a reconcile, so a large rollback does not wait for them."""
         ended = self._reconciled[hot_upgrade] = asyncio.Event()
         timer = asyncio.get_running_loop().call_later(MAX_LABEL_WAIT_SECONDS, ended.set)
         try:
@@ -73,9 +73,9 @@ class Executor:
     async def execute(
         self, stages: ActionStages, wanted: Wanted, addresses: dict[str, str], poller: AgentPoller
     ) -> bool:
-        """addresses: of the agents, by the pod's name. poller: learns what the agents answer.
-        Returns whether every agent is idle or watched afterwards. Raises nothing: an action that
-        failed is planned again from the next observation."""
+        """Returns whether every agent is idle or watched afterwards. `addresses` has the agents by
+        pod name, and `poller` learns their answers. Raises nothing, because an action that failed
+        is planned again from the next observation."""
         self._orphans.forget(*wanted.seen.key)
         published = {each.pod.uid for each in stages.labels}
         self._give_up_labels({pod.uid for pod in wanted.pods} - published)
@@ -134,7 +134,7 @@ class Executor:
         if pod and action.named_version not in (None, pod.metadata.annotations.named_version):
             written = False
         if written and not publishing:
-            return  # since the observation
+            return  # it was written after the observation
         before, self._revisions[uid] = self._revisions.get(uid), action
         if before is not None and (before.revision, before.version) != planned:
             self._pods.report_label(uid)
@@ -161,14 +161,14 @@ class Executor:
             await reconciled.wait()
 
     def _give_up_labels(self, pods: Set[str]) -> None:
-        """pods: the UIDs of those whose labels are right, so that none gets an older plan's."""
+        """Drops queued labels for these pod UIDs, so that none gets the label of an older plan."""
         for uid in self._revisions.keys() & pods:
             del self._revisions[uid]
             self._pods.report_label(uid)
 
     async def clean_up(self, namespace: str, name: str) -> bool | None:
         """Restores the autoscalers, routes and pods of a deleted HotUpgrade. Returns whether
-        something is still changing; None if everything is restored."""
+        something is still changing, or None if everything is restored."""
         self._give_up_labels(self._pods.uids_of(namespace, name))
         released = await self._features.autoscalers.release(namespace, name)
         for kind, workload in self._cluster.held_workloads.names_of(namespace, name):

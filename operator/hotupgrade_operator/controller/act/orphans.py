@@ -1,8 +1,7 @@
-"""Cleans up the pods of a deleted HotUpgrade: each is left with one process, its original memory
-and a correct label.
+"""Leaves each pod of a deleted HotUpgrade with one process, its own memory and a correct label.
 
-An agent ends every upgrade without the operator but one in state Holding: that waits for a command
-of the operator and keeps the old process, so it is rolled back here. So is one that waits for the
+An agent ends most upgrades without the operator. But a held new process (state Holding) waits for a
+command and keeps the old process, so it is rolled back here. So is an upgrade that waits for the
 twin's image, for init containers, or for a permit or an image to stop first. An app that runs in
 the twin gets what it needs to return.
 """
@@ -57,20 +56,20 @@ class OrphanCleanup:
         self._cluster = cluster
         self._agents = agents
         self._pods = pods
-        # The UIDs of the pods that are clean, by HotUpgrade: without one, no pod can hold again.
-        # After a restart, each is checked once more.
+        # The UIDs of the pods that are clean, by HotUpgrade. Without a HotUpgrade, no new process
+        # can be held again. After a restart, each pod is checked once more.
         self._clean: dict[tuple[str, str], set[str]] = {}
 
     def forget(self, namespace: str, name: str) -> None:
-        """Call it for a HotUpgrade that exists: its pods may hold again."""
+        """Call it for a HotUpgrade that exists, because its pods may hold a new process again."""
         self._clean.pop((namespace, name), None)
 
     async def delete_stopped(
         self, rollout: HeldRollout, hot_upgrade: tuple[str, str], stateful_set: str
     ) -> None:
-        """Call it before the hold ends. A StatefulSet replaces no pod while one is not ready, and
-        without the HotUpgrade, nothing runs a failed init container again in a pod that has
-        stopped for the held image. Raises ApiError."""
+        """Deletes the pods that have stopped for the new image; call it before the rollout's hold
+        ends. Without the HotUpgrade, nothing runs their failed init container again, and a
+        StatefulSet replaces no pod while one is not ready. Raises ApiError."""
         unready = [pod for pod in self._pods.pods_of(*hot_upgrade) if not pod.ready]
         workload = await rollout.read(hot_upgrade[0], stateful_set) if unready else None
         if workload is None or (hold := read_hold(workload)).record is None:
@@ -89,7 +88,7 @@ class OrphanCleanup:
             log.warning("cannot replace the stopped pods of %s/%s: %s", *hot_upgrade, error)
 
     async def clean_up(self, namespace: str, name: str) -> bool | None:
-        """Returns whether a pod is still changing; None if every pod is clean."""
+        """Returns whether a pod is still changing, or None if every pod is clean."""
         clean = self._clean.setdefault((namespace, name), set())
         pods = [pod for pod in self._pods.pods_of(namespace, name) if _has_agent(pod)]
         clean &= {pod.metadata.uid for pod in pods}
@@ -107,7 +106,7 @@ class OrphanCleanup:
         return None if all(changing is None for changing in answers) else any(answers)
 
     async def _clean_up_pod(self, pod: Pod) -> bool | None:
-        """None: it is clean. False: it cannot be cleaned up now."""
+        """Returns None if the pod is clean, True while it changes, and False after an error."""
         try:
             status = await self._agents.status(pod.agent_address, pod.metadata.uid)
             progress = status.progress
@@ -129,7 +128,7 @@ class OrphanCleanup:
         return None
 
     async def _leave_twin(self, pod: Pod, status: AgentStatus) -> bool:
-        """Returns whether the twin still has some of the app's CPU."""
+        """Moves the app back from the twin. Returns whether the twin still has the app's CPU."""
         record, progress = read_record(pod.metadata.annotations.injected), status.progress
         twin = read_twin_pod(pod, record.container, record.twin)
         if twin is None:

@@ -73,8 +73,8 @@ class PodActions:
         self._refusals = Refusals()
 
     async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
-        """address: of the agent. Returns its status, if it has answered with that. Raises nothing:
-        a failure is logged and counted."""
+        """Returns the status if the agent at `address` has answered with one. Raises nothing,
+        because a failure is logged and counted."""
         if isinstance(action, Enlarge | GiveBack) and action.pod.resizing:
             return None  # it was sent, and the kubelet needs a moment
         answer, result, why = None, "ok", ""
@@ -131,7 +131,7 @@ class PodActions:
         return None
 
     async def _change(self, seen: Observation, action: PodChange, pod: Pod) -> Pod | None:
-        """Returns the pod after the change; None if it was deleted, or has not changed."""
+        """Returns the pod after the change, or None if it was deleted or has not changed."""
         twins, resizes = self._cluster.twins, self._cluster.resizes
         containers, app = self._cluster.ephemeral_containers, action.pod.record.container
         match action:
@@ -176,7 +176,7 @@ class PodActions:
         return agent_commands.permit_request(action, wanted.seen, ports)
 
     async def _annotate(self, action: PodAction, pod: Pod, notes: Object) -> None:
-        """The upgrade cannot go on without these, so a refusal is an obstacle."""
+        """Records a policy's refusal as an obstacle, as the upgrade needs these annotations."""
         cluster = self._cluster
         try:
             self._pods.update(await cluster.annotate(pod, notes))
@@ -220,7 +220,7 @@ class PodActions:
 def _image_containers(
     action: AddImageContainer, pod: Pod, app: Object, volumes: set[str]
 ) -> list[Object]:
-    """app: the pod's container. volumes: the names of the pod's."""
+    """`app` is the app's container in the pod, and `volumes` names the pod's volumes."""
     name, image, path, copy = action.name, action.image, action.path, action.copy
     if action.comparison is not None:
         is_listed = any(each.name == action.comparison.lister for each in pod.image_containers)

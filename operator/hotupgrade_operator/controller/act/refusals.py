@@ -19,13 +19,13 @@ class _Series:
 
 
 class Refusals:
-    """request: a text that differs for each request. now: by the monotonic clock."""
+    """Each request is identified by a text. Times are those of the monotonic clock."""
 
     def __init__(self) -> None:
         self._series = Expiring[_Series](REFUSED_SECONDS)
 
     def note(self, request: str, error: ApiError | None, now: float) -> None:
-        """error: None after a success."""
+        """Records the result of a request. `error` is None after a success."""
         if error is None or not error.by_policy:
             self._series.forget(request)
             return

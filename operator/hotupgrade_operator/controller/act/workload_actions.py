@@ -54,7 +54,7 @@ class WorkloadActions:
     def __init__(
         self, cluster: Cluster, pods: PodCache, features: Features, labels: asyncio.Semaphore
     ) -> None:
-        """labels: limits the writes of pod labels."""
+        """The semaphore `labels` limits the writes of pod labels."""
         self._cluster = cluster
         self._pods = pods
         self._features = features
@@ -150,7 +150,7 @@ class WorkloadActions:
             )
         except ApiError as error:
             if error.refused and action.goes_back:
-                return  # the held version was not stored either
+                return  # the version that failed was not stored either
             if error.refused and hold.state is not HoldState.FAILED and may_roll(wanted.spec):
                 pod = next((each for each in wanted.pods if each.name in action.pods), None)
                 if error.by_policy and pod and not pod.image_container_forbidden:
@@ -181,8 +181,8 @@ class WorkloadActions:
             await held.release(seen.namespace, ref.name, generation=seen.workload.generation)
 
     async def _label_pods(self, wanted: Wanted) -> bool:
-        """Gives them the version labels of the template. Returns False if that is not allowed: then
-        only new pods get them. Raises ApiError."""
+        """Gives the pods the template's version labels. Returns False if that is not allowed, and
+        then only new pods get them. Raises ApiError."""
         labels = wanted.seen.workload.spec.template.metadata.labels
         record = wanted.seen.workload.hold.record
         keys = (*HARMLESS_LABELS, *(record.former_labels if record else ()))

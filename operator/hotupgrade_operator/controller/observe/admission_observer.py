@@ -91,7 +91,7 @@ class AdmissionObserver:
         return await self._cluster.dry_runs.create(seen.namespace, pod) if is_repeated else found
 
     async def _running_pod(self, seen: Observation) -> Object | None:
-        """The newest, if it has the template. A webhook may do nothing in a dry run."""
+        """Reads the newest pod if it has the template, as a webhook may skip dry runs."""
         workload, present = seen.workload, [pod for pod in seen.pods if not pod.terminating]
         if not present or workload.rolling or workload.unrollable or workload.hold.is_edited:
             return None
@@ -101,7 +101,7 @@ class AdmissionObserver:
 
 
 def _former_template(seen: Observation, workload: Object, app: str) -> Object:
-    """Also while the workload rolls, so that the status can say why it does."""
+    """Finds it during a rolling update too, so that the status can say why the workload rolls."""
     template: Object = workload["spec"]["template"]
     if hold := hold_record(workload):
         return hold.good(template)

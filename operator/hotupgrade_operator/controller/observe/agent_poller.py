@@ -48,7 +48,7 @@ class _Unresponsive:
 
 class AgentPoller:
     def __init__(self, agents: Agents, pods: PodCache, rest_seconds: float = REST_SECONDS) -> None:
-        """rest_seconds: until an idle agent is called again."""
+        """An idle agent is called again after `rest_seconds`."""
         self._agents = agents
         self._pods = pods
         self._rest_seconds = rest_seconds
@@ -59,25 +59,25 @@ class AgentPoller:
         self._subscribers: list[Subscriber] = []
 
     def subscribe(self, changed: Subscriber) -> None:
-        """Called with the namespace and name of a HotUpgrade when an idle agent has changed."""
+        """`changed` gets a HotUpgrade's namespace and name when an idle agent has changed."""
         self._subscribers.append(changed)
 
     def forget(self, pod_uid: str) -> None:
-        """The next status is read from the agent."""
+        """Drops the last status, so that the next one is read from the agent."""
         self._last.forget(pod_uid)
 
     def forget_failure(self, hot_upgrade: ObjectKey) -> None:
         self._last.failed.discard(hot_upgrade)
 
     def commanded(self, key: ObjectKey, answer: AgentStatus) -> None:
-        """key: of the pod. answer: to a command; a watch begins with it."""
+        """Keeps the answer of the pod `key` to a command, so that a watch can begin with it."""
         pod = self._pods.find_same(key, answer.pod_uid)
         if pod is not None and agent_activity.is_watchable(answer):
             self._last.put(pod, answer)
 
     def watch(self, pod_uids: Iterable[str], *, reports_fetch: bool = True) -> bool:
-        """Watches those whose upgrade is under way. Returns whether none has to be called: each is
-        idle or watched."""
+        """Watches the agents whose upgrade is under way. Returns whether each is idle or watched,
+        so that none has to be called."""
         all_known = True
         for uid in pod_uids:
             known = self._last.get(uid)
@@ -86,8 +86,8 @@ class AgentPoller:
         return all_known
 
     async def statuses(self, pods: Sequence[Pod]) -> dict[str, Answer]:
-        """Of the agents of one HotUpgrade, by the pod's UID. If an upgrade has failed, the rollback
-        does not wait until the others answer: their last status is used. Raises ApiError."""
+        """Returns the statuses of one HotUpgrade's agents, by pod UID. After a failed upgrade, it
+        uses the others' last status, so that the rollback need not wait. Raises ApiError."""
         now = asyncio.get_running_loop().time()
         answers: dict[str, Answer] = {}
         calls = [pod for pod in pods if not self._holds(pod, now)]
@@ -98,8 +98,8 @@ class AgentPoller:
                 if known is None or pod.hot_upgrade_key not in self._last.failed:
                     answers[pod.metadata.uid] = await self._read(pod)
 
-        # Before the calls, because `run` may take one meanwhile; after them, because a watch may
-        # have brought a later one.
+        # Add the last statuses before the calls, because `run` may take one away meanwhile. Add
+        # them again afterwards, because a watch may have brought a later one.
         self._add_last(pods, answers)
         if calls:
             await for_each(calls, call, MAX_CONCURRENT)
@@ -114,8 +114,8 @@ class AgentPoller:
                 answers[pod.metadata.uid] = known.status, ""
 
     def _holds(self, pod: Pod, now: float) -> bool:
-        """Whether the last status can be used. If the pod waits for a retry or for memory, only a
-        recent one."""
+        """Returns whether the last status can be used. If the pod waits for a retry or for memory,
+        it must be recent."""
         known = self._last.get(pod.metadata.uid)
         if known is None or known.pod_status != pod.status:
             return False
@@ -174,7 +174,7 @@ class AgentPoller:
         return status, ""
 
     def _forget_deleted_pods(self, now: float) -> None:
-        """A pod that still exists is called soon after its `retry_at`."""
+        """Forgets overdue entries: a pod that still exists is called soon after `retry_at`."""
         for uid, agent in list(self._unresponsive.items()):
             if now > agent.retry_at + MAX_RETRY_SECONDS:
                 del self._unresponsive[uid]

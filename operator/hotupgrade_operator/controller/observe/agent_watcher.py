@@ -38,8 +38,8 @@ class AgentWatcher:
         return pod_uid in self._tasks
 
     def start(self, known: LastStatus, reports_fetch: bool) -> bool:
-        """Unless it is watched already. Returns whether the agent can be watched. reports_fetch:
-        see agent_activity.skipped_states."""
+        """Starts a watch unless one runs. Returns whether the agent can be watched.
+        agent_activity.skipped_states explains `reports_fetch`."""
         uid = known.status.pod_uid
         if uid not in self._tasks:
             pod = self._watchable_pod(known)

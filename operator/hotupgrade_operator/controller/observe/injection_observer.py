@@ -88,7 +88,7 @@ class InjectionObserver:
         self._memories.pop(key, None)
 
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
-        """Dry runs are repeated while pods are missing or refused, and ever less often."""
+        """Repeats the dry runs while pods are missing or refused, at growing intervals."""
         image = (self._settings.agent_image, *self._settings.agent_pull_secrets)
         text, now = repr((seen.uid, seen.generation, *image)), clock.monotonic()
         occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
@@ -131,7 +131,7 @@ class InjectionObserver:
 
 
 def _stuck(seen: Observation, memory: _Memory, now: float) -> frozenset[str]:
-    """The kubelet has a second try first. A problem may not show while it tries."""
+    """Returns the pods that still fail after a second try, during which no problem may show."""
     known = memory.failing_since
     failing = (p.uid for p in seen.pods if p.injection_problem or (p.uid in known and not p.ready))
     memory.failing_since = {uid: known.get(uid, now) for uid in failing}

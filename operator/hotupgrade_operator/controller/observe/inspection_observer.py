@@ -36,7 +36,7 @@ class InspectionObserver:
         return pods
 
     def known(self, seen: Observation, asked: Question) -> ImageConfig | None:
-        """Returns a shared result, or the failure to create the pod; None if it has neither."""
+        """Returns a shared result, or the failure to create the pod, or else None."""
         found = self._shared.get(f"{seen.namespace} {asked.digest or asked.ref}")
         if found is not None and inspections.answers(found, asked):
             alias = found.alias if found.ref == asked.ref else ""

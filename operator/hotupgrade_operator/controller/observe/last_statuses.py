@@ -1,4 +1,4 @@
-"""The last status of each agent."""
+"""Keeps the last status of each agent."""
 
 import asyncio
 from collections import OrderedDict
@@ -12,8 +12,8 @@ from hotupgrade_operator.release.model import agent_activity
 
 
 class LastStatus(msgspec.Struct, frozen=True, gc=False):
-    """pod_status: of the pod at that time. read_at: by the event loop's clock. idle, waits: see
-    agent_activity; each reconcile needs them for every pod."""
+    """`pod_status` is the pod's status at `read_at`, by the event loop's clock. `idle` and `waits`
+    are from agent_activity, and are kept because each reconcile needs them for every pod."""
 
     pod: ObjectKey
     pod_status: object
@@ -24,7 +24,7 @@ class LastStatus(msgspec.Struct, frozen=True, gc=False):
 
 
 class LastStatuses:
-    """By the pod's UID. failed: the HotUpgrades with a failure that no reconcile has seen yet."""
+    """Keeps statuses by pod UID. `failed` has the HotUpgrades with a failure not yet reconciled."""
 
     def __init__(self) -> None:
         self._statuses: OrderedDict[str, LastStatus] = OrderedDict()  # the oldest first
@@ -32,7 +32,7 @@ class LastStatuses:
         self.failed: set[ObjectKey] = set()
 
     def put(self, pod: Pod, status: AgentStatus) -> bool:
-        """Returns whether its upgrade has failed since the last status."""
+        """Stores the status. Returns whether the pod's upgrade has failed since the last one."""
         before = self._statuses.pop(pod.metadata.uid, None)
         failed = before is not None and agent_activity.has_failed(before.status, status)
         if failed:
@@ -52,11 +52,11 @@ class LastStatuses:
         self._statuses.pop(pod_uid, None)
 
     def oldest_age(self, now: float) -> float:
-        """In seconds; 0 if there is no status. now: of the event loop's clock."""
+        """Returns the seconds, or 0 without a status. `now` is by the event loop's clock."""
         return next((now - each.read_at for each in self._statuses.values()), 0.0)
 
     def take_oldest(self, read_by: float) -> LastStatus | None:
-        """Forgets and returns it, unless it was read after that time."""
+        """Forgets and returns the oldest status, unless it was read after `read_by`."""
         oldest = next(iter(self._statuses.values()), None)
         if oldest is None or oldest.read_at > read_by:
             return None

@@ -54,7 +54,7 @@ class Observer:
         self._features = features
         self._autoscalers = AutoscalerObserver(features.autoscalers)
         self.inspections: InspectionObserver | None = None  # set if the operator may create pods
-        self.injection: InjectionObserver | None = None  # the same
+        self.injection: InjectionObserver | None = None  # set if the operator may create pods
         self.readings: ReadingObserver | None = None  # set if autoscalers are watched
         self.edits: TemplateObserver | None = None  # set if the operator may hold rollouts
         self._admission = AdmissionObserver(cluster, pods)
@@ -62,14 +62,14 @@ class Observer:
         self._templates: dict[ObjectKey, tuple[str, Workload]] = {}  # with a pod's UID
 
     async def read_hot_upgrade(self, namespace: str, name: str) -> HotUpgradeObject | None:
-        """None if it does not exist. Raises ApiError."""
+        """Returns None if the HotUpgrade does not exist. Raises ApiError."""
         pods = self._pods.uids_of(namespace, name)
         return await self._cluster.hot_upgrades.read((namespace, name), pods)
 
     async def observe(
         self, resource: HotUpgradeObject
     ) -> tuple[Observation, Views, dict[str, str]]:
-        """The last result has the address of each pod's agent, by its name. Raises ApiError."""
+        """Also returns the address of each pod's agent, by the pod's name. Raises ApiError."""
         meta, (namespace, name) = resource.metadata, resource.key
         status = resource.read_status()
         try:
@@ -112,19 +112,19 @@ class Observer:
         return with_pods(seen, inspections, clock.now()), views, pods.addresses()
 
     def observe_images(self, seen: Observation, asked: Iterable[Question]) -> Observation:
-        """The same observation with the answers that the operator has in memory."""
+        """Adds the answers that the operator has in memory to the observation."""
         known = (self.inspections.known(seen, each) for each in asked if self.inspections)
         return replace(seen, shared_images=tuple(filter(None, known)))
 
     async def observe_budgets(
         self, seen: Observation, pods: Sequence[PodObservation]
     ) -> Observation:
-        """The same observation with the PodDisruptionBudgets of these pods."""
+        """Adds the PodDisruptionBudgets of these pods to the observation."""
         labels = [pod.labels for pod in pods]
         return replace(seen, budgets=await self._cluster.budgets.reserve(seen.key, labels))
 
     async def observe_agents(self, seen: Observation) -> Observation:
-        """The same observation with the agents' new status. Does not call the API server."""
+        """Updates the agents' status in the observation. It does not call the API server."""
         key = seen.key
         self._observe_pods(key, seen.spec.workload_ref, seen.workload)
         pods = await self._pod_observers[key].with_agents()
@@ -183,7 +183,7 @@ class Observer:
 
 
 def with_pods(seen: Observation, found: Sequence[InspectionPod], now: datetime) -> Observation:
-    """A check beside a pod counts like one in it."""
+    """Adds the short-lived pods. A check beside a pod counts like one inside of it."""
     if not found:
         return seen
     checks = tuple(each for each in found if each.checks_for)

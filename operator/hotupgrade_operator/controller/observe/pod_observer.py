@@ -39,19 +39,19 @@ class _Observed:
 
 @dataclass
 class PodObserver:
-    """Of one HotUpgrade. Call `update` first."""
+    """Observes the pods of one HotUpgrade. Call `update` first."""
 
     cluster: Cluster
     agents: AgentPoller
     _pods: dict[str, _Observed] = field(default_factory=dict)  # by name
 
     def update(self, pods: Sequence[Pod]) -> tuple[PodObservation, ...]:
-        """Returns what the API server knows of them."""
+        """Returns what the API server knows of the pods."""
         self._pods = {pod.metadata.name: self._observed(pod) for pod in pods}
         return tuple([each.without_agent for each in self._pods.values()])
 
     def addresses(self) -> dict[str, str]:
-        """Of the agents, by the pod's name."""
+        """Returns the address of each agent, by the pod's name."""
         return {name: each.address for name, each in self._pods.items()}
 
     async def with_agents(self) -> tuple[PodObservation, ...]:

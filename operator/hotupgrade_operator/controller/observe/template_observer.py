@@ -1,4 +1,4 @@
-"""Learns what keeps a changed pod template from running pods: once for each change."""
+"""Finds out why running pods cannot get a changed pod template, once for each change."""
 
 from collections.abc import Collection
 
@@ -23,7 +23,7 @@ class TemplateObserver:
     def __init__(
         self, cluster: Cluster, pods: PodCache, selections: SelectionReader, labels: Collection[str]
     ) -> None:
-        """labels: the chart's images.versionLabels."""
+        """`labels` are the chart's images.versionLabels."""
         self._cluster = cluster
         self._pods = pods
         self._selections = selections
