@@ -3129,15 +3129,15 @@ webhooks:
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
 # A restore creates a ReplicaSet before its Deployment, so admission-restored.yaml cannot yet keep its pods
-# from the data of a named version. The operator allows it unchanged: the call only shows that pods get
-# injected. A policy that reads ReplicaSets would make the API server cache all of them once more.
+# from the data of a named version. The operator scales it down to the pods that are restored already, so
+# that it creates none. A policy that reads ReplicaSets would make the API server cache them once more.
 - name: restore.hotupgrade.io
   admissionReviewVersions: [v1]
   clientConfig:
     service:
       name: hotupgrade-operator
       namespace: "hotupgrade-system"
-      path: /controllers
+      path: /restore
       port: 443
   rules:
   - apiGroups: [apps]

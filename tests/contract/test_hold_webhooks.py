@@ -3,7 +3,7 @@
 import pytest
 
 from hotupgrade_operator.admission.holds.controller_webhook import DELETE_SECONDS
-from hotupgrade_operator.admission.webhook import RECREATE_PATH
+from hotupgrade_operator.admission.webhook import RECREATE_PATH, RESTORE_PATH
 from hotupgrade_operator.objects.records import data_version
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
@@ -51,6 +51,7 @@ def test_only_a_restored_replica_set_with_data_needs_the_operator():
     *others, hook = one("MutatingWebhookConfiguration", objects())["webhooks"]
     assert {each["failurePolicy"] for each in others} == {"Ignore"}
     assert hook["failurePolicy"] == "Fail"
+    assert hook["clientConfig"]["service"]["path"] == RESTORE_PATH
     spec = hook | {"validations": [{"expression": "false", "message": "called"}]}
     calls = Policy({"spec": spec | {"matchConstraints": {"resourceRules": hook["rules"]}}}).refusals
 

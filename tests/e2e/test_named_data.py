@@ -57,7 +57,9 @@ def test_copy_starts_without_a_hot_upgrade(namespace, artifacts):
     namespace.kubectl(
         "delete", "deployment,replicaset,hotupgrade,pod", "--all", "--ignore-not-found"
     )
-    namespace.create(replica_set, deployment)
+    namespace.create(replica_set)
+    assert namespace.kubectl("get", "replicaset", "-ojsonpath={.items[*].spec.replicas}") == "0"
+    namespace.create(deployment)
     assert response(namespace.ready_pod("web")) == "v2"
 
     namespace.kubectl("set", "image", "deployment/web", f"web={GO.image}-next")

@@ -30,6 +30,7 @@ from hotupgrade_operator.admission.injection import inject, restored_pod, twin_c
 from hotupgrade_operator.admission.injection.app_command import CommandUnknown
 from hotupgrade_operator.admission.injection.eligibility import NotInjected
 from hotupgrade_operator.admission.injection_reader import InjectionReader
+from hotupgrade_operator.admission.restored_replica_set import RestoreWebhook
 from hotupgrade_operator.clients.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
@@ -45,7 +46,7 @@ from hotupgrade_operator.runtime.settings import Settings
 log = logging.getLogger("hotupgrade.operator")
 
 PATH, HOLD_PATH, CONTROLLERS_PATH = "/inject", "/hold", "/controllers"
-RECREATE_PATH = "/recreate"
+RECREATE_PATH, RESTORE_PATH = "/recreate", "/restore"
 MAX_BODY_BYTES = 8 << 20
 MAX_CONNECTIONS = 250  # 300 kB each; an API server creates up to 200 pods at a time
 MAX_MEMORY_BYTES = 192 << 20  # for 200 reviews of large pods; a usual one counts with 100 kB
@@ -76,6 +77,7 @@ class Webhook:
         self._rollouts = RolloutWebhook(cluster, settings.whole_images, settings.version_labels)
         self._controllers = ControllerWebhook(cluster)
         self._recreations = RecreationWebhook(cluster)
+        self._restores = RestoreWebhook(cluster)
         self._settings = settings
         self._context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._context.minimum_version = ssl.TLSVersion.TLSv1_2
@@ -93,6 +95,7 @@ class Webhook:
             web.post(HOLD_PATH, self._rollouts.review),
             web.post(CONTROLLERS_PATH, self._controllers.review),
             web.post(RECREATE_PATH, self._recreations.review),
+            web.post(RESTORE_PATH, self._restores.review),
         ]
 
     async def start(self) -> HttpServer:

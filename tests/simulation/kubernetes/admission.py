@@ -18,7 +18,7 @@ from tests.worlds.velero import RESTORE_WEBHOOK
 
 OPERATOR, USER, KUBELET, CONTROLLER = "operator", "user", "kubelet", "controller"
 WORKLOADS = ("deployments", "statefulsets", "daemonsets")
-TIMEOUTS = {"/inject": 5, "/controllers": 10, "/hold": 10, "/recreate": 10}
+TIMEOUTS = {"/inject": 5, "/controllers": 10, "/hold": 10, "/recreate": 10, "/restore": 10}
 REINVOKED = ("/inject", "/hold")
 
 
@@ -52,7 +52,7 @@ class Admission:
     async def admit(self, write, before, after):
         """The object to store. Raises Refusal."""
         if (write.plural, write.operation) == ("replicasets", "CREATE") and _is_restored(after):
-            after = await self._review("/controllers", write, before, after, required=True)
+            after = await self._review("/restore", write, before, after, required=True)
         after = await self._mutated(write, before, after)
         if (write.plural, write.operation) == ("pods", "CREATE") and write.user != OPERATOR:
             self._check_data(write.namespace, after)
