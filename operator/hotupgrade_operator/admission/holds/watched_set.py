@@ -12,7 +12,7 @@ from datetime import datetime
 
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.objects.records.hold import Hold, HoldState, hold_record, read_hold
+from hotupgrade_operator.objects.records.hold import Hold, hold_record, read_hold
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods, updated_pods
 from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
@@ -56,9 +56,9 @@ def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> boo
 
 
 def goes_back(hold: Hold) -> bool:
-    """Returns whether new pods get the good image even in doubt. After a rollback, the chart's
+    """Returns whether new pods get the good image even in doubt. In a guarded hold, the chart's
     admission-rejected.yaml refuses a pod with the rejected image, so none can be missed."""
-    return hold.has_good_image or (hold.state is HoldState.FAILED and not hold.started.revision)
+    return hold.has_good_image or (hold.is_guarded and not hold.started.revision)
 
 
 def _update_revision(workload: Object) -> str:

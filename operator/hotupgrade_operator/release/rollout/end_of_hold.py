@@ -49,8 +49,11 @@ def actions(
     after = next_state(hold.state, event)
     if after is HoldState.FREE:
         return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
-    goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK and not hold.rolls
-    is_guarded = goes_back and wanted.delivery.keeps_data
+    goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
+    # If more than the image has changed, only a Deployment still has the good template. For another
+    # workload, the guard would refuse every new pod.
+    has_good_template = not hold.rolls or wanted.spec.workload_ref.kind == "Deployment"
+    is_guarded = goes_back and has_good_template and wanted.delivery.keeps_data
     report = Hold(after, failure=failure, replaced=replaced, is_guarded=is_guarded)
     before = hold.state, hold.failure, hold.replaced, hold.is_guarded
     is_same = (after, failure, replaced, is_guarded) == before

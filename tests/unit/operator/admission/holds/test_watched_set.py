@@ -10,7 +10,11 @@ from hotupgrade_operator.admission.holds.watched_set import (
     may_have_missed_pod,
     with_condition,
 )
-from hotupgrade_operator.objects.records.hold import ANNOTATION_STATE, started_annotation
+from hotupgrade_operator.objects.records.hold import (
+    ANNOTATION_GUARDED,
+    ANNOTATION_STATE,
+    started_annotation,
+)
 from hotupgrade_operator.objects.template_edit import Revision
 from tests.worlds.held_workloads import HELD, changed, template
 
@@ -18,6 +22,7 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 RESTORED = {**HELD, "kind": "StatefulSet"}
 BEGUN = changed(RESTORED, "status", updateRevision="1", replicas=3, updatedReplicas=3)
 STARTED = started_annotation(StartedVersion(revision="r2", pods=["web-2"]))
+GUARDED = {ANNOTATION_STATE: "Failed: no", ANNOTATION_GUARDED: "true"}
 
 
 def missed(before, **status):
@@ -50,8 +55,9 @@ def noted(workload, notes):
         (seen(missed(BEGUN), updateRevision="3"), True),
         (seen(seen(seen(BEGUN), updatedReplicas=1)), True),
         (seen(noted(seen(BEGUN), STARTED), updatedReplicas=1), False),
-        (noted(missed(BEGUN), {ANNOTATION_STATE: "Failed: no"}), False),
-        (noted(missed(BEGUN), {ANNOTATION_STATE: "Failed: no", **STARTED}), True),
+        (noted(missed(BEGUN), {ANNOTATION_STATE: "Failed: no"}), True),
+        (noted(missed(BEGUN), GUARDED), False),
+        (noted(missed(BEGUN), GUARDED | STARTED), True),
         (missed(HELD), False),
     ],
 )

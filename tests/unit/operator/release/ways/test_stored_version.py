@@ -269,6 +269,16 @@ def test_hold_of_an_app_with_data_is_guarded_after_a_rollback(go_back):
     assert (bool(hold.failure), hold.is_guarded) == (True, go_back is GoBack.AUTO)
 
 
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet"])
+def test_only_a_deployment_is_guarded_if_more_than_the_image_has_changed(kind):
+    w = aborted_before_any_start(kind=kind)
+    record = replace(w.seen.workload.hold.record, rolls=True)
+    w.change_hold(is_edited=True, record=record, is_guarded=False)
+    run(w, 2)
+    hold = w.seen.workload.hold
+    assert (hold.rolls, bool(hold.failure), hold.is_guarded) == (True, True, kind == "Deployment")
+
+
 def test_pod_that_has_got_the_rejected_image_ends_the_rollback():
     w = aborted_before_any_start()
     w.put(replace(pod("web-1", "app:2"), injected=False, agent=None, revision_label=""))
