@@ -22,6 +22,8 @@ async def test_agent_and_kubelet_agree(case: dict) -> None:
         response = case["responses"].get(target, "").replace("{port}", str(port))
         filler = case.get("filler", "") * case.get("times", 0)
         writer.write(response.replace("{filler}", filler).encode("latin-1"))
+        if case.get("staysOpen"):
+            await reader.read()
         writer.close()
 
     server = await asyncio.start_server(serve, "127.0.0.1", 0)

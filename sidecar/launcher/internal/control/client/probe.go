@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net/netip"
@@ -84,6 +85,9 @@ type Connection interface {
 
 // Get asks the process generation with the given number, whatever its weight is. It follows a redirect only to a port of that
 // process generation, because the answer of another process says nothing about it.
+//
+// bodyBytes is how much of the body the caller needs. If that is 0, the body may never end, as that of a stream does, but it
+// must not break off.
 func (u ProbeURL) Get(s *protocol.LauncherStatus, number int, timeout time.Duration, bodyBytes int64) (Response, error) {
 	connect := func(to ProbeURL) (Connection, error) {
 		g, socket, err := to.socketOf(s, number)
@@ -96,7 +100,8 @@ func (u ProbeURL) Get(s *protocol.LauncherStatus, number int, timeout time.Durat
 		_, _, err := to.socketOf(s, number)
 		return err == nil
 	}
-	return request{connect: connect, mayFollow: listens, timeout: timeout, bodyBytes: bodyBytes}.send(u)
+	r := request{connect: connect, mayFollow: listens, timeout: timeout, bodyBytes: cmp.Or(bodyBytes, KubeletBodyBytes), allowsOpenBody: bodyBytes == 0}
+	return r.send(u)
 }
 
 // Host returns the value of the header Host.
@@ -107,7 +112,7 @@ func (u ProbeURL) Path() string { return u.path }
 
 // probe returns nil if the process generation with the given number is healthy.
 func (u ProbeURL) probe(s *protocol.LauncherStatus, number int) error {
-	response, err := u.Get(s, number, probeTimeout, KubeletBodyBytes)
+	response, err := u.Get(s, number, probeTimeout, 0)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot probe %s%s: %w", u.host, u.path, err)

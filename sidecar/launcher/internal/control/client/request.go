@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/netip"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -34,12 +35,15 @@ type request struct {
 	headers   []string      // NAME: VALUE
 	timeout   time.Duration // for all redirects together
 	bodyBytes int64
+	// allowsOpenBody accepts a body that has not ended at the timeout, which the kubelet does not.
+	allowsOpenBody bool
 }
 
 // send returns the first response that is no redirect, or whose redirect is not followed. Its errors do not have the query
 // of the URL, which may be a secret.
 func (r request) send(u ProbeURL) (Response, error) {
 	deadline, redirectedTo := time.Now().Add(r.timeout), ""
+	u.path = requestTarget(u.path)
 	for range maxRequests {
 		response, next, err := r.exchange(u, deadline)
 		if err != nil || next == nil {
@@ -76,11 +80,21 @@ func (r request) exchange(u ProbeURL, deadline time.Time) (Response, *ProbeURL, 
 		return response, next, err
 	}
 	if response.IsHealthy() { // otherwise the status says more than a broken body
-		if response.Body, err = from.readBody(response, r.bodyBytes); err != nil {
-			err = fmt.Errorf("cannot read the body of the answer: %w", err)
+		response.Body, err = from.readBody(response, r.bodyBytes)
+		if err != nil && !(r.allowsOpenBody && errors.Is(err, os.ErrDeadlineExceeded)) {
+			return response, nil, fmt.Errorf("cannot read the body of the answer: %w", err)
 		}
 	}
-	return response, nil, err
+	return response, nil, nil
+}
+
+// requestTarget drops the fragment and percent-encodes the path, as net/http does. A path with an invalid escape is not encoded.
+func requestTarget(path string) string {
+	path, _, _ = strings.Cut(path, "#")
+	if parsed, err := url.ParseRequestURI(path); err == nil {
+		return parsed.RequestURI()
+	}
+	return path
 }
 
 // encode returns the request's bytes. The probe's own headers replace those of the same name.

@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"strings"
 	"testing"
-	"time"
 
 	"hotupgrade.io/launcher/internal/control/probetest"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -31,12 +30,12 @@ func probeFirst(addresses ...string) error {
 }
 
 func TestProbeOfAnUpgradeAgreesWithTheKubelet(t *testing.T) {
-	probetest.Run(t, func(address string) error { return probeFirst(address) })
+	probetest.RunOnHost(t, func(address string) error { return probeFirst(address) })
 }
 
 func TestReadinessProbeAgreesWithTheKubelet(t *testing.T) {
 	probetest.Run(t, func(address string) error {
-		probe := ReadinessProbe{Port: netip.MustParseAddrPort(address).Port(), Path: "/", Timeout: time.Minute}
+		probe := ReadinessProbe{Port: netip.MustParseAddrPort(address).Port(), Path: "/", Timeout: probetest.Timeout}
 		if !probe.Passes(listeningOn(address)) {
 			return fmt.Errorf("%+v does not pass", probe)
 		}
@@ -66,6 +65,21 @@ func TestRedirectIsFollowedOnlyWhereTheNewProcessCanAnswer(t *testing.T) {
 			t.Errorf("%+v: got %s", c, got)
 		}
 		first.Close()
+	}
+}
+
+func TestPathIsEncodedAndHasNoFragment(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.RequestURI) }))
+	defer server.Close()
+	address := server.Listener.Addr().String()
+	for path, want := range map[string]string{"/santé#x": "/sant%C3%A9", "/a%2Fb?c=%20#x": "/a%2Fb?c=%20", "//a": "//a"} {
+		u, err := ParseProbe("http://" + address + path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response, err := u.Get(listeningOn(address), 2, probetest.Timeout, 100); err != nil || string(response.Body) != want {
+			t.Errorf("%s: sent %q with the error %v, want %q", path, response.Body, err, want)
+		}
 	}
 }
 

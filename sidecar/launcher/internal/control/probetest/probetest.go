@@ -5,25 +5,37 @@ package probetest
 import (
 	"bufio"
 	"encoding/json"
+	"io"
 	"net"
 	"net/http"
 	"os"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 const casesFile = "../../../../../tests/contract/golden/probes.json" // from the folder of any package in a group
 
+// Timeout is the longest time limit that a prober may have in these tests.
+const Timeout = 5 * time.Second
+
 type probeCase struct {
-	Healthy   bool
-	Responses map[string]string // by the target of the request
-	Filler    string
-	Times     int
+	Healthy        bool
+	HealthyOnHosts bool
+	StaysOpen      bool
+	Responses      map[string]string // by the target of the request
+	Filler         string
+	Times          int
 }
 
 // Run serves each case on loopback. The function probe must ask for the path / at the address, and return nil if that is healthy.
-func Run(t *testing.T, probe func(address string) error) {
+func Run(t *testing.T, probe func(address string) error) { run(t, probe, false) }
+
+// RunOnHost is Run for a prober that is used outside Kubernetes, and expects nothing of the body.
+func RunOnHost(t *testing.T, probe func(address string) error) { run(t, probe, true) }
+
+func run(t *testing.T, probe func(address string) error, isOnHost bool) {
 	raw, err := os.ReadFile(casesFile)
 	if err != nil {
 		t.Fatal(err)
@@ -40,8 +52,9 @@ func Run(t *testing.T, probe func(address string) error) {
 			}
 			defer listener.Close()
 			go c.serve(listener)
-			if err := probe(listener.Addr().String()); (err == nil) != c.Healthy {
-				t.Errorf("got the error %v; want healthy to be %v", err, c.Healthy)
+			want := c.Healthy || isOnHost && c.HealthyOnHosts
+			if err := probe(listener.Addr().String()); (err == nil) != want {
+				t.Errorf("got the error %v; want healthy to be %v", err, want)
 			}
 		})
 	}
@@ -57,6 +70,10 @@ func (c probeCase) serve(listener net.Listener) {
 		}
 		if request, err := http.ReadRequest(bufio.NewReader(connection)); err == nil {
 			_, _ = connection.Write(latin1(placeholders.Replace(c.Responses[request.RequestURI])))
+		}
+		if c.StaysOpen {
+			_ = connection.SetDeadline(time.Now().Add(Timeout + time.Second)) // for a prober without a time limit
+			_, _ = io.Copy(io.Discard, connection)
 		}
 		_ = connection.Close()
 	}

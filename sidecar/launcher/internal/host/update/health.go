@@ -45,7 +45,7 @@ func (h *health) addExpectation(text string) error {
 
 // probe asks one process generation, whatever its weight is. It returns nil if that is healthy.
 func (h health) probe(s *protocol.LauncherStatus, generation int) error {
-	bodyBytes := int64(client.KubeletBodyBytes)
+	var bodyBytes int64
 	if len(h.expected) > 0 {
 		bodyBytes = maxAnswer
 	}

@@ -6,7 +6,6 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"time"
 
 	"hotupgrade.io/launcher/internal/control/client"
 	"hotupgrade.io/launcher/internal/control/probetest"
@@ -38,7 +37,7 @@ func TestEvaluate(t *testing.T) {
 }
 
 func probeAt(address string, expected map[string]string) (err error) {
-	h := health{timeout: time.Minute, expected: expected}
+	h := health{timeout: probetest.Timeout, expected: expected}
 	if h.url, err = client.ParseProbe("http://" + address); err != nil {
 		return err
 	}
@@ -47,7 +46,7 @@ func probeAt(address string, expected map[string]string) (err error) {
 }
 
 func TestProbeAgreesWithTheKubelet(t *testing.T) {
-	probetest.Run(t, func(address string) error { return probeAt(address, nil) })
+	probetest.RunOnHost(t, func(address string) error { return probeAt(address, nil) })
 }
 
 func TestProbeReadsALongBodyAfterARedirect(t *testing.T) {
