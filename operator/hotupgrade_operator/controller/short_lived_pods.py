@@ -10,6 +10,7 @@ pods run, and objects/records/inspection.py how long they may take.
 """
 
 import logging
+from dataclasses import dataclass
 
 from hotupgrade_api import clock
 from hotupgrade_operator.admission.injection.inspection_pod import (
@@ -43,13 +44,22 @@ REFUSED_SECONDS = 5.0  # a quota may have room again, and a new namespace its Se
 MEMORY_SECONDS = 60.0
 
 
+@dataclass(frozen=True)
+class _Failure:
+    """What is kept of an ApiError, whose traceback would keep a whole observation in memory."""
+
+    message: str
+    is_refusal: bool
+    since: float  # the first failure in a row
+
+
 class ShortLivedPods:
     def __init__(self, cluster: Cluster, pods: PodCache, settings: Settings) -> None:
         self._cluster = cluster
         self._pods = pods
         self._settings = settings
         self._turns = Expiring[tuple[str, float]](MEMORY_SECONDS)  # whose, and since when
-        self._errors = Expiring[tuple[ApiError, float]](MEMORY_SECONDS)  # which, and since when
+        self._failures = Expiring[_Failure](MEMORY_SECONDS)
 
     async def execute(self, action: ShortLivedPodAction, wanted: Wanted) -> None:
         """Raises nothing: a failure is logged and counted, and the next observation has it."""
@@ -68,11 +78,12 @@ class ShortLivedPods:
             log.info("audit: %s/%s: %s", *seen.key, text)
         try:
             await self._send(action, wanted)
-            self._errors.forget(key)
+            self._failures.forget(key)
         except ApiError as error:
-            log.warning("%s/%s: cannot %s: %s", *seen.key, text, error)
-            _, since = self._errors.get(key) or (error, clock.monotonic())
-            self._errors.put(key, (error, since))
+            message, earlier = str(error), self._failures.get(key)
+            log.warning("%s/%s: cannot %s: %s", *seen.key, text, message)
+            since = earlier.since if earlier else clock.monotonic()
+            self._failures.put(key, _Failure(message, error.refused, since))
             result = "error"
         metrics.COMMANDS.labels(action.command, result).inc()
 
@@ -92,16 +103,18 @@ class ShortLivedPods:
     def why_no_inspection(self, seen: Observation, image: str) -> str:
         """Returns "" while it is still tried. Gives a reason only once, so a retry begins anew."""
         key = f"{seen.uid} {image}"
-        error, since = self._errors.get(key) or (None, 0.0)
-        if error is None or clock.monotonic() - since < REFUSED_SECONDS:
+        failure = self._failures.get(key)
+        if failure is None or clock.monotonic() - failure.since < REFUSED_SECONDS:
             return ""
-        self._errors.forget(key)
-        return f"cannot create a pod that inspects it: {error}"
+        self._failures.forget(key)
+        return f"cannot create a pod that inspects it: {failure.message}"
 
     def why_no_trial(self, seen: Observation, label: str) -> str:
         """Returns "" while the pod's creation is still tried."""
-        error, _ = self._errors.get(f"{seen.uid} {label}") or (None, 0.0)
-        return f"cannot create a pod that tries it: {error}" if error and error.refused else ""
+        failure = self._failures.get(f"{seen.uid} {label}")
+        if failure is None or not failure.is_refusal:
+            return ""
+        return f"cannot create a pod that tries it: {failure.message}"
 
     def end_turn(self, seen: Observation, image: str) -> None:
         self._turns.forget(f"{seen.namespace} {image}")

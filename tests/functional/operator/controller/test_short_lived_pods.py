@@ -1,6 +1,8 @@
 """How short-lived pods are created, what follows a refusal, and who shares their results."""
 
+import gc
 import json
+import weakref
 from dataclasses import replace
 
 import pytest
@@ -120,3 +122,13 @@ async def test_error_that_passes_ends_no_trial():
         wanted, pods = await with_workload(server), short_lived_pods(api)
         await pods.execute(TryAgentImage("trial-1", ""), wanted)
         assert not pods.why_no_trial(wanted.seen, "trial-1")
+
+
+async def test_refusal_keeps_no_observation_in_memory():
+    async with embedded_api(Trouble(denied={"pods"})) as (server, api):
+        wanted, pods = await with_workload(server), short_lived_pods(api)
+        await pods.execute(TryAgentImage("trial-1", ""), wanted)
+        seen = weakref.ref(wanted.seen)
+        del wanted
+        gc.collect()
+        assert seen() is None
