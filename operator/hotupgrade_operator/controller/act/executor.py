@@ -92,6 +92,8 @@ class Executor:
             await self._execute_on_pods(stages, wanted, addresses, poller)
         responding = (pod.uid for pod in wanted.pods if pod.agent is not None)
         are_watched = poller.watch(responding, reports_fetch=acts_on_fetches(wanted))
+        for deletion in stages.stuck_pods:
+            await self._workload_actions.execute(deletion, wanted)
         for each in stages.short_lived_pods:
             await self._short_lived_pods.execute(each, wanted)
         return are_watched

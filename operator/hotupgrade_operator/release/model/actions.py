@@ -258,7 +258,7 @@ class AttachPods:
 class DeleteStuckPod:
     """DELETE a pod that cannot start with its injection. The next one is created without it."""
 
-    command: ClassVar[str] = "ReplacePods"
+    command: ClassVar[str] = "DeleteStuckPod"
     pod: PodObservation
 
 

@@ -13,6 +13,7 @@ from hotupgrade_operator.release.model.actions import (
     AutoscalerAction,
     CheckImage,
     DeleteShortLivedPod,
+    DeleteStuckPod,
     InspectImage,
     MoveTraffic,
     PodAction,
@@ -45,6 +46,8 @@ class ActionStages:
     # In these two stages, each pod's actions run in their order, and no pod waits for another.
     rollbacks: tuple[PodAction, ...] = ()  # all actions of the pods that begin with a RollBack
     pods: tuple[PodAction, ...] = ()
+    # These are deleted one at a time, and a rollback must not wait for that.
+    stuck_pods: tuple[DeleteStuckPod, ...] = ()
     # A slow webhook for new pods must not delay the commands to agents.
     short_lived_pods: tuple[ShortLivedPodAction, ...] = ()
     # Labels are written in the background, so that a rollback does not wait for thousands of them.
@@ -54,7 +57,8 @@ class ActionStages:
         return (action for stage in fields(self) for action in getattr(self, stage.name))
 
     def after_failed_store(self) -> Self:
-        """No pod is stopped or replaced, because its successor could get the wrong version."""
+        """Leaves out ReplacePods, ReportHold and SetPermit. They let a release stop a pod, whose
+        successor could then get the wrong version."""
         return replace(
             self,
             workload=tuple(a for a in self.workload if not isinstance(a, ReplacePods | ReportHold)),
@@ -73,14 +77,15 @@ def in_stages(wanted: Wanted, actions: Sequence[Action]) -> ActionStages:
     ]
     first = {a.pod.name: a for a in reversed(of_pods)}
     of_workload = [a for a in actions if isinstance(a, WorkloadAction)]
-    earlier = AutoscalerAction | MoveTraffic | StoreVersion
+    in_other_stage = AutoscalerAction | MoveTraffic | StoreVersion | DeleteStuckPod
     return ActionStages(
         autoscalers=tuple(a for a in of_workload if isinstance(a, AutoscalerAction)),
         routes=tuple(a for a in of_workload if isinstance(a, MoveTraffic)),
         store=tuple(a for a in of_workload if isinstance(a, StoreVersion)),
-        workload=tuple(a for a in of_workload if not isinstance(a, earlier)),
+        workload=tuple(a for a in of_workload if not isinstance(a, in_other_stage)),
         rollbacks=tuple(a for a in of_pods if isinstance(first[a.pod.name], RollBack)),
         pods=tuple(a for a in of_pods if not isinstance(first[a.pod.name], RollBack)),
+        stuck_pods=tuple(a for a in of_workload if isinstance(a, DeleteStuckPod)),
         short_lived_pods=tuple(_short_lived_pods(wanted, actions)),
         labels=tuple(a for a in actions if isinstance(a, PublishRevision)),
     )

@@ -22,6 +22,7 @@ IN_ORDER = (
     actions.ReplacePods((FIRST,)),
     actions.RollBack(SECOND, "1", "r2", "it failed"),
     actions.SetPermit(FIRST, "1", "r2", Permit.START),
+    actions.DeleteStuckPod(pod("web-2")),
     actions.PublishRevision(FIRST, "r2", "2.0"),
 )
 
@@ -55,3 +56,7 @@ def test_plan_says_whether_a_check_gets_a_pod(may_create_pods):
         replace(WANTED, seen=seen), [actions.CheckImage(stops_first, "c", "app:2")]
     )
     assert check.beside == may_create_pods
+
+
+def test_deletion_of_a_stuck_pod_does_not_count_in_the_series_of_replacements():
+    assert actions.DeleteStuckPod.command != actions.ReplacePods.command

@@ -145,7 +145,7 @@ def test_plan_deletes_a_stuck_pod_together_with_the_suspension():
     w = image_world(FOLLOWS)
     w.put(stuck := msgspec.structs.replace(w.seen.pods[0], injection_problem=NO_EXEC))
     assert planned(w).workload == ()
-    assert DeleteStuckPod(stuck) in planned(w, stuck=frozenset({stuck.uid})).workload
+    assert DeleteStuckPod(stuck) in planned(w, stuck=frozenset({stuck.uid})).stuck_pods
     assert w.seen.status.injection.cannot_start
 
 
