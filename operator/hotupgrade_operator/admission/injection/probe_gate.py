@@ -1,8 +1,8 @@
 """Puts the launcher's gate before the kubelet's probes, in a pod whose app is stopped first.
 
-Nothing answers during the gap of an upgrade (hotupgrade_api.gap). Without the gate, the kubelet
-would restart the container, or take the pod out of its Services. The gate's command has all of the
-original probe, so removing it needs no record.
+Nothing answers during the gap of an upgrade (hotupgrade_api.stop_first). Without the gate, the
+kubelet would restart the container, or take the pod out of its Services. The gate's command has all
+of the original probe, so removing it needs no record.
 
 The gate sends a network probe from inside of the pod. So that it still fails in a pod that has lost
 its network, the kubelet also calls the agent (its server/kubelet_calls.py).
