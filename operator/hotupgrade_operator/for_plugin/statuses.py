@@ -30,14 +30,6 @@ from hotupgrade_operator.release.model.revisions import (
     wanted_artifact,
     wanted_revision,
 )
-from hotupgrade_operator.release.model.upgrade_records import (
-    duration_seconds,
-    duration_text,
-    measured_text,
-    records_of,
-    running,
-    why_text,
-)
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
 from hotupgrade_operator.release.rollout.stable_versions import (
@@ -45,6 +37,14 @@ from hotupgrade_operator.release.rollout.stable_versions import (
     named,
     stable_images,
     stable_revisions,
+)
+from hotupgrade_operator.release.status.upgrade_records import (
+    duration_seconds,
+    duration_text,
+    measured_text,
+    records_of,
+    running,
+    why_text,
 )
 from hotupgrade_operator.release.validation.spec import decode_problem
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec

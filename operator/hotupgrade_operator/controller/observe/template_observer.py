@@ -16,7 +16,7 @@ from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit, former_template
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.upgrade_records import running
+from hotupgrade_operator.release.status.upgrade_records import running
 
 
 class TemplateObserver:

@@ -20,7 +20,7 @@ from hotupgrade_api.plain_text import plain
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import UpgradeRecord
 from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.release.model import upgrade_records
+from hotupgrade_operator.release.status import upgrade_records
 
 KEY_BYTES = range(24, 65)  # https://www.standardwebhooks.com
 MAX_SLACK_CHARACTERS = 3000  # of a section

@@ -12,8 +12,8 @@ from datetime import datetime
 from hotupgrade_api.agent_messages import FailureReason, Progress
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.upgrade_record import Result, UpgradeRecord
-from hotupgrade_operator.release.model.upgrade_records import why_text
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.status.upgrade_records import why_text
 
 MAX_PODS = 1000  # Jaeger shows larger traces badly
 CLOCK_SECONDS = 60.0  # by which the clock of a node may differ

@@ -33,8 +33,8 @@ from hotupgrade_operator.release.rollout.decision import (
     Goal,
     UpgradeState,
 )
-from hotupgrade_operator.release.rollout.stage import current_stage, wave_size
 from hotupgrade_operator.release.rollout.start_upgrade import with_readers
+from hotupgrade_operator.release.rollout.step_share import current_share, wave_size
 from hotupgrade_operator.release.wanted import injection
 from hotupgrade_operator.release.ways import failed_start, init_runs, rolling_in_steps, stop_first
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
@@ -66,7 +66,7 @@ def list_actions(
         commands = with_readers(init_runs.one_pod_first(wanted, state.standings, commands))
         for way in HOT_WAYS.values():
             commands = way.prepare(wanted, target, commands)
-        weight = current_stage(wanted, status, target, state.standings).weight if commands else 100
+        weight = current_share(wanted, status, target, state.standings).weight if commands else 100
         actions += surge.limited(wanted, state.standings, commands, weight)
     elif goal is Goal.ROLL_BACK:
         commands = with_readers([*pod_commands.roll_back(wanted, status, state.standings, now)])
@@ -142,15 +142,15 @@ def _replaced_pods(
     before, status, standings = wanted.seen.workload.hold.replaced, state.status, state.standings
     if decision.goal in (Goal.WAIT, Goal.KEEP):
         return before
-    stage = current_stage(wanted, status, decision.target, standings) if state.in_steps else None
-    if stage is None or not stage.replicas or rolling_in_steps.strays(wanted, decision.target):
+    share = current_share(wanted, status, decision.target, standings) if state.in_steps else None
+    if share is None or not share.replicas or rolling_in_steps.strays(wanted, decision.target):
         return 0
     if traffic and traffic.weight < 100 and not route_state.are_apart(wanted.seen, traffic):
         return before
-    if wanted.seen.workload.replicas is None and before > stage.pods:
+    if wanted.seen.workload.replicas is None and before > share.pods:
         return before  # the pods of a DaemonSet were counted, and some are being replaced
     found = rolling_in_steps.obstacles(wanted, standings)
-    return stage.pods if before or any(is_reason(e, status, False, now) for e in found) else 0
+    return share.pods if before or any(is_reason(e, status, False, now) for e in found) else 0
 
 
 def _permits(

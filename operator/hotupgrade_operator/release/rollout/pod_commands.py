@@ -21,8 +21,8 @@ from hotupgrade_operator.release.rollout.pod_counts import (
     weight_of,
 )
 from hotupgrade_operator.release.rollout.resizes import start_with_room
-from hotupgrade_operator.release.rollout.stage import Stage, current_stage, wave_size
 from hotupgrade_operator.release.rollout.start_upgrade import may_start
+from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, wave_size
 from hotupgrade_operator.release.rollout.steps import window_is_over
 from hotupgrade_operator.release.ways import stop_first
 
@@ -39,11 +39,11 @@ def upgrade(
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
     its place until it can start, because they could not go on without it."""
-    stage = current_stage(wanted, status, target, standings)
-    promotes = window_is_over(wanted, status, now) or not stage.held
+    share = current_share(wanted, status, target, standings)
+    promotes = window_is_over(wanted, status, now) or not share.holds_processes
     obstacles = pod_obstacles(wanted, standings)
     pods = counted(standings) - len(obstacles)
-    free, reserved = _free_places(wanted, status, stage, standings, pods), 0
+    free, reserved = _free_places(wanted, status, share, standings, pods), 0
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
     wave = dark if promotes else waves.next_flips(wanted, status, standings, dark, now)
     flips = {pod.name for pod in wave}
@@ -55,17 +55,17 @@ def upgrade(
             actions += (
                 _promote(pod, target, status, proven)
                 if promotes
-                else _set_weight(wanted, status, pod, target, stage)
+                else _set_weight(wanted, status, pod, target, share)
             )
         elif not may_start(wanted, status, pod, standing, target, now):
             is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
             reserved += is_late and _stop_in_order(wanted)
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap or pod.name not in obstacles:
-                actions += start_with_room(wanted, status, pod, target, stage.held)
+                actions += start_with_room(wanted, status, pod, target, share.holds_processes)
         elif free > (reserved if pod.ready else 0) and pod.name not in obstacles:
             free -= 1
-            actions += start_with_room(wanted, status, pod, target, stage.held)
+            actions += start_with_room(wanted, status, pod, target, share.holds_processes)
     return actions
 
 
@@ -76,8 +76,8 @@ def that_can_go_on(
     they were created after it had started. It must not wait for them, because they wait for it."""
     if not _stop_in_order(wanted):
         return standings
-    stage = current_stage(wanted, status, target, standings)
-    if _free_places(wanted, status, stage, standings, upgradable(wanted, standings)) > 0:
+    share = current_share(wanted, status, target, standings)
+    if _free_places(wanted, status, share, standings, upgradable(wanted, standings)) > 0:
         return standings
     first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
     without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
@@ -129,7 +129,7 @@ def _stop_in_order(wanted: Wanted) -> bool:
 
 
 def _free_places(
-    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings, pods: int
+    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings, pods: int
 ) -> int:
     """How many more pods may start now. One that stopped responding during its upgrade counts as
     started: the upgrade may still go on. pods: how many can be upgraded hot."""
@@ -138,7 +138,7 @@ def _free_places(
     lost = sum(lost_in_flight(status, pod, standing) for pod, standing in standings)
     started = sum(standing in STARTED for _, standing in standings) + lost
     busy = sum(standing in BUSY for _, standing in standings) + lost
-    return min(most - busy, stage.pods - started)
+    return min(most - busy, share.pods - started)
 
 
 def _promote(
@@ -151,14 +151,14 @@ def _promote(
 
 
 def _set_weight(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, stage: Stage
+    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, share: StepShare
 ) -> list[PodAction]:
     """A pod whose old process was drained stays at weight 100."""
     progress = pod.progress
     if progress is None or progress.retired:
         return []
-    if users.must_drain(wanted, status, pod, stage):
+    if users.must_drain(wanted, status, pod, share):
         return [SetWeight(pod, progress.id, target.revision, 100, retire=True)]
-    if weight_of(pod) != stage.weight:
-        return [SetWeight(pod, progress.id, target.revision, stage.weight)]
+    if weight_of(pod) != share.weight:
+        return [SetWeight(pod, progress.id, target.revision, share.weight)]
     return []

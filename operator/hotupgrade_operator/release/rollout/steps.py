@@ -29,7 +29,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import users, waves
 from hotupgrade_operator.release.rollout.pod_counts import has_weight, upgradable
 from hotupgrade_operator.release.rollout.stable_versions import was_stable
-from hotupgrade_operator.release.rollout.stage import Stage, current_stage, is_stepwise
+from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, is_stepwise
 
 
 def begin(
@@ -77,10 +77,10 @@ def advance(
         return status
     status = waves.with_first_wave(wanted, status, standings, now)
     while True:
-        stage = current_stage(wanted, status, target, standings)
+        share = current_share(wanted, status, target, standings)
         if status.current_step_index >= len(steps):
-            return _with_window(wanted, status, stage, standings, now)
-        if not _is_done(steps[status.current_step_index], wanted, status, stage, standings, now):
+            return _with_window(wanted, status, share, standings, now)
+        if not _is_done(steps[status.current_step_index], wanted, status, share, standings, now):
             return status
         if users.is_trial(wanted, status) and users.is_unreached(standings):
             return go_to_step(status, status.current_step_index, now)  # it has tested nothing
@@ -116,7 +116,7 @@ def _is_done(
     step: Step,
     wanted: Wanted,
     status: HotUpgradeStatus,
-    stage: Stage,
+    share: StepShare,
     standings: Standings,
     now: datetime,
 ) -> bool:
@@ -125,36 +125,36 @@ def _is_done(
         return seconds is not None and seconds_since(status.step_started_at, now) >= seconds
     if step.analysis is not None:
         names = step.analysis.metrics
-        if not (stage.pods if stage.replicas else upgradable(wanted, standings)):
+        if not (share.pods if share.replicas else upgradable(wanted, standings)):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
             names = [name for name in names if name in gates(wanted.spec)]
         return metric_results.step_succeeded(names, status)
-    is_routed = step.set_weight is None or route_state.has_weight(wanted.seen, stage.route)
-    return is_routed and _is_reached(wanted, status, stage, standings)
+    is_routed = step.set_weight is None or route_state.has_weight(wanted.seen, share.route)
+    return is_routed and _is_reached(wanted, status, share, standings)
 
 
 def _is_reached(
-    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings
+    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings
 ) -> bool:
-    """Whether as many pods as the stage asks for serve with its weight. Pods that were created
+    """Whether as many pods as the step asks for serve with its weight. Pods that were created
     since the upgrade began may be missing, as a large fleet always has some; but more than half of
     all pods must serve."""
     serving, young = 0, []
     for pod, standing in standings:
-        held = standing is Standing.HELD and has_weight(pod, stage.weight)
+        held = standing is Standing.HELD and has_weight(pod, share.weight)
         if standing is Standing.DONE or held:
             serving += 1
         elif is_young(status, pod):
             young.append((pod, standing))
-    if stage.replicas:
-        return serving >= stage.pods
+    if share.replicas:
+        return serving >= share.pods
     pods = upgradable(wanted, standings)
     enough = max(pods - upgradable(wanted, tuple(young)), pods // 2 + 1)
-    return serving >= min(stage.pods, enough)
+    return serving >= min(share.pods, enough)
 
 
 def _with_window(
-    wanted: Wanted, status: HotUpgradeStatus, stage: Stage, standings: Standings, now: datetime
+    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings, now: datetime
 ) -> HotUpgradeStatus:
     """The window starts when every pod serves the revision, and again if no pod serves it."""
     serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)
@@ -162,7 +162,7 @@ def _with_window(
         return status if serves else msgspec.structs.replace(status, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
-    reached = stage.pods and _is_reached(wanted, status, stage, able)
-    if reached and route_state.has_weight(wanted.seen, stage.route):
+    reached = share.pods and _is_reached(wanted, status, share, able)
+    if reached and route_state.has_weight(wanted.seen, share.route):
         return msgspec.structs.replace(status, window_started_at=format_time(now))
     return status

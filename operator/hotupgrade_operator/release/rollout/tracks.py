@@ -27,7 +27,7 @@ from hotupgrade_operator.release.rollout.decision import (
     UpgradeState,
 )
 from hotupgrade_operator.release.rollout.pod_counts import upgradable
-from hotupgrade_operator.release.rollout.stage import changes_routes, current_stage
+from hotupgrade_operator.release.rollout.step_share import changes_routes, current_share
 from hotupgrade_operator.release.ways.rolling_in_steps import unproven
 from hotupgrade_operator.release.ways.stop_first import stop_together
 
@@ -48,11 +48,11 @@ def desired_traffic(
     if decision.goal in AFTER_REJECTION:
         there = [pod for pod, standing in standings if standing is not Standing.ABSENT]
         return None if all(pod.revision_label == before for pod in there) else withdrawn
-    stage = current_stage(wanted, status, target, standings)
-    if stage.route is None:
+    share = current_share(wanted, status, target, standings)
+    if share.route is None:
         return None
-    may_increase, pods = decision.goal is Goal.UPGRADE, stage.replicas or pods
-    return DesiredTraffic(before, target.revision, stage.route, stage.pods, pods, may_increase)
+    may_increase, pods = decision.goal is Goal.UPGRADE, share.replicas or pods
+    return DesiredTraffic(before, target.revision, share.route, share.pods, pods, may_increase)
 
 
 def has_third_revision(
@@ -63,7 +63,7 @@ def has_third_revision(
     unless they may have changed data."""
     if not changes_routes(wanted.spec) or wanted.delivery.keeps_data:
         return False
-    if current_stage(wanted, status, target, standings).route is None:
+    if current_share(wanted, status, target, standings).route is None:
         return False
     routed = (stable(status), target)
     return any(

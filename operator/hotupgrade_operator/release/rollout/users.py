@@ -7,7 +7,7 @@ from hotupgrade_operator.release.model.metric_results import scraped
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.rollout.stage import Stage
+from hotupgrade_operator.release.rollout.step_share import StepShare
 
 FOLLOW_SECONDS = 10.0  # for clients to follow a weight
 HEALTHY = (Standing.HELD, Standing.RUNNING, Standing.DONE)
@@ -41,15 +41,17 @@ def is_trial(wanted: Wanted, status: HotUpgradeStatus) -> bool:
     return steps[index].analysis is not None or bool(pause and pause.duration_seconds)
 
 
-def must_drain(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, stage: Stage) -> bool:
+def must_drain(
+    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, share: StepShare
+) -> bool:
     """Whether an old process without weight keeps users that the new one needs: Prometheus for an
     analysis, the route's share, or anybody for a step."""
     progress = pod.progress
     if progress is None or status.going_back or not progress.old_in_use:
         return False
-    if not progress.weight == stage.weight == 100:
+    if not progress.weight == share.weight == 100:
         return False
-    is_routed = stage.route is not None and stage.route < 100
+    is_routed = share.route is not None and share.route < 100
     if scraped(wanted.spec) or (is_routed and not _moves(wanted)):
         return True
     is_needed = (is_routed and progress.unproven) or (

@@ -11,11 +11,11 @@ from hotupgrade_operator.release.model.condition import (
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.stability import none_is_ready
 from hotupgrade_operator.release.model.standing import FINISHED, Standing
-from hotupgrade_operator.release.model.upgrade_records import open_record, running
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
+from hotupgrade_operator.release.status.upgrade_records import open_record, running
 from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.stop_first import misses_pods
 

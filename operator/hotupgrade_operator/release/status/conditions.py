@@ -28,7 +28,6 @@ from hotupgrade_operator.release.model.standing import (
     failed_hand_over,
     must_stop_first,
 )
-from hotupgrade_operator.release.model.upgrade_records import open_record
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -52,6 +51,7 @@ from hotupgrade_operator.release.status.ready import (
     rejected_entry,
     step_waits,
 )
+from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.ways.rolling import STUCK
 
 UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)

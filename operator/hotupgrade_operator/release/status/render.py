@@ -30,7 +30,6 @@ from hotupgrade_operator.release.model.image_source import follows_workload, tag
 from hotupgrade_operator.release.model.revisions import Target, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing
-from hotupgrade_operator.release.model.upgrade_records import running
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.action_list import started_version
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
@@ -49,6 +48,7 @@ from hotupgrade_operator.release.status.pod_problems import failed_pods
 from hotupgrade_operator.release.status.preflight import preflight
 from hotupgrade_operator.release.status.shares import weights, with_wait
 from hotupgrade_operator.release.status.upgrade_facts import image_version
+from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
 from hotupgrade_operator.release.ways import missed_injection, rolling, stop_first

@@ -14,10 +14,10 @@ from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_source import tag_of
 from hotupgrade_operator.release.model.resolution import Invalid
 from hotupgrade_operator.release.model.revisions import entry, stable
-from hotupgrade_operator.release.model.upgrade_records import running
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways.rolling import STARTED, Replacement
 
 MAX_NAME_CHARACTERS = 253

@@ -43,8 +43,8 @@ from hotupgrade_operator.release.model.resolution import (
 )
 from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
 from hotupgrade_operator.release.model.standing import Standing
-from hotupgrade_operator.release.model.upgrade_records import open_record
 from hotupgrade_operator.release.model.wanted import Release
+from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.validation.workload import replaced_path
 from hotupgrade_operator.release.wanted.lost_status import pods_with_good_image
 from hotupgrade_operator.release.ways import rolling

@@ -9,7 +9,7 @@ from hotupgrade_api.resource import Strategy, StrategyType
 from hotupgrade_api.upgrade_record import Author, MeasuredValue
 from hotupgrade_operator.features.analysis.evaluation import Outcome
 from hotupgrade_operator.objects.kube.managed_fields import Authors
-from hotupgrade_operator.release.model.upgrade_records import duration_text
+from hotupgrade_operator.release.status.upgrade_records import duration_text
 from tests.worlds.analysed_upgrade import MEASURE, watched
 from tests.worlds.followed_image import FOLLOWS, upgraded
 from tests.worlds.image_world import digest, image_world

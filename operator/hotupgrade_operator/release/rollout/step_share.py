@@ -15,41 +15,41 @@ from hotupgrade_operator.release.ways import rolling_in_steps
 
 
 @dataclass(frozen=True)
-class Stage:
+class StepShare:
     pods: int  # how many may run the revision
     weight: int  # the new process' share of new connections, in each of these pods
-    held: bool  # the old process stays until the whole upgrade ends
+    holds_processes: bool  # each pod keeps both processes until the whole upgrade ends
     route: int | None = None  # the new revision's share of requests; None: no route is changed
     replicas: int = 0  # of the workload, if the step replaces pods; 0: they are upgraded hot
 
 
-def current_stage(
+def current_share(
     wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
-) -> Stage:
+) -> StepShare:
     """Pods that cannot be upgraded hot do not count: a rolling update follows the last step. If
     no pod can, the steps replace them, and a weight inside the pods becomes a share of them."""
     if not is_stepwise(wanted.spec, status, target, standings):
-        return Stage(upgradable(wanted, standings), 100, held=False)
+        return StepShare(upgradable(wanted, standings), 100, holds_processes=False)
     if not rolling_in_steps.applies(wanted, status, target, standings):
         return _of_steps(wanted.spec, status, upgradable(wanted, standings))
     replicas = wanted.delivery.rules.replicas
-    stage = _of_steps(wanted.spec, status, replicas)
-    pods = share_of(f"{stage.weight}%", stage.pods)
-    most = replicas if stage.weight == 100 else max(replicas - 1, 0)
-    return replace(stage, pods=min(pods, most), weight=100, replicas=replicas)
+    share = _of_steps(wanted.spec, status, replicas)
+    pods = share_of(f"{stage.weight}%", share.pods)
+    most = replicas if share.weight == 100 else max(replicas - 1, 0)
+    return replace(share, pods=min(pods, most), weight=100, replicas=replicas)
 
 
-def _of_steps(spec: HotUpgradeSpec, status: HotUpgradeStatus, pods: int) -> Stage:
+def _of_steps(spec: HotUpgradeSpec, status: HotUpgradeStatus, pods: int) -> StepShare:
     steps = spec.strategy.steps
     if status.current_step_index >= len(steps):
         routed = pods > 1 and changes_routes(spec)
-        return Stage(pods, 100, held=True, route=100 if routed else None)
+        return StepShare(pods, 100, holds_processes=True, route=100 if routed else None)
     counts, weights = _set_so_far(steps, status.current_step_index)
     if changes_routes(spec):
         return _routed(counts, weights[-1] if weights else 0, pods)
     without_count = pods if weights else 0  # 0: the first step is a pause or an analysis
     allowed = share_of(counts[-1], pods) if counts else without_count
-    return Stage(allowed, weights[-1] if weights else 100, held=True)
+    return StepShare(allowed, weights[-1] if weights else 100, holds_processes=True)
 
 
 def is_stepwise(
@@ -84,14 +84,14 @@ def wave_size(spec: HotUpgradeSpec, pods: int) -> int:
     return max(1, share_of(spec.strategy.max_concurrent, pods))
 
 
-def _routed(counts: list[IntOrPercent], weight: int, pods: int) -> Stage:
+def _routed(counts: list[IntOrPercent], weight: int, pods: int) -> StepShare:
     """Without setPods, the share of pods follows the share of requests. Below 100 % one pod stays
     with the stable revision, so a single pod is upgraded only at 100 %."""
     if pods <= 1:
-        return Stage(pods if weight == 100 else 0, 100, held=True)
+        return StepShare(pods if weight == 100 else 0, 100, holds_processes=True)
     asked = share_of(counts[-1] if counts else f"{weight}%", pods)
     canary = pods if weight == 100 else min(asked, pods - 1)
-    return Stage(canary, 100, held=True, route=weight if canary else 0)
+    return StepShare(canary, 100, holds_processes=True, route=weight if canary else 0)
 
 
 def _set_so_far(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], list[int]]:
