@@ -21,14 +21,15 @@ def components(roots: list[type]) -> tuple[tuple[Schema, ...], dict[str, Schema]
     """As msgspec.json.schema_components, with the fields' descriptions. Each paragraph is one
     line."""
     schemas, named = msgspec.json.schema_components(roots, ref_template="#/$defs/{name}")
-    kinds = {kind.__name__: kind for kind in Wire.__subclasses__() if kind.__name__ in named}
+    every = (kind for base in Wire.__subclasses__() for kind in (base, *base.__subclasses__()))
+    kinds = {kind.__name__: kind for kind in every if kind.__name__ in named}
     for schema in named.values():
         if "description" in schema:
             schema["description"] = re.sub(r"(?<!\n)\n(?!\n)", " ", schema["description"])
     for name, kind in kinds.items():
-        texts = _texts(kind.__module__)
+        texts, base = _texts(kind.__module__), kind.__mro__[1].__name__
         for field in msgspec.structs.fields(kind):
-            if text := texts.get((name, field.name)):
+            if text := texts.get((name, field.name)) or texts.get((base, field.name)):
                 named[name]["properties"][field.encode_name]["description"] = text
     return schemas, named
 

@@ -18,7 +18,7 @@ from hotupgrade_api.wire import Wire
 __all__ = [
     "Condition", "DeliveryStatus", "DeliveryWay", "FailedPod", "HistoryEntry", "HotUpgradeStatus",
     "MetricPhase", "MetricStatus", "Phase", "PreflightFinding", "PreflightLevel", "ResolvedImage",
-    "Rollout", "StableImage", "Weights",
+    "RememberedStatus", "Rollout", "StableImage", "Weights",
 ]  # fmt: skip
 
 
@@ -140,19 +140,17 @@ class HistoryEntry(Wire, frozen=True, kw_only=True):
     base: Base | None = None
 
 
-class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
+class RememberedStatus(Wire, frozen=True, kw_only=True):
+    """The fields that the operator needs to go on. People may read them too."""
+
     observed_generation: int = 0
     """The generation of the spec that this status is about."""
-    workload_generation: int = 0
-    """The same for the workload, if its image is followed or a named version has halted."""
     halted_template: str = ""
     """The digest of the pod template with which a named version has halted."""
     accepted_generation: int = 0
     """The generation of the last valid spec."""
     accepted_spec: str = ""
     """That spec, as JSON in a text. It applies while a later spec is invalid."""
-    phase: str = Phase.PENDING.value
-    """A summary of the conditions for people."""
     current_step_index: int = 0
     """The index in spec.strategy.steps, from 0; after the last step, the number of steps."""
     stable_revision: str = "image"
@@ -165,49 +163,24 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     """The artifact.version of the update revision."""
     image_version: str = ""
     """The tag of the image that all pods were created with: the name of the revision `image`."""
-    stable_name: str = ""
-    """The stable version for people: stableVersion, else the image's tag, else stableRevision."""
-    wanted_name: str = ""
-    """The version that the spec or the followed image asks for, also if it was rejected or cannot
-    be pulled: artifact.version, else the image's tag, else the revision."""
-    pods: int = 0
-    """The workload's pods, without terminating ones."""
     updated_pods: int = 0
     """Pods with the update revision."""
     ready_pods: int = 0
     """Pods whose condition Ready is True."""
     fallback_revision: str = ""
     """The revision to which a rolling update brings the pods; new pods start with it."""
-    fallback_pods: int = 0
-    """Pods that the rolling update has replaced."""
     in_flight: list[str] = []
     """UIDs of pods whose hot upgrade has started and not finished; at most 500."""
     rolled_token: str = ""
     """The workload's annotation hotupgrade.io/rolled-for during a rolling update."""
     rollout: Rollout = Rollout()
-    failed_pods: list[FailedPod] = []
-    """At most 20."""
-    connections: list[PodConnections] = []
-    """Pods with something to report, first those whose drain cut connections; at most 20."""
-    delivery: DeliveryStatus = DeliveryStatus()
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
     injection: InjectionStatus = InjectionStatus()
-    gap: GapStatus = GapStatus()
     started: StartedVersion = StartedVersion()
     data_revision: str = ""
     """The named version that may have changed the app's data. While there is one, a pod is created
     only if the operator answers."""
-    preflight: list[PreflightFinding] = []
-    """The most severe first; at most 20."""
-    weights: Weights = Weights()
-    """Shares of new connections in percent, over all pods or on the route. After a rollback,
-    `update` is the share of the rejected version."""
-    wait_ends_at: str = ""
-    """When the present wait ends: a timed pause, the first wave, or the rollback window.
-    RFC 3339."""
-    remaining_seconds: int = 0
-    """The time until waitEndsAt, rounded up to 10 seconds."""
     image: ResolvedImage = ResolvedImage()
     image_configs: list[ImageConfig] = []
     """Command and stop signal of the images in use, and of five earlier ones."""
@@ -248,11 +221,45 @@ class HotUpgradeStatus(Wire, frozen=True, kw_only=True):
     """One for each metric of spec.analysis."""
     history: list[HistoryEntry] = []
     """The revisions that were tried, the newest last."""
+    stable_images: list[StableImage] = []
+    """If the workload's image is followed: the images that were stable, the newest last."""
+
+
+class HotUpgradeStatus(RememberedStatus, frozen=True, kw_only=True):
+    # These fields are the report for people. The operator's release/model/memory.py lists the few
+    # facts that decisions take from them.
+    workload_generation: int = 0
+    """The workload's generation, if its image is followed or a named version has halted."""
+    phase: str = Phase.PENDING.value
+    """A summary of the conditions for people."""
+    stable_name: str = ""
+    """The stable version for people: stableVersion, else the image's tag, else stableRevision."""
+    wanted_name: str = ""
+    """The version that the spec or the followed image asks for, also if it was rejected or cannot
+    be pulled: artifact.version, else the image's tag, else the revision."""
+    pods: int = 0
+    """The workload's pods, without terminating ones."""
+    fallback_pods: int = 0
+    """Pods that the rolling update has replaced."""
+    failed_pods: list[FailedPod] = []
+    """At most 20."""
+    connections: list[PodConnections] = []
+    """Pods with something to report, first those whose drain cut connections; at most 20."""
+    delivery: DeliveryStatus = DeliveryStatus()
+    gap: GapStatus = GapStatus()
+    preflight: list[PreflightFinding] = []
+    """The most severe first; at most 20."""
+    weights: Weights = Weights()
+    """Shares of new connections in percent, over all pods or on the route. After a rollback,
+    `update` is the share of the rejected version."""
+    wait_ends_at: str = ""
+    """When the present wait ends: a timed pause, the first wave, or the rollback window.
+    RFC 3339."""
+    remaining_seconds: int = 0
+    """The time until waitEndsAt, rounded up to 10 seconds."""
     upgrades: list[UpgradeRecord] = []
     """Each upgrade with author, times and result, the newest last."""
     failure_log: FailureLog = FailureLog()
     unsent: list[UnsentMessage] = []
     """Notifications and traces that are not delivered yet; at most 50."""
-    stable_images: list[StableImage] = []
-    """If the workload's image is followed: the images that were stable, the newest last."""
     conditions: list[Condition] = []

@@ -1,4 +1,7 @@
-"""status.upgrades and status.failureLog: what happened, for people. No decision depends on them."""
+"""status.upgrades and status.failureLog: what happened, for people.
+
+Decisions take a few facts from status.upgrades. The operator's release/model/memory.py lists them.
+"""
 
 from enum import StrEnum
 

@@ -43,6 +43,7 @@ from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import UNREAD
 from hotupgrade_operator.release.validation.spec import spec_problem
 from hotupgrade_operator.release.validation.workload import APPS, workload_problem
@@ -169,7 +170,7 @@ class InjectionReader:
             started = started_in(pod, status)
             spec = spec_for_new_pod(resource, status, read_spec({"template": pod}))
             has_template = spec.workload_ref.api_version == APPS
-            images = ImageView.stored(resource, status, images.enabled and has_template)
+            images = ImageView.stored(resource, Memory.of(status), images.enabled and has_template)
             uid, restart = resource.metadata.uid, status.restart
             suspended, sign = status.injection.problem, status.identity_sign
             generation = resource.metadata.generation

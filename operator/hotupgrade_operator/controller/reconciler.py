@@ -102,7 +102,8 @@ class Reconciler:
         """Reports a workload's second HotUpgrade, and undoes what it changed as the first."""
         status = second_status(seen, now)
         if status != seen.status:
-            await self._write(seen, Plan(Goal.KEEP, stable(status), status), status, version, now)
+            plan = Plan(Goal.KEEP, stable(status), seen.memory)
+            await self._write(seen, plan, status, version, now)
         states = tuple(ConditionState(c.type, c.status, c.reason) for c in status.conditions)
         metrics.HOT_UPGRADES.put(*seen.key, HotUpgradeMetrics(status.phase, states))
         self._idle.reset(seen.key)

@@ -29,5 +29,5 @@ NO_VIEWS = Views()
 
 def make_plan(wanted: Wanted, now: datetime, views: Views = NO_VIEWS) -> plan.Plan:
     begun = plan.begin(wanted, now)
-    begun = replace(begun, status=record(wanted, begun, views.measurements, now))
+    begun = replace(begun, memory=record(wanted, begun, views.measurements, now))
     return with_route_patches(wanted, views.routes, plan.make(wanted, begun, now))

@@ -15,9 +15,9 @@ from hotupgrade_operator.release.model.condition import (
     ConditionType,
     PreflightCheck,
     Reason,
-    is_true,
 )
 from hotupgrade_operator.release.model.image_source import followed_scope
+from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.metric_results import PAUSING
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolved
@@ -38,11 +38,11 @@ from hotupgrade_operator.release.rollout.stable_versions import (
     stable_images,
     stable_revisions,
 )
+from hotupgrade_operator.release.status.events import is_true
 from hotupgrade_operator.release.status.upgrade_records import (
     duration_seconds,
     duration_text,
     measured_text,
-    records_of,
     running,
     why_text,
 )
@@ -68,5 +68,6 @@ def why_refused(  # noqa: PLR0913
     scope = followed_scope(spec.artifact)
     decided = delivery(Facts.of_reconcile(seen, resolved, scope, "", ""))
     release = Release.LEFT_TO_WORKLOAD if scope else Release.NAMED
-    wanted = Wanted(seen, release, resolved, status, target, found, decided, decided, scope=scope)
-    return handle(wanted, status, now).refused
+    memory = seen.memory
+    wanted = Wanted(seen, release, resolved, memory, target, found, decided, decided, scope=scope)
+    return handle(wanted, memory, now).refused

@@ -31,6 +31,7 @@ from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.delivery import Delivery, Way
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.memory import Memory
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -136,7 +137,7 @@ def _rolls(facts: Facts, found: Delivery, resource: HotUpgradeObject) -> bool:
 
 def _awaits_command(workload: Workload, spec: HotUpgradeSpec, resource: HotUpgradeObject) -> bool:
     """Returns whether new pods need the command of an image that no node has reported yet."""
-    view = ImageView.stored(resource, resource.read_status(), enabled=True)
+    view = ImageView.stored(resource, Memory.of(resource.read_status()), enabled=True)
     app = workload.app(spec.container)
     return not (app.command or view.own_command(spec) or view.find(app.image))
 

@@ -32,6 +32,7 @@ from hotupgrade_operator.objects.template_edit import NO_EDIT
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.release.validation.spec import decode_problem
 from hotupgrade_operator.release.validation.workload import APPS
@@ -91,7 +92,9 @@ class Observer:
             request=meta.annotations.request,
             authors=resource.authors,
             trust=self._trust_digest(),
-            stored_images=ImageView.stored(resource, status, self.inspections is not None),
+            stored_images=ImageView.stored(
+                resource, Memory.of(status), self.inspections is not None
+            ),
             can_follow=self._cluster.held_workloads.enabled,
             can_change_images=self._cluster.twins.enabled,
             can_hold_autoscalers=self._features.autoscalers.enabled,

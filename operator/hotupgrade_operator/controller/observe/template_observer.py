@@ -16,7 +16,6 @@ from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit, former_template
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.status.upgrade_records import running
 
 
 class TemplateObserver:
@@ -39,8 +38,7 @@ class TemplateObserver:
             follows_workload(spec.artifact) and app.name and spec.workload_ref.kind in HOLD_FIELDS
         ):
             return NO_EDIT
-        stable = running(seen.status.upgrades)
-        image = stable.image if stable and stable.image else app.image
+        image = seen.memory.last_stable_image or app.image
         rolls = workload.hold.is_edited if workload.held else workload.rolling or image != app.image
         fields = await self._edited_fields(seen, app.name, image) if rolls else ()
         return TemplateEdit(fields, await self._used_label(seen))

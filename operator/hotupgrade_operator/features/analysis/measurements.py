@@ -10,7 +10,6 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.agent_messages import Progress
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.features.analysis import metric_status, queries
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.metric_status import Measurement
@@ -19,6 +18,7 @@ from hotupgrade_operator.features.analysis.queries import MetricQuery, Upgrade, 
 from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model import metric_results, route_state
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.memory_headroom import live_processes
 from hotupgrade_operator.release.model.metric_results import gates, has_begun, scraped
 from hotupgrade_operator.release.model.observation import Observation
@@ -40,24 +40,24 @@ MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable o
 
 def record(
     wanted: Wanted, begun: Begun, measurements: Sequence[Measurement], now: datetime
-) -> HotUpgradeStatus:
+) -> Memory:
     """The analysis starts when the new revision can have users, or with a gate."""
-    status, standings = begun.status, begun.standings
-    if not wanted.is_accepted or status.going_back or not has_begun(status, wanted):
-        return status
+    memory, standings = begun.memory, begun.standings
+    if not wanted.is_accepted or memory.going_back or not has_begun(memory, wanted):
+        return memory
     spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
-    serving = serving and not _awaits_route(wanted, status)
-    if not (status.analysis or serving or gates(spec)):
-        return status
-    if status.observed_generation != wanted.seen.generation:
+    serving = serving and not _awaits_route(wanted, memory)
+    if not (memory.analysis or serving or gates(spec)):
+        return memory
+    if memory.observed_generation != wanted.seen.generation:
         # An edit of the spec may fix what a metric waits for.
-        restarted = metric_results.restarted(status.analysis, now)
-        status = msgspec.structs.replace(status, analysis=restarted)
+        restarted = metric_results.restarted(memory.analysis, now)
+        memory = msgspec.structs.replace(memory, analysis=restarted)
     of_old = scraped(spec)
     if _must_wait(standings):
         others = [each for each in measurements if each.metric not in of_old]
-        updated = metric_status.updated(spec, status, others, now, serving)
-        return msgspec.structs.replace(status, analysis=metric_status.waiting(spec, updated))
+        updated = metric_status.updated(spec, memory, others, now, serving)
+        return msgspec.structs.replace(memory, analysis=metric_status.waiting(spec, updated))
     if any(progress.unproven for progress in _held(standings)):
         # Below weight 100 the old process cannot be drained, so waiting would not help.
         measurements = tuple(
@@ -67,30 +67,30 @@ def record(
     is_split = any(0 < progress.weight < 100 for progress in _held(standings))
     known = [
         metric_status.waiting(spec, [each])[0] if each.mixed and not is_split else each
-        for each in status.analysis
+        for each in memory.analysis
     ]
-    status = msgspec.structs.replace(status, analysis=metric_status.after_waiting(known, now))
-    updated = metric_status.updated(spec, status, measurements, now, serving)
+    memory = msgspec.structs.replace(memory, analysis=metric_status.after_waiting(known, now))
+    updated = metric_status.updated(spec, memory, measurements, now, serving)
     return msgspec.structs.replace(
-        status, analysis=metric_status.mixed(spec, updated) if is_split else updated
+        memory, analysis=metric_status.mixed(spec, updated) if is_split else updated
     )
 
 
 def due_queries(wanted: Wanted, plan: Plan, now: datetime) -> tuple[MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
-    analysis, status, target = wanted.spec.analysis, plan.status, plan.target
-    if analysis is None or plan.goal is Goal.KEEP or target.revision == status.stable_revision:
+    analysis, memory, target = wanted.spec.analysis, plan.memory, plan.target
+    if analysis is None or plan.goal is Goal.KEEP or target.revision == memory.stable_revision:
         return ()
     waiting = scraped(wanted.spec) if _must_wait(plan.standings) else set()
-    metrics = [each for each in queries.due(wanted.spec, status, now) if each.name not in waiting]
+    metrics = [each for each in queries.due(wanted.spec, memory, now) if each.name not in waiting]
     if not metrics:
         return ()
-    upgrade = measured(wanted.seen, status, target, plan.standings, now)
-    return tuple(metric_query(analysis, metric, status, upgrade) for metric in metrics)
+    upgrade = measured(wanted.seen, memory, target, plan.standings, now)
+    return tuple(metric_query(analysis, metric, memory, upgrade) for metric in metrics)
 
 
 def measured(
-    seen: Observation, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+    seen: Observation, memory: Memory, target: Target, standings: Standings, now: datetime
 ) -> Upgrade:
     new, old = [], []
     for pod, standing in sorted(standings, key=lambda each: each[0].name):
@@ -105,15 +105,15 @@ def measured(
         *seen.key,
         seen.uid,
         WebhookVersion(revision=target.revision, version=target.version, pods=new),
-        WebhookVersion(revision=status.stable_revision, version=status.stable_version, pods=old),
+        WebhookVersion(revision=memory.stable_revision, version=memory.stable_version, pods=old),
         _samples(target, standings, now),
     )
 
 
-def _awaits_route(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+def _awaits_route(wanted: Wanted, memory: Memory) -> bool:
     """Returns whether the step's route sends no request to the new version yet. A measurement would
     find nothing, and pause the upgrade."""
-    steps = wanted.spec.strategy.steps[status.current_step_index :]
+    steps = wanted.spec.strategy.steps[memory.current_step_index :]
     if wanted.spec.traffic_routing is None or not (steps and steps[0].set_weight):
         return False
     weight = route_state.canary_weight(wanted.seen)

@@ -19,7 +19,7 @@ import msgspec
 from hotupgrade_api.analysis import Analysis
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.resource import HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
+from hotupgrade_api.resource_status import MetricPhase, MetricStatus, RememberedStatus
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
@@ -43,7 +43,7 @@ class Measurement:
 
 def updated(
     spec: HotUpgradeSpec,
-    status: HotUpgradeStatus,
+    status: RememberedStatus,
     measurements: Sequence[Measurement],
     now: datetime,
     serving: bool = True,
@@ -112,7 +112,7 @@ def after_waiting(statuses: Sequence[MetricStatus], now: datetime) -> list[Metri
     ]
 
 
-def _of_current_step(spec: HotUpgradeSpec, status: HotUpgradeStatus) -> list[str]:
+def _of_current_step(spec: HotUpgradeSpec, status: RememberedStatus) -> list[str]:
     steps, index = spec.strategy.steps, status.current_step_index
     step = steps[index].analysis if index < len(steps) else None
     return step.metrics if step is not None else []

@@ -10,7 +10,7 @@ from itertools import accumulate
 from msgspec import structs
 
 from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_api.resource_status import MetricPhase, RememberedStatus
 from hotupgrade_operator.features.analysis.processes import PodSample
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.features.analysis.webhook import WebhookRequest, WebhookVersion
@@ -71,7 +71,7 @@ class MetricQuery:
 
 
 def metric_query(
-    analysis: Analysis, metric: Metric, status: HotUpgradeStatus, upgrade: Upgrade
+    analysis: Analysis, metric: Metric, status: RememberedStatus, upgrade: Upgrade
 ) -> MetricQuery:
     """The metric must be in status.analysis."""
     known = next(each for each in status.analysis if each.name == metric.name)
@@ -104,7 +104,7 @@ def metric_query(
 
 
 def _before(
-    metric: Metric, status: HotUpgradeStatus, new: RevisionPods
+    metric: Metric, status: RememberedStatus, new: RevisionPods
 ) -> tuple[str, datetime, datetime] | None:
     """Starts the baseline at stableSince at the earliest, to omit a rolled-back version."""
     try:
@@ -131,7 +131,7 @@ def substitute(text: str, serving: RevisionPods) -> str:
     return VARIABLE.sub(lambda found: values.get(found[1], found[0]), text)
 
 
-def due(spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> list[Metric]:
+def due(spec: HotUpgradeSpec, status: RememberedStatus, now: datetime) -> list[Metric]:
     if (analysis := spec.analysis) is None:
         return []
     statuses, of_steps = {each.name: each for each in status.analysis}, gates(spec)

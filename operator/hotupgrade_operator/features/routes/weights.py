@@ -23,7 +23,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 
 
 def with_route_patches(wanted: Wanted, view: TrafficView, plan: Plan) -> Plan:
-    if plan.goal is Goal.KEEP and plan.target.revision != plan.status.stable_revision:
+    if plan.goal is Goal.KEEP and plan.target.revision != plan.memory.stable_revision:
         return plan
     found: list[Patch] = []
     for route in view.routes:

@@ -98,7 +98,7 @@ class Facts:
     ) -> Self:
         """followed: the scope, if the release is the workload's image."""
         workload, present = seen.workload, sum(not pod.is_ending for pod in seen.pods)
-        if (kernel := seen.status.injection.kernel) and not any(p.injected for p in seen.pods):
+        if (kernel := seen.memory.injection.kernel) and not any(p.injected for p in seen.pods):
             workload = replace(workload, kernels=frozenset({kernel}))  # a launcher knows better
         return cls(
             spec=spec,
@@ -115,7 +115,7 @@ class Facts:
             identity_sign=sign_of(seen),
             admission=seen.admission,
             edit=seen.edit,
-            no_injection=seen.status.injection.problem,
+            no_injection=seen.memory.injection.problem,
             begun=frozenset(_begun(seen)),
         )
 
@@ -168,7 +168,7 @@ def scope_of(spec: HotUpgradeSpec) -> OciScope:
 
 
 def _begun(seen: Observation) -> Iterator[Way]:
-    settled = (seen.status.stable_revision, IMAGE_REVISION)
+    settled = (seen.memory.stable_revision, IMAGE_REVISION)
     for pod in seen.pods:
         if pod.agent and (progress := pod.agent.progress):
             is_new = pod.agent.committed_revision not in settled

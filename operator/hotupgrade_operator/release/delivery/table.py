@@ -253,7 +253,7 @@ def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> 
 
 def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> str:
     """Why the image with this digest is to come in new pods, although it could come hot."""
-    stable = (image_source(each.artifact) for each in seen.status.history if each.result == STABLE)
+    stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
     if digest in had or not may_roll(spec):
         return ""
@@ -269,7 +269,7 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     found = {
         pod.name: why for pod, standing in left if (why := _of_pod(wanted.spec, pod, standing))
     }
-    is_new = not wanted.delivery.may_overlap and wanted.is_under_way(wanted.status)
+    is_new = not wanted.delivery.may_overlap and wanted.is_under_way(wanted.memory)
     if found and is_new and may_roll(wanted.spec):  # no pod is to stop twice, or out of order
         return {pod.name: found.get(pod.name, next(iter(found.values()))) for pod, _ in left}
     failed = [name for name, each in found.items() if each.cause is Cause.HAND_OVER_FAILED]

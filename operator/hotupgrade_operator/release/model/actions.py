@@ -9,7 +9,6 @@ from dataclasses import dataclass
 from enum import Enum
 from typing import ClassVar
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration
 from hotupgrade_api.stop_first import Permit, StartedVersion, StopFirst
 from hotupgrade_operator.objects.kube.json_patch import Patch
@@ -18,6 +17,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import NOT_STARTED, Hold
 from hotupgrade_operator.objects.records.inspection import Program, Question
 from hotupgrade_operator.objects.twin_pod import ImageChange
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import Comparison
 from hotupgrade_operator.release.model.revisions import Target
@@ -373,7 +373,7 @@ Action = PodAction | WorkloadAction | ShortLivedPodAction
 class PlanSoFar:
     """What a way of delivery adds its actions to."""
 
-    status: HotUpgradeStatus
+    memory: Memory
     target: Target  # the stable one during a rollback
     standings: Standings
     actions: tuple[Action, ...]

@@ -37,7 +37,7 @@ def is_watchable(status: AgentStatus) -> bool:
 
 def acts_on_fetches(wanted: Wanted) -> bool:
     """Whether pods get something while they fetch: a container for an image, or a network path."""
-    artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.status.history))
+    artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.memory.history))
     opens = wanted.spec.network_policy.mode is NetworkPolicyMode.MANAGE
     return opens or any(image_source(each) is not None for each in artifacts)
 

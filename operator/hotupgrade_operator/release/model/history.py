@@ -3,9 +3,11 @@
 Each function returns the changed status. limit: spec.revisionHistoryLimit; time: RFC 3339.
 """
 
+from typing import TypeVar
+
 import msgspec
 
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
 from hotupgrade_operator.release.model.revisions import (
     REJECTED,
     STABLE,
@@ -16,12 +18,14 @@ from hotupgrade_operator.release.model.revisions import (
 
 MAX_BYTES = 128 << 10  # etcd takes 1.5 MiB, of which spec and status.acceptedSpec need half
 
+Remembered = TypeVar("Remembered", bound=RememberedStatus)  # a Memory, or the next status
 
-def tried(status: HotUpgradeStatus, target: Target, time: str, limit: int) -> HotUpgradeStatus:
+
+def tried(memory: Remembered, target: Target, time: str, limit: int) -> Remembered:
     """Added when the upgrade begins: new pods and rollbacks need artifact and base from then on."""
-    known = entry(status, target.revision)
+    known = entry(memory, target.revision)
     if known is not None and known.base == target.base and known.result != REJECTED:
-        return status
+        return memory
     added = HistoryEntry(
         revision=target.revision,
         version=target.version,
@@ -30,65 +34,61 @@ def tried(status: HotUpgradeStatus, target: Target, time: str, limit: int) -> Ho
         base=target.base,
         image=target.image,
     )
-    return _with_entry(status, added, limit)
+    return _with_entry(memory, added, limit)
 
 
-def renamed(status: HotUpgradeStatus, target: Target) -> HotUpgradeStatus:
+def renamed(memory: Remembered, target: Target) -> Remembered:
     """The spec may change the source or the version name of the same bytes, and a workload
     may get another tag of the same image."""
-    known = entry(status, target.revision)
+    known = entry(memory, target.revision)
     names = (target.artifact, target.version, target.image)
     if known is None or (known.artifact, known.version, known.image) == names:
-        return status
+        return memory
     changed = msgspec.structs.replace(
         known, artifact=target.artifact, version=target.version, image=target.image
     )
-    history = [changed if e is known else e for e in status.history]
-    is_stable = status.stable_revision == target.revision
-    stable_version = target.version if is_stable else status.stable_version
-    return msgspec.structs.replace(status, history=history, stable_version=stable_version)
+    history = [changed if e is known else e for e in memory.history]
+    is_stable = memory.stable_revision == target.revision
+    stable_version = target.version if is_stable else memory.stable_version
+    return msgspec.structs.replace(memory, history=history, stable_version=stable_version)
 
 
-def became_stable(
-    status: HotUpgradeStatus, target: Target, time: str, limit: int
-) -> HotUpgradeStatus:
-    if status.stable_revision == target.revision:
-        return status
-    known = entry(status, target.revision) or HistoryEntry(revision=target.revision)
+def became_stable(memory: Remembered, target: Target, time: str, limit: int) -> Remembered:
+    if memory.stable_revision == target.revision:
+        return memory
+    known = entry(memory, target.revision) or HistoryEntry(revision=target.revision)
     changed = msgspec.structs.replace(
         known, result=STABLE, time=time, base=target.base, image=target.image
     )
-    status = msgspec.structs.replace(
-        status, stable_revision=target.revision, stable_version=target.version
+    memory = msgspec.structs.replace(
+        memory, stable_revision=target.revision, stable_version=target.version
     )
-    return _with_entry(status, changed, limit)
+    return _with_entry(memory, changed, limit)
 
 
-def rejected(
-    status: HotUpgradeStatus, revision: str, generation: int, why: HistoryEntry
-) -> HotUpgradeStatus:
+def rejected(memory: Remembered, revision: str, generation: int, why: HistoryEntry) -> Remembered:
     """The revision is not tried again for this generation of the spec. why: its reason, message,
     pod and time."""
-    known = entry(status, revision) or HistoryEntry(revision=revision)
+    known = entry(memory, revision) or HistoryEntry(revision=revision)
     changed = msgspec.structs.replace(
         known, result=REJECTED, reason=why.reason, message=why.message, pod=why.pod, time=why.time
     )
     return msgspec.structs.replace(
-        status,
+        memory,
         rejected_revision=revision,
         rejected_generation=generation,
-        history=[*(e for e in status.history if e.revision != revision), changed],
+        history=[*(e for e in memory.history if e.revision != revision), changed],
         paused=False,
     )
 
 
-def _with_entry(status: HotUpgradeStatus, added: HistoryEntry, limit: int) -> HotUpgradeStatus:
-    rest = [e for e in status.history if e.revision != added.revision]
+def _with_entry(memory: Remembered, added: HistoryEntry, limit: int) -> Remembered:
+    rest = [e for e in memory.history if e.revision != added.revision]
     # `undo` needs the previous stable revision, however many were tried since.
-    keep = {status.stable_revision, previous_stable(status).revision, added.revision}
+    keep = {memory.stable_revision, previous_stable(memory).revision, added.revision}
     while len(rest) > limit or len(msgspec.json.encode(rest)) > MAX_BYTES:
         oldest = next((e for e in rest if e.revision not in keep), None)
         if oldest is None:
             break
         rest.remove(oldest)
-    return msgspec.structs.replace(status, history=[*rest, added])
+    return msgspec.structs.replace(memory, history=[*rest, added])

@@ -27,7 +27,7 @@ def sign_of(seen: Observation) -> str:
         return ""
     if found := next((s for pod in seen.pods if pod.launcher for s in signs(pod.launcher)), ""):
         return found
-    return seen.status.identity_sign if seen.status.observed_generation == seen.generation else ""
+    return seen.memory.identity_sign if seen.memory.observed_generation == seen.generation else ""
 
 
 def signs(launcher: LauncherStatus) -> Iterator[str]:

@@ -100,12 +100,6 @@ def _repository(ref: str) -> str:
     return DOCKER_HUB.sub("", name)
 
 
-def is_uncompared(image: ResolvedImage) -> bool:
-    """Whether commit 5c3b093 resolved this followed image. Its launchers can neither compare nor
-    copy as the app's user, so the upgrade goes on as it began."""
-    return bool(image.path) and not (image.compared or image.refused)
-
-
 def followed_scope(artifact: Artifact | None) -> OciScope | None:
     """None if the artifact does not follow the workload's image."""
     source = image_source(artifact)

@@ -5,10 +5,9 @@ from typing import Self
 
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.records.inspection import Program, Question
-from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.model.memory import Memory
 
 
 @dataclass(frozen=True)
@@ -25,16 +24,13 @@ class ImageView:
     to_delete: tuple[str, ...] = ()
 
     @classmethod
-    def stored(cls, resource: HotUpgradeObject, status: HotUpgradeStatus, enabled: bool) -> Self:
-        blocking = {each.check for each in status.preflight if each.level == PreflightLevel.BLOCK}
-        is_alone = blocking & {PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES}
-        is_alone |= {each.check for each in status.preflight} & {PreflightCheck.STOP_FIRST}
+    def stored(cls, resource: HotUpgradeObject, memory: Memory, enabled: bool) -> Self:
         return cls(
-            pods_may_wait=not (is_alone and status.stable_images),
+            pods_may_wait=not (memory.forbids_overlap and memory.stable_images),
             enabled=enabled,
-            configs=tuple(status.image_configs),
+            configs=tuple(memory.image_configs),
             of_enable=resource.read_command_from(),
-            image_command=status.image_command,
+            image_command=memory.image_command,
             names_stop_signal=resource.names_stop_signal(),
         )
 

@@ -11,8 +11,9 @@ import msgspec
 
 from hotupgrade_api.analysis import Analysis, AnalysisProvider
 from hotupgrade_api.resource import HotUpgradeSpec, Metric
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase, MetricStatus
+from hotupgrade_api.resource_status import MetricPhase, MetricStatus
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.wanted import Wanted
 
 # The phase of the whole analysis is the first of these that a metric has.
@@ -59,12 +60,12 @@ def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricSta
 
 def pausing(statuses: Sequence[MetricStatus]) -> set[str]:
     """The names of the metrics that pause the upgrade."""
-    return {status.name for status in statuses if status.phase in PAUSING}
+    return {each.name for each in statuses if each.phase in PAUSING}
 
 
 def result(statuses: Sequence[MetricStatus]) -> Result:
     """The worst phase of all metrics; Successful where there are none."""
-    worst = min(statuses, key=lambda status: WORST_FIRST.index(status.phase), default=None)
+    worst = min(statuses, key=lambda each: WORST_FIRST.index(each.phase), default=None)
     if worst is None or worst.phase is MetricPhase.WAIVED:
         return NOTHING_MEASURED
     counts = f"{worst.successful} good, {worst.failed} bad, {worst.inconclusive} inconclusive"
@@ -72,26 +73,26 @@ def result(statuses: Sequence[MetricStatus]) -> Result:
     return Result(worst.phase, f"{worst.name}: {worst.message or usual} ({counts})")
 
 
-def step_succeeded(names: Sequence[str], status: HotUpgradeStatus) -> bool:
+def step_succeeded(names: Sequence[str], memory: Memory) -> bool:
     """Whether each of these metrics became Successful since the current step began."""
     good = {
         metric.name
-        for metric in status.analysis
-        if metric.phase is MetricPhase.SUCCESSFUL and metric.started_at >= status.step_started_at
+        for metric in memory.analysis
+        if metric.phase is MetricPhase.SUCCESSFUL and metric.started_at >= memory.step_started_at
     }
     return good.issuperset(names)
 
 
-def result_of_upgrade(status: HotUpgradeStatus, wanted: Wanted) -> Result:
+def result_of_upgrade(memory: Memory, wanted: Wanted) -> Result:
     """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
     the one before."""
-    if not has_begun(status, wanted):
+    if not has_begun(memory, wanted):
         return NOTHING_MEASURED
-    return result(status.analysis)
+    return result(memory.analysis)
 
 
-def has_begun(status: HotUpgradeStatus, wanted: Wanted) -> bool:
-    return wanted.is_under_way(status) and status.update_revision == wanted.target.revision
+def has_begun(memory: Memory, wanted: Wanted) -> bool:
+    return wanted.is_under_way(memory) and memory.update_revision == wanted.target.revision
 
 
 def provider_of(analysis: Analysis, metric: Metric) -> AnalysisProvider:

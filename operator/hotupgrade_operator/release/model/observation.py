@@ -4,8 +4,10 @@ What follows from it is in wanted.py.
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
+from functools import cached_property
 from types import MappingProxyType
+from typing import Self
 
 import msgspec
 
@@ -38,6 +40,7 @@ from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.features import NO_ANALYSIS, NO_ROUTE, CheckedAnalysis, Route
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.release.model.injection_view import InjectionView
+from hotupgrade_operator.release.model.memory import Memory
 
 # The spec of a HotUpgrade that cannot be read, or that does not exist.
 UNREAD = HotUpgradeSpec(workload_ref=WorkloadRef(api_version="", kind="", name=""))
@@ -217,7 +220,7 @@ class Observation:
     uid: str
     generation: int
     spec: HotUpgradeSpec  # as the user wrote it. If that cannot be read: the last accepted one
-    status: HotUpgradeStatus
+    status: HotUpgradeStatus  # to write the next one. Decisions read `memory`
     pods: tuple[PodObservation, ...] = ()
     workload: Workload = field(default_factory=Workload)
     unreadable: str = ""  # why the spec cannot be read
@@ -237,6 +240,16 @@ class Observation:
     can_hold_autoscalers: bool = True  # whether the operator may patch autoscalers
     trust: str = ""  # digest of the CA bundle for the agents; empty: do not send it
     authors: managed_fields.Authors = managed_fields.UNKNOWN
+
+    @cached_property
+    def memory(self) -> Memory:
+        return Memory.of(self.status)
+
+    def remembering(self, memory: Memory) -> Self:
+        """Returns the observation as if the status had stored this memory."""
+        return (
+            self if memory is self.memory else replace(self, status=memory.written_to(self.status))
+        )
 
     @property
     def key(self) -> ObjectKey:

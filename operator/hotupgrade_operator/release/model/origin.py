@@ -17,7 +17,6 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.model.image_source import TAG, tag_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
-from hotupgrade_operator.release.model.revisions import STABLE
 
 
 def origin(seen: Observation, pod: PodObservation, own: str) -> str:
@@ -27,15 +26,15 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
     got_one_hot = pod.running_image or program_of(pod.revision_label) not in ("", IMAGE_REVISION)
     if hold is None or got_one_hot:
         return own  # it may be from any earlier template
-    releases = list(takewhile(lambda each: each.result != STABLE, reversed(seen.status.upgrades)))
-    names = [hold.good_image, hold.image, *(each.image for each in releases if each.image)]
+    releases = seen.memory.images_since_stable
+    names = [hold.good_image, hold.image, *(image for image, _ in releases)]
     if own in names:
         return own
     similar = [name for name in names if _may_become(name, own)]
     # The newest first. An image that was set after the pod's creation is the last choice.
-    earlier = [each.image for each in releases if "" < each.started_at <= pod.created]
+    earlier = [image for image, started in releases if started and started <= pod.created]
     # The hold gives a new pod the good image, unless a later one may have changed its data.
-    has_later = seen.status.started.includes(pod.name)
+    has_later = seen.memory.started.includes(pod.name)
     likely = [*earlier, hold.good_image] if has_later else [hold.good_image, *earlier]
     choice = [name for name in likely if name in similar] or similar
     return max(choice, key=lambda name: _likeness(name, own), default=own)
@@ -50,7 +49,7 @@ def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -
         return frozenset()
     if digests_are_of_one_platform(seen):
         digests = dict.fromkeys(digests, "")
-    releases = {each.image for each in seen.status.upgrades if each.image}
+    releases = seen.memory.released_images
     others = frozenset(own for own in digests if _is_other(name, own, digests, releases))
     if fresh := seen.admission.image:
         return frozenset(own for own in others if _is_other(fresh, own, digests, releases))

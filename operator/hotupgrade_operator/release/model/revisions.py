@@ -5,7 +5,7 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.resource import IMAGE_REVISION, Artifact, HotUpgradeSpec
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.image_source import follows_workload, with_digest
@@ -34,53 +34,53 @@ class Target:
 IMAGE = Target(IMAGE_REVISION)
 
 
-def last_accepted(status: HotUpgradeStatus) -> Target:
+def last_accepted(memory: RememberedStatus) -> Target:
     """What the last accepted spec asks for, also where it was rejected since."""
-    if status.rejected_revision and status.rejected_generation == status.accepted_generation:
-        return from_history(status, status.rejected_revision, "")
-    if not status.update_revision:
-        return stable(status)
-    return from_history(status, status.update_revision, status.update_version)
+    if memory.rejected_revision and memory.rejected_generation == memory.accepted_generation:
+        return from_history(memory, memory.rejected_revision, "")
+    if not memory.update_revision:
+        return stable(memory)
+    return from_history(memory, memory.update_revision, memory.update_version)
 
 
-def wanted_artifact(artifact: Artifact | None, status: HotUpgradeStatus) -> Artifact | None:
+def wanted_artifact(artifact: Artifact | None, memory: RememberedStatus) -> Artifact | None:
     """What the operator has resolved the spec's artifact to, as far as its status tells."""
     if follows_workload(artifact):
-        return last_accepted(status).artifact
-    return with_digest(artifact, status.image)
+        return last_accepted(memory).artifact
+    return with_digest(artifact, memory.image)
 
 
-def wanted_revision(artifact: Artifact | None, status: HotUpgradeStatus) -> str:
+def wanted_revision(artifact: Artifact | None, memory: RememberedStatus) -> str:
     """The artifact's revision, with the restart that it has had or is to have."""
-    program, restart = revision_of(artifact), status.restart
+    program, restart = revision_of(artifact), memory.restart
     return with_restart(program, restart.number) if restart.program == program else program
 
 
-def stable(status: HotUpgradeStatus) -> Target:
+def stable(memory: RememberedStatus) -> Target:
     """What a rollback goes back to."""
     # Pods may have different images, so their own program gets no version.
-    is_own = program_of(status.stable_revision) == IMAGE_REVISION
-    return from_history(status, status.stable_revision, "" if is_own else status.stable_version)
+    is_own = program_of(memory.stable_revision) == IMAGE_REVISION
+    return from_history(memory, memory.stable_revision, "" if is_own else memory.stable_version)
 
 
-def previous_stable(status: HotUpgradeStatus) -> HistoryEntry:
+def previous_stable(memory: RememberedStatus) -> HistoryEntry:
     """The stable revision before the present one and its restarts; the image's own where there is
     no other."""
-    for known in reversed(status.history):
+    for known in reversed(memory.history):
         if known.result == STABLE and program_of(known.revision) != program_of(
-            status.stable_revision
+            memory.stable_revision
         ):
             return known
     return HistoryEntry(revision=IMAGE_REVISION)
 
 
-def entry(status: HotUpgradeStatus, revision: str) -> HistoryEntry | None:
-    return next((e for e in reversed(status.history) if e.revision == revision), None)
+def entry(memory: RememberedStatus, revision: str) -> HistoryEntry | None:
+    return next((e for e in reversed(memory.history) if e.revision == revision), None)
 
 
-def is_rejected(status: HotUpgradeStatus, revision: str, generation: int) -> bool:
+def is_rejected(memory: RememberedStatus, revision: str, generation: int) -> bool:
     """A rejected revision is not tried again until the spec changes or a user asks for a retry."""
-    return status.rejected_revision == revision and status.rejected_generation == generation
+    return memory.rejected_revision == revision and memory.rejected_generation == generation
 
 
 def current_base(seen: Observation) -> Base | None:
@@ -90,28 +90,28 @@ def current_base(seen: Observation) -> Base | None:
     return Base(image=newest.agent.base.image) if newest and newest.agent else None
 
 
-def from_history(status: HotUpgradeStatus, revision: str, version: str) -> Target:
-    known = entry(status, revision)
+def from_history(memory: RememberedStatus, revision: str, version: str) -> Target:
+    known = entry(memory, revision)
     if known is None:
         return Target(revision, version)
     return Target(revision, known.version, known.artifact, known.base, known.image)
 
 
-def version_name(revision: str, version: str, status: HotUpgradeStatus) -> str:
+def version_name(revision: str, version: str, memory: RememberedStatus) -> str:
     """The version, and the revision with it where two revisions have the same version. Without a
     version it is the revision. A restart adds its time.
 
     That of the image's own program is the image's tag. version: may be
     empty if the status has it."""
-    known = [(entry.revision, entry.version) for entry in status.history]
-    known.append((status.stable_revision, status.stable_version))
-    known.append((status.update_revision, status.update_version))
+    known = [(entry.revision, entry.version) for entry in memory.history]
+    known.append((memory.stable_revision, memory.stable_version))
+    known.append((memory.update_revision, memory.update_version))
     version = version or next((name for other, name in known if other == revision), "")
     program, restart = program_of(revision), restart_of(revision)
     if is_own := program == IMAGE_REVISION:
-        version = status.image_version
+        version = memory.image_version
     # A followed image is the same version whether it came hot or with new pods.
-    followed = {entry.revision for entry in status.history if entry.image}
+    followed = {entry.revision for entry in memory.history if entry.image}
     same = {program, IMAGE_REVISION, *map(program_of, followed if is_own else ())}
     is_shared = any(name == version and program_of(other) not in same for other, name in known)
     notes = [program] if version and is_shared else []
@@ -121,16 +121,16 @@ def version_name(revision: str, version: str, status: HotUpgradeStatus) -> str:
 
 
 def target_of(
-    seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus, followed: str = ""
+    seen: Observation, spec: HotUpgradeSpec, memory: RememberedStatus, followed: str = ""
 ) -> Target:
     """An upgrade keeps the image that it began with. One that begins now takes the current one."""
     artifact = spec.artifact
-    revision, version = wanted_revision(artifact, status), artifact.version if artifact else ""
+    revision, version = wanted_revision(artifact, memory), artifact.version if artifact else ""
     if followed:
         return Target(revision, version, artifact, None, followed)
-    has_begun = revision in (status.update_revision, status.stable_revision)
-    known = entry(status, revision) if has_begun else None
-    if restart_of(revision) and program_of(status.stable_revision) == program_of(revision):
-        known = known or entry(status, status.stable_revision)  # a restart keeps its image
+    has_begun = revision in (memory.update_revision, memory.stable_revision)
+    known = entry(memory, revision) if has_begun else None
+    if restart_of(revision) and program_of(memory.stable_revision) == program_of(revision):
+        known = known or entry(memory, memory.stable_revision)  # a restart keeps its image
     base = known.base if known and known.base else current_base(seen)
     return Target(revision, version, artifact, base)

@@ -7,7 +7,7 @@ the new revision at the same moment, it would never become stable.
 from datetime import UTC, datetime
 
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod
@@ -15,7 +15,7 @@ from hotupgrade_operator.release.model.wanted import AssessedPod
 UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
 
 
-def is_stable(status: HotUpgradeStatus, standings: Standings) -> bool:
+def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
     """Whether every pod that is older than the upgrade runs the revision, and more than half of all
     pods do: there may be few old ones. At least one must be ready."""
     if none_is_ready(standings):
@@ -23,14 +23,14 @@ def is_stable(status: HotUpgradeStatus, standings: Standings) -> bool:
     counted = [(pod, standing) for pod, standing in standings if standing not in NOT_COUNTED]
     done = sum(standing is Standing.DONE for _, standing in counted)
     return 2 * done > len(counted) and all(
-        standing is Standing.DONE or (standing not in UNHEALTHY and is_young(status, pod))
+        standing is Standing.DONE or (standing not in UNHEALTHY and is_young(memory, pod))
         for pod, standing in counted
     )
 
 
-def is_young(status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def is_young(memory: RememberedStatus, pod: AssessedPod) -> bool:
     """Whether the pod was created after the upgrade began. RFC 3339 texts in UTC sort by time."""
-    return "" < status.upgrade_started_at < pod.created
+    return "" < memory.upgrade_started_at < pod.created
 
 
 def none_is_ready(standings: Standings) -> bool:

@@ -3,8 +3,8 @@
 from collections.abc import Collection, Iterable
 
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import IMAGE, Target, stable
 from hotupgrade_operator.release.model.standing import Attempt, Standing, Standings, standing_of
@@ -16,29 +16,29 @@ NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
 
 def find_standings(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     target: Target,
     only: Iterable[AssessedPod] | None = None,
 ) -> Standings:
     """The way forward: every pod goes to the same target."""
-    this = attempt(wanted.seen, status, target)
+    this = attempt(wanted.seen, memory, target)
     pods = wanted.pods if only is None else only
     found = tuple((pod, _standing(pod, target, this)) for pod in pods)
     if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
         found = tuple((pod, Standing.RUNNING if _is_dark(pod, s) else s) for pod, s in found)
-    if target.revision != status.stable_revision:
+    if target.revision != memory.stable_revision:
         return found
     # A pod that booted the stable revision is done, ready or not.
     return tuple((pod, Standing.DONE if s is Standing.BOOTED else s) for pod, s in found)
 
 
 def find_rollback_standings(
-    wanted: Wanted, status: HotUpgradeStatus, replaced: Collection[str] = ()
+    wanted: Wanted, memory: Memory, replaced: Collection[str] = ()
 ) -> Standings:
     """The way back: each pod goes to the stable target for its image. replaced: the names of those
     that were created with the rejected one."""
-    attempts = {t.revision: attempt(wanted.seen, status, t) for t in (IMAGE, stable(status))}
-    targets = ((pod, stable_target(status, pod)) for pod in wanted.pods)
+    attempts = {t.revision: attempt(wanted.seen, memory, t) for t in (IMAGE, stable(memory))}
+    targets = ((pod, stable_target(memory, pod)) for pod in wanted.pods)
     return tuple(
         (
             pod,
@@ -48,9 +48,9 @@ def find_rollback_standings(
     )
 
 
-def stable_target(status: HotUpgradeStatus, pod: AssessedPod) -> Target:
+def stable_target(memory: Memory, pod: AssessedPod) -> Target:
     """The stable revision, or the image's own where the stable one was made for another image."""
-    target = stable(status)
+    target = stable(memory)
     image = pod.agent.base.image if pod.agent else ""
     # With a twin, the app's container may no longer have its first image.
     has_first = pod.twin is None or pod.twin.app.version.revision == IMAGE_REVISION
@@ -61,21 +61,21 @@ def stable_target(status: HotUpgradeStatus, pod: AssessedPod) -> Target:
     return target
 
 
-def attempt(seen: Observation, status: HotUpgradeStatus, target: Target) -> Attempt:
+def attempt(seen: Observation, memory: Memory, target: Target) -> Attempt:
     """The present attempt at the target."""
     # The revision `image` fits any image.
     image = target.base_image if target.artifact else ""
-    is_stable = target.revision == status.stable_revision
-    step = status.current_step_index if target.revision == status.update_revision else 0
+    is_stable = target.revision == memory.stable_revision
+    step = memory.current_step_index if target.revision == memory.update_revision else 0
     return Attempt(
         target.revision,
         seen.uid,
-        status.attempt,
+        memory.attempt,
         image,
         target.image,
-        status.in_flight,
+        memory.in_flight,
         is_stable=is_stable,
-        is_started=target.revision == status.started.revision,
+        is_started=target.revision == memory.started.revision,
         has_steps_left=not is_stable and step < len(seen.spec.strategy.steps),
     )
 

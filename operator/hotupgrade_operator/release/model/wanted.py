@@ -8,12 +8,13 @@ from types import MappingProxyType
 
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
-from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
+from hotupgrade_api.resource_status import RememberedStatus, ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.release.model.delivery import CheckResults, Delivery
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.memory_headroom import Headroom, headroom_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.origin import other_images
@@ -118,7 +119,7 @@ class Wanted:
     # In force: with the metrics of its templates, and its image's digest. Until the present spec is
     # accepted, this is the last accepted one.
     spec: HotUpgradeSpec
-    status: HotUpgradeStatus  # that the plan begins with: a restart may have begun
+    memory: Memory  # that the plan begins with: a restart may have begun
     target: Target  # the revision that the spec asks for
     resolution: Resolution
     delivery: Delivery  # of the target
@@ -141,12 +142,12 @@ class Wanted:
     @property
     def generation(self) -> int:
         """The generation of the spec in force."""
-        return self.seen.generation if self.is_accepted else self.status.accepted_generation
+        return self.seen.generation if self.is_accepted else self.memory.accepted_generation
 
     @property
     def image(self) -> ResolvedImage:
         """The image of the spec in force."""
-        return self.resolution.image if isinstance(self.resolution, Resolved) else self.status.image
+        return self.resolution.image if isinstance(self.resolution, Resolved) else self.memory.image
 
     @property
     def follows_workload(self) -> bool:
@@ -190,7 +191,7 @@ class Wanted:
             image = pod.first_image if pod.twin and pod.running_image else ""
         else:
             is_target = revision == self.target.revision
-            known = self.target if is_target else entry(self.status, revision)
+            known = self.target if is_target else entry(self.memory, revision)
             if known is None:
                 return None
             image = known.image
@@ -201,9 +202,9 @@ class Wanted:
         record = self.seen.workload.hold.record
         return self.release is Release.NEW_IMAGE and bool(record and target.image == record.image)
 
-    def is_rejected(self, status: HotUpgradeStatus) -> bool:
-        return is_rejected(status, self.target.revision, self.generation)
+    def is_rejected(self, memory: RememberedStatus) -> bool:
+        return is_rejected(memory, self.target.revision, self.generation)
 
-    def is_under_way(self, status: HotUpgradeStatus) -> bool:
+    def is_under_way(self, memory: RememberedStatus) -> bool:
         """Whether the target is neither rejected nor stable."""
-        return not self.is_rejected(status) and self.target.revision != status.stable_revision
+        return not self.is_rejected(memory) and self.target.revision != memory.stable_revision

@@ -6,7 +6,7 @@ Start with plan.py. Its phases, in order:
     2 requests        promote, pause, resume, abort, retry, restart, undo (stable_versions)
     3 plan            where each pod stands. features/plan.py then adds the measurements
     4 decision        upgrade, wait or roll back (rejection)
-    5 decision        the current step (steps, step_share, waves, users), and which pods are replaced
+    5 decision        the current step (steps, step_share, waves, users), and any new pods
     6 action_list     the commands to agents (pod_commands, start_upgrade, resizes) and labels
                       (tracks), what the package `ways` adds, and the end of the hold (end_of_hold)
     7 data_annotation what a backup must say about named versions

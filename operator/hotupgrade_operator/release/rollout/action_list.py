@@ -50,26 +50,26 @@ def list_actions(
     now: datetime,
 ) -> tuple[Action, ...]:
     goal, target = decision.goal, decision.target
-    status, fallback = state.status, state.fallback
+    memory, fallback = state.memory, state.fallback
     actions: list[Action] = [*_connect_agents(wanted.seen, state.standings)]
     if goal is not Goal.WAIT:
         # In a halt, a version that still starts may yet become healthy.
         others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
-        actions += pod_commands.stop_other_upgrades(wanted, status, target, tuple(others))
+        actions += pod_commands.stop_other_upgrades(wanted, memory, target, tuple(others))
     if goal in MOVES_PODS and fallback is not None and fallback.state is Replacement.DUE:
         actions.append(fallback.single or StartRollingUpdate(fallback.token))
     elif goal not in AFTER_REJECTION and fallback is None:
         actions += after_moved_tag(wanted)
-    actions += attachments(wanted, status, now)
+    actions += attachments(wanted, memory, now)
     if goal is Goal.UPGRADE and not state.in_steps:
         commands = _upgrade(wanted, decision, state, now)
         commands = with_readers(init_runs.one_pod_first(wanted, state.standings, commands))
         for way in HOT_WAYS.values():
             commands = way.prepare(wanted, target, commands)
-        weight = current_share(wanted, status, target, state.standings).weight if commands else 100
+        weight = current_share(wanted, memory, target, state.standings).weight if commands else 100
         actions += surge.limited(wanted, state.standings, commands, weight)
     elif goal is Goal.ROLL_BACK:
-        commands = with_readers([*pod_commands.roll_back(wanted, status, state.standings, now)])
+        commands = with_readers([*pod_commands.roll_back(wanted, memory, state.standings, now)])
         actions += surge.limited(wanted, state.standings, commands)
     actions += _permits(wanted, decision, state, now)
     waiting = tracks.too_early(wanted, traffic, actions)
@@ -81,16 +81,16 @@ def list_actions(
     if state.in_steps and is_written and goal in MOVES_PODS:
         actions += rolling_in_steps.actions(wanted, target, now)
     for way in HOT_WAYS.values():
-        actions += way.actions(wanted, PlanSoFar(status, target, state.standings, (*actions,)), now)
-    actions += init_runs.actions(wanted, PlanSoFar(status, target, state.standings, ()))
+        actions += way.actions(wanted, PlanSoFar(memory, target, state.standings, (*actions,)), now)
+    actions += init_runs.actions(wanted, PlanSoFar(memory, target, state.standings, ()))
     actions += resizes.give_back(actions, state.standings)
     actions += injection.stuck_pod_deletions(wanted)
-    labels = tracks.labels(wanted, status, traffic, waiting)
+    labels = tracks.labels(wanted, memory, traffic, waiting)
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)
     if not wanted.delivery.may_overlap or wanted.seen.workload.hold.started.revision:
         actions = _for_stop_first(
-            wanted, goal, PlanSoFar(status, target, state.standings, (*actions,))
+            wanted, goal, PlanSoFar(memory, target, state.standings, (*actions,))
         )
     return tuple(actions)
 
@@ -98,25 +98,25 @@ def list_actions(
 def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
     """For the status, and for the hold."""
     if goal in (Goal.HALT, Goal.KEEP):
-        return so_far.status.started
+        return so_far.memory.started
     return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
 
 
 def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Action]:
     """Failed pods are deleted before the hold ends, and after the version is stored."""
-    status, actions = so_far.status, [*so_far.actions]
+    memory, actions = so_far.memory, [*so_far.actions]
     rolls = any(
         isinstance(a, StartRollingUpdate) or a == ReleaseWorkload(upgraded=False) for a in actions
     )
     goes_back = goal is Goal.ROLL_BACK
-    failed = failed_start.replacements(wanted, status, goes_back=goes_back, rolls=rolls)
+    failed = failed_start.replacements(wanted, memory, goes_back=goes_back, rolls=rolls)
     # No pod stops for a hot upgrade if the workload replaces it anyway.
     kept = (each for each in actions if not (rolls and isinstance(each, SetPermit)))
     actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
     if rolls:
         return actions
     started = started_version(
-        wanted, goal, PlanSoFar(status, so_far.target, so_far.standings, (*actions,))
+        wanted, goal, PlanSoFar(memory, so_far.target, so_far.standings, (*actions,))
     )
     return stop_first.stored_first(wanted, actions, started, goes_back=goes_back)
 
@@ -124,11 +124,11 @@ def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Actio
 def _upgrade(
     wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> list[Action]:
-    status, target, standings = state.status, decision.target, state.standings
-    if tracks.has_third_revision(wanted, status, target, standings):
-        target = stable(status)
-        standings = find_standings(wanted, status, target)
-    return [*pod_commands.upgrade(wanted, status, target, standings, now)]
+    memory, target, standings = state.memory, decision.target, state.standings
+    if tracks.has_third_revision(wanted, memory, target, standings):
+        target = stable(memory)
+        standings = find_standings(wanted, memory, target)
+    return [*pod_commands.upgrade(wanted, memory, target, standings, now)]
 
 
 def _replaced_pods(
@@ -139,10 +139,10 @@ def _replaced_pods(
     now: datetime,
 ) -> int:
     """How many pods are to be created with the held image."""
-    before, status, standings = wanted.seen.workload.hold.replaced, state.status, state.standings
+    before, memory, standings = wanted.seen.workload.hold.replaced, state.memory, state.standings
     if decision.goal in (Goal.WAIT, Goal.KEEP):
         return before
-    share = current_share(wanted, status, decision.target, standings) if state.in_steps else None
+    share = current_share(wanted, memory, decision.target, standings) if state.in_steps else None
     if share is None or not share.replicas or rolling_in_steps.strays(wanted, decision.target):
         return 0
     if traffic and traffic.weight < 100 and not route_state.are_apart(wanted.seen, traffic):
@@ -150,7 +150,7 @@ def _replaced_pods(
     if wanted.seen.workload.replicas is None and before > share.pods:
         return before  # the pods of a DaemonSet were counted, and some are being replaced
     found = rolling_in_steps.obstacles(wanted, standings)
-    return share.pods if before or any(is_reason(e, status, False, now) for e in found) else 0
+    return share.pods if before or any(is_reason(e, memory, False, now) for e in found) else 0
 
 
 def _permits(
@@ -162,10 +162,10 @@ def _permits(
     ):
         goes_on = False  # the version is tried again there
     wave = wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
-    status, target, standings = state.status, decision.target, state.standings
+    memory, target, standings = state.memory, decision.target, state.standings
     if goes_on and decision.goal is Goal.UPGRADE:
-        standings = pod_commands.that_can_go_on(wanted, status, target, standings)
-    return stop_first.permits(wanted, PlanSoFar(status, target, standings, ()), wave, now)
+        standings = pod_commands.that_can_go_on(wanted, memory, target, standings)
+    return stop_first.permits(wanted, PlanSoFar(memory, target, standings, ()), wave, now)
 
 
 def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:

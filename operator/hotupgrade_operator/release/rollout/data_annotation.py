@@ -35,12 +35,12 @@ def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action,
 
 
 def _data_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> DataVersion | None:
-    status, started = so_far.status, _started(wanted, goal, so_far)
-    if not data_revision(wanted, replace(status, started=started)):
+    memory, started = so_far.memory, _started(wanted, goal, so_far)
+    if not data_revision(wanted, replace(memory, started=started)):
         return None
-    stable = version_to_restore(wanted, status.stable_revision)
+    stable = version_to_restore(wanted, memory.stable_revision)
     found = DataVersion(wanted.seen.uid, wanted.seen.workload.uid, stable)
-    if program_of(started.revision) not in ("", program_of(status.stable_revision)):
+    if program_of(started.revision) not in ("", program_of(memory.stable_revision)):
         later = version_to_restore(wanted, started.revision) or BootConfig()
         found = replace(found, started=later, pods=started.pods)
     return found if any(each and each.artifact for each in (stable, found.started)) else None
@@ -49,7 +49,7 @@ def _data_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> DataVersion 
 def _started(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
     """In a rolling update, every new pod starts the version."""
     rolls = any(isinstance(each, StartRollingUpdate) for each in so_far.actions)
-    revision = so_far.target.revision if rolls else so_far.status.fallback_revision
+    revision = so_far.target.revision if rolls else so_far.memory.fallback_revision
     if revision and goal not in AFTER_REJECTION:
         return StartedVersion(revision=revision)
     return started_version(wanted, goal, so_far)

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model import metric_results
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
 from hotupgrade_operator.release.model.revisions import Target, stable
 from hotupgrade_operator.release.model.standing import Standings
@@ -47,31 +47,29 @@ class Decision:
     waits_for_rollout: bool = False  # a rollout of another image comes first
 
 
-def decide(
-    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
-) -> Decision:
+def decide(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) -> Decision:
     """standings: of the pods on their way to the wanted revision."""
     rejection = None
-    waits = _waits_for_rollout(wanted, status, wanted.target)
+    waits = _waits_for_rollout(wanted, memory, wanted.target)
     # A pod says nothing about a revision that is stable, or whose upgrade has not begun.
-    if wanted.is_under_way(status) and not waits:
-        rejection = find_rejection(wanted, status, standings, now)
-    if rejection is not None or wanted.is_rejected(status):
-        target = stable(status)
-        waits = _waits_for_rollout(wanted, status, target)
-        goal = Goal.HALT if keeps_failed_version(wanted, status) else Goal.ROLL_BACK
+    if wanted.is_under_way(memory) and not waits:
+        rejection = find_rejection(wanted, memory, standings, now)
+    if rejection is not None or wanted.is_rejected(memory):
+        target = stable(memory)
+        waits = _waits_for_rollout(wanted, memory, target)
+        goal = Goal.HALT if keeps_failed_version(wanted, memory) else Goal.ROLL_BACK
         return Decision(goal, target, rejection, waits)
     if not wanted.is_accepted:
         return Decision(Goal.KEEP, wanted.target, waits_for_rollout=waits)
-    analysis = result_of_upgrade(status, wanted)
-    paused = wanted.spec.paused or status.paused or analysis.phase in metric_results.PAUSING
+    analysis = result_of_upgrade(memory, wanted)
+    paused = wanted.spec.paused or memory.paused or analysis.phase in metric_results.PAUSING
     goal = Goal.WAIT if paused or waits else Goal.UPGRADE
     return Decision(goal, wanted.target, waits_for_rollout=waits)
 
 
 @dataclass(frozen=True)
 class UpgradeState:
-    status: HotUpgradeStatus
+    memory: Memory
     standings: Standings  # of the pods on their way to the decision's target
     fallback: Fallback | None  # the rolling update that some pods need
 
@@ -87,33 +85,33 @@ class UpgradeState:
 
 
 def advance_upgrade(
-    wanted: Wanted, status: HotUpgradeStatus, decision: Decision, now: datetime
+    wanted: Wanted, memory: Memory, decision: Decision, now: datetime
 ) -> UpgradeState:
     goal, target = decision.goal, decision.target
     rollback = goal is Goal.ROLL_BACK
     if goal is not Goal.KEEP and not decision.waits_for_rollout:
-        status = steps.begin(wanted, status, target, now)
+        memory = steps.begin(wanted, memory, target, now)
     if goal is Goal.HALT:
-        fresh = created_with(wanted, status.started)
-        return UpgradeState(status, find_rollback_standings(wanted, status, fresh), None)
+        fresh = created_with(wanted, memory.started)
+        return UpgradeState(memory, find_rollback_standings(wanted, memory, fresh), None)
     back = rolling_in_steps.strays(wanted, target)
     # In a new attempt, pods that failed in the last one can start again.
     if rollback:
-        standings = find_rollback_standings(wanted, status, back)
+        standings = find_rollback_standings(wanted, memory, back)
     else:
-        standings = find_standings(wanted, status, target)
-    fallback = rolling_in_steps.find_fallback(wanted, status, target, standings)
+        standings = find_standings(wanted, memory, target)
+    fallback = rolling_in_steps.find_fallback(wanted, memory, target, standings)
     if fallback is not None:
         if goal is Goal.UPGRADE and not back:
-            status = steps.advance(wanted, status, target, standings, now)
-        return UpgradeState(status, standings, fallback)
-    if rollback or wanted.target.revision != status.stable_revision or _needs_all(wanted, goal):
-        fallback = find_fallback(wanted, status, target, standings, rollback, now)
+            memory = steps.advance(wanted, memory, target, standings, now)
+        return UpgradeState(memory, standings, fallback)
+    if rollback or wanted.target.revision != memory.stable_revision or _needs_all(wanted, goal):
+        fallback = find_fallback(wanted, memory, target, standings, rollback, now)
     elif goal is Goal.UPGRADE:
-        fallback = find_replacement(wanted, status, now)
+        fallback = find_replacement(wanted, memory, now)
     if goal is Goal.UPGRADE:
-        status = steps.advance(wanted, status, target, standings, now)
-    return UpgradeState(status, standings, fallback)
+        memory = steps.advance(wanted, memory, target, standings, now)
+    return UpgradeState(memory, standings, fallback)
 
 
 def _needs_all(wanted: Wanted, goal: Goal) -> bool:
@@ -123,6 +121,6 @@ def _needs_all(wanted: Wanted, goal: Goal) -> bool:
     return hold_waits or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
 
 
-def _waits_for_rollout(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:
+def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:
     """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
-    return wanted.rolls_out_image and status.update_revision != target.revision
+    return wanted.rolls_out_image and memory.update_revision != target.revision

@@ -14,7 +14,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.hold import Hold, HoldEvent, HoldState, next_state
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHold
-from hotupgrade_operator.release.model.condition import DECIDED, ConditionType, Reason
+from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.image_process import process_change
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.resolution import Invalid, PullingForRollout, Unavailable
@@ -87,14 +87,14 @@ def _event(rollout: "_HeldRollout") -> HoldEvent:
 
 def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
     """Why the image of the held rollout was rejected; empty if it was not."""
-    new, image, status = decision.rejection, wanted.held_image, state.status
-    known = entry(status, new.revision if new else status.rejected_revision)
+    new, image, memory = decision.rejection, wanted.held_image, state.memory
+    known = entry(memory, new.revision if new else memory.rejected_revision)
     if decision.goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
         return ""
     # While the next image is checked, the rejection of the one before is still in force.
     if not image or (known.image != image and not wanted.is_accepted):
         return ""
-    what = f"{image} with {status.restart.cause}" if restart_of(known.revision) else image
+    what = f"{image} with {memory.restart.cause}" if restart_of(known.revision) else image
     outcome = (
         "has failed, and may have migrated the data"
         if decision.goal is Goal.HALT
@@ -116,13 +116,13 @@ class _HeldRollout:
 
     def progress(self) -> HoldEvent:
         """What a hold that stays reports."""
-        wanted, goal, status = self.wanted, self.decision.goal, self.state.status
-        overdue = is_overdue(wanted, status, self.state.standings, self.now)
+        wanted, goal, memory = self.wanted, self.decision.goal, self.state.memory
+        overdue = is_overdue(wanted, memory, self.state.standings, self.now)
         if not wanted.is_accepted or (overdue and goal is not Goal.WAIT):
             return HoldEvent.STUCK
-        steps, index = wanted.spec.strategy.steps, status.current_step_index
+        steps, index = wanted.spec.strategy.steps, memory.current_step_index
         step_waits = index < len(steps) and (steps[index].pause or steps[index].analysis)
-        is_paused = step_waits and goal is Goal.UPGRADE and wanted.is_under_way(status)
+        is_paused = step_waits and goal is Goal.UPGRADE and wanted.is_under_way(memory)
         return HoldEvent.PAUSE if is_paused or goal is Goal.WAIT else HoldEvent.PROGRESS
 
     def edit_may_fix_halt(self) -> bool:
@@ -130,7 +130,7 @@ class _HeldRollout:
         rejected reaches no further pod unless one is down."""
         if self.decision.goal is not Goal.HALT or not self.hold.is_edited or self.awaits_command:
             return False
-        known = entry(self.state.status, self.state.status.rejected_revision)
+        known = entry(self.state.memory, self.state.memory.rejected_revision)
         is_down = any(pod.keeps_crashing or pod.is_down for pod in self.wanted.pods)
         return is_down or not (known and known.reason in DECIDED)
 
@@ -148,9 +148,9 @@ class _HeldRollout:
     def no_pod_starts(self) -> bool:
         """Every pod fails before its app runs, as in an init container, with the image that the
         hold would also give its successor. No step and no hot upgrade brings the fix to it."""
-        status, standings = self.state.status, self.state.standings
-        has_steps_left = status.current_step_index < len(self.wanted.spec.strategy.steps)
-        if self.decision.goal is not Goal.UPGRADE or has_steps_left or status.started.revision:
+        memory, standings = self.state.memory, self.state.standings
+        has_steps_left = memory.current_step_index < len(self.wanted.spec.strategy.steps)
+        if self.decision.goal is not Goal.UPGRADE or has_steps_left or memory.started.revision:
             return False
         return bool(standings and not self.awaits_command) and all(
             standing is Standing.ABSENT
@@ -166,23 +166,19 @@ class _HeldRollout:
         is_unavailable = isinstance(wanted.resolution, Unavailable)
         if not (is_unavailable and wanted.release is Release.NEW_IMAGE and may_roll(wanted.spec)):
             return False
-        return any(
-            (each.type, each.reason) == (ConditionType.STALLED, Reason.IMAGE_UNAVAILABLE)
-            and seconds_since(each.last_transition_time, self.now) >= PULL_SECONDS
-            for each in wanted.status.conditions
-        )
+        return seconds_since(wanted.memory.image_unavailable_since, self.now) >= PULL_SECONDS
 
     def steps_are_undone(self) -> bool:
         """The user has undone a release that rolls in steps, before it has touched data. The
         workload's controller can replace its pods from here."""
-        is_safe = self.wanted.release.has_good_image and not self.state.status.started.revision
+        is_safe = self.wanted.release.has_good_image and not self.state.memory.started.revision
         return is_safe and bool(rolling_in_steps.unproven(self.wanted))
 
     def steps_have_passed(self) -> bool:
         """A release that rolls in steps has replaced every pod, and its rollback window is over."""
         is_on_way = self.state.in_steps and self.decision.goal is Goal.UPGRADE
         is_new = self.wanted.release is Release.NEW_IMAGE
-        return is_new and is_on_way and window_is_over(self.wanted, self.state.status, self.now)
+        return is_new and is_on_way and window_is_over(self.wanted, self.state.memory, self.now)
 
     def awaits_valid_spec(self) -> bool:
         """The invalid spec has steps or an analysis, which the workload's own rollout would skip.
@@ -198,7 +194,7 @@ class _HeldRollout:
         wanted, hold = self.wanted, self.hold
         if wanted.seen.workload.replicas == 0:
             return False
-        has_started = wanted.status.started.revision and wanted.follows_workload
+        has_started = wanted.memory.started.revision and wanted.follows_workload
         are_down = all(p.is_ending or not p.started or p.keeps_crashing for p in wanted.pods)
         if has_started and are_down and not hold.is_edited:
             return True
@@ -230,10 +226,10 @@ class _HeldRollout:
         """Some pod lacks the template's image or settings, or those are not stable yet."""
         wanted, target, settings = self.wanted, self.decision.target, self.hold.new_settings
         present = {standing for _, standing in self.state.standings} - {Standing.ABSENT}
-        is_stable = target.revision == self.state.status.stable_revision
+        is_stable = target.revision == self.state.memory.stable_revision
         if present != {Standing.DONE} or not is_stable or wanted.is_pulling or wanted.images.open:
             return True
-        restart = wanted.status.restart
+        restart = wanted.memory.restart
         is_restarted = restart_of(target.revision) == restart.number
         if settings and not (is_restarted and settings.digest == restart.template):
             return True
@@ -249,7 +245,7 @@ class _HeldRollout:
 
     def old_pod_starts(self) -> bool:
         """After the hold, such a pod would count as updated, and serve the old version."""
-        restart = self.wanted.status.restart.number if self.hold.new_settings else 0
+        restart = self.wanted.memory.restart.number if self.hold.new_settings else 0
         return any(
             not (pod.started or pod.terminating)
             and (pod.origin != self.wanted.held_image or pod.restart < restart)
@@ -266,5 +262,5 @@ class _HeldRollout:
     def awaits_command(self) -> bool:
         """New pods need the image's command to get a launcher, so their rollout waits for it."""
         wanted = self.wanted
-        may_wait = wanted.status.ready_pods or isinstance(wanted.resolution, PullingForRollout)
+        may_wait = wanted.memory.ready_pods or isinstance(wanted.resolution, PullingForRollout)
         return bool(may_wait) and any(each.of_command for each in wanted.images.open)

@@ -8,7 +8,6 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model import route_state
 from hotupgrade_operator.release.model.actions import Action, PlanSoFar
 from hotupgrade_operator.release.model.features import (
@@ -17,6 +16,7 @@ from hotupgrade_operator.release.model.features import (
     DesiredTraffic,
     NetworkCondition,
 )
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
@@ -42,7 +42,7 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 class Plan:
     goal: Goal
     target: Target  # the revision that the pods go to
-    status: HotUpgradeStatus  # the observed one, as the phases changed it
+    memory: Memory  # the observed one, as the phases changed it
     standings: Standings = ()  # of the pods on their way to the target
     stages: ActionStages = field(default_factory=ActionStages)
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
@@ -82,37 +82,37 @@ class Begun:
     """A plan before its decision. The analysis adds its measurements to the status here."""
 
     request: requests.Handled
-    status: HotUpgradeStatus
+    memory: Memory
     standings: Standings
 
 
 def begin(wanted: Wanted, now: datetime) -> Begun:
     """Runs the first three phases. Each phase gets the status from the one before."""
     # 1. What the status has missed.
-    status = current_status(wanted, now)
+    memory = current_status(wanted, now)
     # 2. A request: promote, pause, resume, abort, retry or undo.
-    request = requests.handle(wanted, status, now)
+    request = requests.handle(wanted, memory, now)
     # 3. Where the pods are on their way to the target.
-    return Begun(request, request.status, find_standings(wanted, request.status, wanted.target))
+    return Begun(request, request.memory, find_standings(wanted, request.memory, wanted.target))
 
 
 def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
     """Runs the other phases."""
     # 4. Upgrade, wait or roll back.
-    decision = decide(wanted, begun.status, begun.standings, now)
+    decision = decide(wanted, begun.memory, begun.standings, now)
     # 5. The current step, and whether a rolling update is needed.
-    state = advance_upgrade(wanted, begun.status, decision, now)
+    state = advance_upgrade(wanted, begun.memory, decision, now)
     # 6. The actions, and what the step asks of the route.
     traffic = desired_traffic(wanted, decision, state)
     actions = list_actions(wanted, decision, state, traffic, now)
     # 7. What a backup must say about named versions.
-    so_far = PlanSoFar(state.status, decision.target, state.standings, actions)
+    so_far = PlanSoFar(state.memory, decision.target, state.standings, actions)
     actions = data_annotation.stored_first(wanted, decision.goal, so_far)
     # 8. The order of the actions, and the short-lived pods.
     return Plan(
         goal=decision.goal,
         target=decision.target,
-        status=state.status,
+        memory=state.memory,
         standings=state.standings,
         stages=in_stages(wanted, actions),
         rejection=decision.rejection,
@@ -126,11 +126,11 @@ def make(wanted: Wanted, begun: Begun, now: datetime) -> Plan:
 
 
 def _is_overdue(wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime) -> bool:
-    status, fallback = state.status, state.fallback
+    memory, fallback = state.memory, state.fallback
     if decision.goal not in MOVES_PODS:
         return False
     # The deadline of a rolling update starts when the operator has seen it begin.
-    if state.is_rolling_update and fallback and fallback.token != status.rolled_token:
+    if state.is_rolling_update and fallback and fallback.token != memory.rolled_token:
         return False
     rollback = decision.goal is Goal.ROLL_BACK
-    return is_overdue(wanted, status, state.standings, now, rollback)
+    return is_overdue(wanted, memory, state.standings, now, rollback)

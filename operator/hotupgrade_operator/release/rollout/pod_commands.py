@@ -4,11 +4,11 @@ from datetime import datetime
 from itertools import takewhile
 
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.kube.timestamps import EPOCH
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import PodAction, Promote, RollBack, SetWeight
 from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings, holds
 from hotupgrade_operator.release.model.standings import stable_target
@@ -34,18 +34,18 @@ STARTED = (Standing.RUNNING, Standing.HELD, Standing.BOOTED, Standing.DONE)
 
 
 def upgrade(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
     its place until it can start, because they could not go on without it."""
-    share = current_share(wanted, status, target, standings)
-    promotes = window_is_over(wanted, status, now) or not share.holds_processes
+    share = current_share(wanted, memory, target, standings)
+    promotes = window_is_over(wanted, memory, now) or not share.holds_processes
     obstacles = pod_obstacles(wanted, standings)
     pods = counted(standings) - len(obstacles)
-    free, reserved = _free_places(wanted, status, share, standings, pods), 0
+    free, reserved = _free_places(wanted, memory, share, standings, pods), 0
     dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
-    wave = dark if promotes else waves.next_flips(wanted, status, standings, dark, now)
+    wave = dark if promotes else waves.next_flips(wanted, memory, standings, dark, now)
     flips = {pod.name for pod in wave}
     may_overlap = wanted.delivery.may_overlap
     proven = users.proven_ports(target, standings) if promotes else ()
@@ -53,31 +53,31 @@ def upgrade(
     for pod, standing in stop_first.in_order(wanted, standings):
         if standing is Standing.HELD or pod.name in flips:
             actions += (
-                _promote(pod, target, status, proven)
+                _promote(pod, target, memory, proven)
                 if promotes
-                else _set_weight(wanted, status, pod, target, share)
+                else _set_weight(wanted, memory, pod, target, share)
             )
-        elif not may_start(wanted, status, pod, standing, target, now):
+        elif not may_start(wanted, memory, pod, standing, target, now):
             is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
             reserved += is_late and _stop_in_order(wanted)
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap or pod.name not in obstacles:
-                actions += start_with_room(wanted, status, pod, target, share.holds_processes)
+                actions += start_with_room(wanted, memory, pod, target, share.holds_processes)
         elif free > (reserved if pod.ready else 0) and pod.name not in obstacles:
             free -= 1
-            actions += start_with_room(wanted, status, pod, target, share.holds_processes)
+            actions += start_with_room(wanted, memory, pod, target, share.holds_processes)
     return actions
 
 
 def that_can_go_on(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Standings:
     """Without the pods whose turn has come, but whose place a later pod has taken. That happens if
     they were created after it had started. It must not wait for them, because they wait for it."""
     if not _stop_in_order(wanted):
         return standings
-    share = current_share(wanted, status, target, standings)
-    if _free_places(wanted, status, share, standings, upgradable(wanted, standings)) > 0:
+    share = current_share(wanted, memory, target, standings)
+    if _free_places(wanted, memory, share, standings, upgradable(wanted, standings)) > 0:
         return standings
     first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
     without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
@@ -85,7 +85,7 @@ def that_can_go_on(
 
 
 def roll_back(
-    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+    wanted: Wanted, memory: Memory, standings: Standings, now: datetime
 ) -> list[PodAction]:
     """All pods at once; those that stop first then wait for a permit. A blocked pod that is not
     ready is rolled back hot all the same: it has nothing to lose, and a StatefulSet would wait for
@@ -96,15 +96,15 @@ def roll_back(
         obstacles = {name: o for name, o in obstacles.items() if o.cause not in OF_RELEASES}
     actions: list[PodAction] = []
     for pod, standing in standings:
-        target = stable_target(status, pod)
-        may = may_start(wanted, status, pod, standing, target, now)
+        target = stable_target(memory, pod)
+        may = may_start(wanted, memory, pod, standing, target, now)
         if may and (pod.name not in obstacles or not (pod.ready or alone)):
-            actions += start_with_room(wanted, status, pod, target, hold=False)
+            actions += start_with_room(wanted, memory, pod, target, hold=False)
     return actions
 
 
 def stop_other_upgrades(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> list[PodAction]:
     """Rolls back upgrades to another revision, except those to the stable one."""
     message = f"replaced by version {target.version or target.revision}"
@@ -115,7 +115,7 @@ def stop_other_upgrades(
             continue
         if progress.state is PodState.RETURNING:
             continue  # its old process has ended
-        if progress.revision == stable_target(status, pod).revision:
+        if progress.revision == stable_target(memory, pod).revision:
             continue
         if surge.goes_back_side_by_side(wanted, pod):
             actions.append(Promote(pod, progress.id, progress.revision))
@@ -129,35 +129,35 @@ def _stop_in_order(wanted: Wanted) -> bool:
 
 
 def _free_places(
-    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings, pods: int
+    wanted: Wanted, memory: Memory, share: StepShare, standings: Standings, pods: int
 ) -> int:
     """How many more pods may start now. One that stopped responding during its upgrade counts as
     started: the upgrade may still go on. pods: how many can be upgraded hot."""
-    at_once = status.going_back or wanted.spec.strategy.early_start is not None
+    at_once = memory.going_back or wanted.spec.strategy.early_start is not None
     most = pods if at_once or stop_first.stop_together(wanted) else wave_size(wanted.spec, pods)
-    lost = sum(lost_in_flight(status, pod, standing) for pod, standing in standings)
+    lost = sum(lost_in_flight(memory, pod, standing) for pod, standing in standings)
     started = sum(standing in STARTED for _, standing in standings) + lost
     busy = sum(standing in BUSY for _, standing in standings) + lost
     return min(most - busy, share.pods - started)
 
 
 def _promote(
-    pod: AssessedPod, target: Target, status: HotUpgradeStatus, proven: tuple[int, ...]
+    pod: AssessedPod, target: Target, memory: Memory, proven: tuple[int, ...]
 ) -> list[PodAction]:
     """A probation may follow a window that ran out, but not one that a person ended."""
     progress = pod.progress
-    prove = status.window_started_at not in ("", EPOCH)
+    prove = memory.window_started_at not in ("", EPOCH)
     return [Promote(pod, progress.id, target.revision, prove, proven)] if progress else []
 
 
 def _set_weight(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, share: StepShare
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, share: StepShare
 ) -> list[PodAction]:
     """A pod whose old process was drained stays at weight 100."""
     progress = pod.progress
     if progress is None or progress.retired:
         return []
-    if users.must_drain(wanted, status, pod, share):
+    if users.must_drain(wanted, memory, pod, share):
         return [SetWeight(pod, progress.id, target.revision, 100, retire=True)]
     if weight_of(pod) != share.weight:
         return [SetWeight(pod, progress.id, target.revision, share.weight)]

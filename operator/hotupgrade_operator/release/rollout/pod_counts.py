@@ -1,8 +1,8 @@
 """Counts pods by their standing."""
 
 from hotupgrade_api.agent_messages import PodState
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.delivery.table import pod_obstacles
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.standing import (
     IN_FLIGHT,
     NOT_COUNTED,
@@ -54,19 +54,19 @@ def has_weight(pod: AssessedPod, weight: int) -> bool:
     return weight_of(pod) == weight or (progress is not None and progress.retired)
 
 
-def pods_in_flight(status: HotUpgradeStatus, standings: Standings) -> list[str]:
+def pods_in_flight(memory: Memory, standings: Standings) -> list[str]:
     """UIDs of the pods whose upgrade was started and has not ended yet."""
     return sorted(
         pod.uid
         for pod, standing in standings
-        if standing in IN_FLIGHT or lost_in_flight(status, pod, standing)
+        if standing in IN_FLIGHT or lost_in_flight(memory, pod, standing)
     )
 
 
-def lost_in_flight(status: HotUpgradeStatus, pod: AssessedPod, standing: Standing) -> bool:
+def lost_in_flight(memory: Memory, pod: AssessedPod, standing: Standing) -> bool:
     """Whether the pod stopped responding during its upgrade: the upgrade may still go on."""
     lost = standing is Standing.UNREACHABLE and not pod.upgrade_has_ended
-    return lost and pod.uid in status.in_flight
+    return lost and pod.uid in memory.in_flight
 
 
 def reports_failure(pod: AssessedPod, revision: str) -> bool:

@@ -4,10 +4,11 @@ from dataclasses import dataclass
 from datetime import datetime
 
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_api.resource_status import MetricPhase
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.condition import Reason
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
 from hotupgrade_operator.release.model.stability import none_is_ready, turned_unready
 from hotupgrade_operator.release.model.standing import (
@@ -34,7 +35,7 @@ class Rejection:
 
 
 def find_rejection(
-    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
+    wanted: Wanted, memory: Memory, standings: Standings, now: datetime
 ) -> Rejection | None:
     """The first failed pod, then the analysis, then the deadline."""
     revision = wanted.target.revision
@@ -42,11 +43,11 @@ def find_rejection(
     rolls_instead = bool(wanted.followed_image) and not hot_only  # a new pod needs no copy
     for pod, standing in standings:
         progress = pod.progress
-        if status.started.revision and (
-            why := failed_start.lasting_problem(wanted, status, pod, now)
+        if memory.started.revision and (
+            why := failed_start.lasting_problem(wanted, memory, pod, now)
         ):
             return Rejection(revision, pod.name, FailureReason.PROCESS_EXITED.value, why)
-        if standing is Standing.FAILED and failed_start.is_undecided(wanted, status, pod):
+        if standing is Standing.FAILED and failed_start.is_undecided(wanted, memory, pod):
             continue
         # Only a workload with the program's image gives its new pods the libraries of that.
         lasting = found_other_libraries(pod) is not None and not wanted.followed_image
@@ -69,11 +70,11 @@ def find_rejection(
     ):
         message = "the pod turned unready after the new process got its users"
         return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
-    analysis = result_of_upgrade(status, wanted)
+    analysis = result_of_upgrade(memory, wanted)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
-    stuck = _ends_at_deadline(wanted, status, standings)
-    if stuck and is_overdue(wanted, status, standings, now):
+    stuck = _ends_at_deadline(wanted, memory, standings)
+    if stuck and is_overdue(wanted, memory, standings, now):
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
@@ -81,22 +82,22 @@ def find_rejection(
 
 def is_overdue(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     standings: Standings,
     now: datetime,
     rollback: bool = False,
 ) -> bool:
     """A pause, an analysis, the window and a probation take their time, but not in a rollback."""
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
-    if flipped(standings) != status.updated_pods or wanted.generation != status.accepted_generation:
+    if flipped(standings) != memory.updated_pods or wanted.generation != memory.accepted_generation:
         return False
-    index, steps = status.current_step_index, wanted.spec.strategy.steps
+    index, steps = memory.current_step_index, wanted.spec.strategy.steps
     waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)
-    waits = waits or first_wave_left(wanted, status, now) > 0
+    waits = waits or first_wave_left(wanted, memory, now) > 0
     waits = waits or any(pod.in_probation for pod, _ in standings)
     is_down = not (wanted.delivery.may_overlap or all(pod.ready for pod in wanted.pods))
-    in_window = status.window_started_at and not (is_down or none_is_ready(standings))
-    if not status.progressed_at or (not rollback and (waits or in_window)):
+    in_window = memory.window_started_at and not (is_down or none_is_ready(standings))
+    if not memory.progressed_at or (not rollback and (waits or in_window)):
         return False
     # An upgrade with a twin waits for two drains: of the twin's last process, and of the old one.
     moving = (pod for pod, standing in standings if pod.twin and standing is Standing.RUNNING)
@@ -104,16 +105,16 @@ def is_overdue(
     deadline = (
         wanted.spec.progress_deadline_seconds + wanted.seen.workload.min_ready_seconds + drains
     )
-    return seconds_since(status.progressed_at, now) > deadline
+    return seconds_since(memory.progressed_at, now) > deadline
 
 
-def _ends_at_deadline(wanted: Wanted, status: HotUpgradeStatus, standings: Standings) -> str:
+def _ends_at_deadline(wanted: Wanted, memory: Memory, standings: Standings) -> str:
     """What is rolled back at the deadline; empty if that is only reported. Pods that started with
     the revision and are not ready do not serve, unlike those of a hot upgrade without progress."""
     token = wanted.seen.workload.token
     # The deadline of a rolling update starts when the operator has seen it begin.
     rolled = (
-        token == token_of(wanted.seen.uid, status, wanted.target) and status.rolled_token == token
+        token == token_of(wanted.seen.uid, memory, wanted.target) and memory.rolled_token == token
     )
     booted = any(
         standing is Standing.BOOTED
@@ -124,7 +125,7 @@ def _ends_at_deadline(wanted: Wanted, status: HotUpgradeStatus, standings: Stand
     if rolled or booted:
         return "rolling update"
     # Before the upgrade begins, the status has the progress of the one before.
-    runs = status.update_revision == wanted.target.revision
-    aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or status.paused)
+    runs = memory.update_revision == wanted.target.revision
+    aborts = wanted.spec.progress_deadline_abort and not (wanted.spec.paused or memory.paused)
     is_down = any(pod.is_down for pod, _ in standings)  # no other limit ends a slow start
     return "upgrade" if runs and (aborts or is_down) else ""

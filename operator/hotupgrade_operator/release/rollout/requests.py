@@ -9,12 +9,13 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.request import Request, Verb, parse
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import became_stable, rejected
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import (
     Target,
@@ -36,129 +37,125 @@ NEEDS_VALID_SPEC = (Verb.PROMOTE, Verb.PROMOTE_FULL, Verb.RETRY, Verb.RESTART)
 
 @dataclass(frozen=True)
 class Handled:
-    status: HotUpgradeStatus
+    memory: Memory
     refused: str = ""  # why
     done: str = ""  # the verb
 
 
-def handle(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> Handled:
+def handle(wanted: Wanted, memory: Memory, now: datetime) -> Handled:
     text = wanted.seen.request[:MOST_CHARACTERS]
-    if not text or text == status.handled_request:
-        return Handled(status)
-    status = msgspec.structs.replace(status, handled_request=text, request_refused="")
-    if not status.observed_generation:
-        return Handled(status)  # the HotUpgrade was restored from a copy, with an old request
+    if not text or text == memory.handled_request:
+        return Handled(memory)
+    memory = msgspec.structs.replace(memory, handled_request=text, request_refused="")
+    if not memory.observed_generation:
+        return Handled(memory)  # the HotUpgrade was restored from a copy, with an old request
     try:
         request = _read(text, wanted)
-        return Handled(_change(request, wanted, status, now), done=request.verb.value)
+        return Handled(_change(request, wanted, memory, now), done=request.verb.value)
     except CannotDo as error:
         refused = str(error)
-        return Handled(msgspec.structs.replace(status, request_refused=refused), refused)
+        return Handled(msgspec.structs.replace(memory, request_refused=refused), refused)
 
 
 class CannotDo(Exception):
     """The message says why, and what can be done instead."""
 
 
-def _pause(status: HotUpgradeStatus, wanted: Wanted) -> HotUpgradeStatus:
-    if not wanted.is_under_way(status):
+def _pause(memory: Memory, wanted: Wanted) -> Memory:
+    if not wanted.is_under_way(memory):
         raise CannotDo("cannot pause: no upgrade is under way")
-    return msgspec.structs.replace(status, paused=True)
+    return msgspec.structs.replace(memory, paused=True)
 
 
-def _resume(status: HotUpgradeStatus, wanted: Wanted, now: datetime) -> HotUpgradeStatus:
+def _resume(memory: Memory, wanted: Wanted, now: datetime) -> Memory:
     """Metrics that paused the upgrade are measured again from the beginning."""
-    by_metric = wanted.is_under_way(status) and metric_results.pausing(status.analysis)
-    if not status.paused and not by_metric:
+    by_metric = wanted.is_under_way(memory) and metric_results.pausing(memory.analysis)
+    if not memory.paused and not by_metric:
         raise CannotDo("cannot resume: no request has paused it; for spec.paused edit the spec")
-    analysis = metric_results.restarted(status.analysis, now)
-    return msgspec.structs.replace(status, paused=False, analysis=analysis)
+    analysis = metric_results.restarted(memory.analysis, now)
+    return msgspec.structs.replace(memory, paused=False, analysis=analysis)
 
 
-def _promote(
-    wanted: Wanted, status: HotUpgradeStatus, full: bool, now: datetime
-) -> HotUpgradeStatus:
+def _promote(wanted: Wanted, memory: Memory, full: bool, now: datetime) -> Memory:
     """Goes past what the upgrade waits for: a metric, the current step, the first wave, or the
     rollback window. full: past all steps."""
     spec = wanted.spec
-    if not wanted.is_under_way(status):
+    if not wanted.is_under_way(memory):
         raise CannotDo("cannot promote: no upgrade is under way")
-    status = msgspec.structs.replace(steps.begin(wanted, status, wanted.target, now), paused=False)
-    pausing = metric_results.pausing(status.analysis)
-    status = msgspec.structs.replace(status, analysis=metric_results.waived(status.analysis))
-    index, count = status.current_step_index, len(spec.strategy.steps)
+    memory = msgspec.structs.replace(steps.begin(wanted, memory, wanted.target, now), paused=False)
+    pausing = metric_results.pausing(memory.analysis)
+    memory = msgspec.structs.replace(memory, analysis=metric_results.waived(memory.analysis))
+    index, count = memory.current_step_index, len(spec.strategy.steps)
     if index >= count:
-        if status.window_started_at:
-            return steps.end_window(status)
-        if waves.first_wave_left(wanted, status, now):
-            return waves.end_first_wave(status)
+        if memory.window_started_at:
+            return steps.end_window(memory)
+        if waves.first_wave_left(wanted, memory, now):
+            return waves.end_first_wave(memory)
         if pausing:
-            return status
+            return memory
         raise CannotDo("cannot promote: no step is left, and not every pod serves it yet")
     step = spec.strategy.steps[index].analysis
     if pausing and not full and not (step and pausing.intersection(step.metrics)):
-        return status  # a metric beside the steps paused the upgrade: the step stays
-    return steps.go_to_step(status, count if full else index + 1, now)
+        return memory  # a metric beside the steps paused the upgrade: the step stays
+    return steps.go_to_step(memory, count if full else index + 1, now)
 
 
-def _abort(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
-    if wanted.is_rejected(status):
+def _abort(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
+    if wanted.is_rejected(memory):
         raise CannotDo(
-            f"cannot abort: no upgrade is under way; {_rolled_back(status, wanted.target)}"
+            f"cannot abort: no upgrade is under way; {_rolled_back(memory, wanted.target)}"
         )
-    if not wanted.is_under_way(status):
-        instead = _no_undo(wanted, status) or f"`undo` restores the previous version{MIGRATED}"
+    if not wanted.is_under_way(memory):
+        instead = _no_undo(wanted, memory) or f"`undo` restores the previous version{MIGRATED}"
         raise CannotDo(f"cannot abort: no upgrade is under way; {instead}")
     why = _reason(Reason.ABORTED, "aborted by request", now)
-    return rejected(status, wanted.target.revision, wanted.generation, why)
+    return rejected(memory, wanted.target.revision, wanted.generation, why)
 
 
-def _retry(status: HotUpgradeStatus, wanted: Wanted) -> HotUpgradeStatus:
+def _retry(memory: Memory, wanted: Wanted) -> Memory:
     """The upgrade begins again, with its first step."""
     # A followed image that a user rolled out in spite of its rejection is no longer the target.
-    if not status.rejected_revision or status.rejected_generation != wanted.generation:
-        name = version_name(wanted.target.revision, wanted.target.version, status)
+    if not memory.rejected_revision or memory.rejected_generation != wanted.generation:
+        name = version_name(wanted.target.revision, wanted.target.version, memory)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
     return msgspec.structs.replace(
-        status, rejected_revision="", rejected_generation=0, update_revision=""
+        memory, rejected_revision="", rejected_generation=0, update_revision=""
     )
 
 
-def _restart(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def _restart(wanted: Wanted, memory: Memory) -> Memory:
     """wanted/restart.py has begun it, because it changes the revision that the spec asks for."""
-    if why := why_no_restart(wanted.seen, wanted.spec, wanted.status):
+    if why := why_no_restart(wanted.seen, wanted.spec, wanted.memory):
         raise CannotDo(f"cannot restart: {why}")
-    return status
+    return memory
 
 
-def _undo(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
+def _undo(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     """Makes the previous stable revision the stable one again."""
-    if wanted.is_rejected(status):
+    if wanted.is_rejected(memory):
         raise CannotDo(
-            f"cannot undo: the spec's revision is not stable; {_rolled_back(status, wanted.target)}"
+            f"cannot undo: the spec's revision is not stable; {_rolled_back(memory, wanted.target)}"
         )
-    if wanted.is_under_way(status):
+    if wanted.is_under_way(memory):
         raise CannotDo("cannot undo: the spec's revision is not stable yet; `abort` it")
-    if nothing := _no_undo(wanted, status):
+    if nothing := _no_undo(wanted, memory):
         raise CannotDo(f"cannot undo: {nothing}")
-    before = previous_stable(status)
-    status = _undone(status, wanted, from_history(status, before.revision, before.version), now)
+    before = previous_stable(memory)
+    memory = _undone(memory, wanted, from_history(memory, before.revision, before.version), now)
     return msgspec.structs.replace(
-        status, stable_revision=before.revision, stable_version=before.version
+        memory, stable_revision=before.revision, stable_version=before.version
     )
 
 
-def _undo_to(
-    wanted: Wanted, status: HotUpgradeStatus, name: str, now: datetime
-) -> HotUpgradeStatus:
+def _undo_to(wanted: Wanted, memory: Memory, name: str, now: datetime) -> Memory:
     """Makes the version with this name the stable one again. An upgrade in progress ends."""
     if wanted.follows_workload:
-        raise CannotDo(f"cannot undo: {_no_undo(wanted, status)}")
+        raise CannotDo(f"cannot undo: {_no_undo(wanted, memory)}")
     try:
-        target = from_history(status, named(stable_revisions(status), name).key, "")
+        target = from_history(memory, named(stable_revisions(memory), name).key, "")
     except LookupError as error:
         raise CannotDo(f"cannot undo: {error}") from None
-    settled = not wanted.is_under_way(status) and target.revision == status.stable_revision
+    settled = not wanted.is_under_way(memory) and target.revision == memory.stable_revision
     if settled or program_of(target.revision) == program_of(wanted.target.revision):
         raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
     base = current_base(wanted.seen)
@@ -167,9 +164,9 @@ def _undo_to(
             f"cannot undo: version {name} ran with the image {target.base_image}, and the pods "
             f"have {base.image}; roll out that image, or put the version into spec.artifact"
         )
-    if not wanted.is_rejected(status):
-        status = _undone(status, wanted, target, now)
-    return became_stable(status, target, format_time(now), wanted.spec.revision_history_limit)
+    if not wanted.is_rejected(memory):
+        memory = _undone(memory, wanted, target, now)
+    return became_stable(memory, target, format_time(now), wanted.spec.revision_history_limit)
 
 
 def _read(text: str, wanted: Wanted) -> Request:
@@ -184,43 +181,39 @@ def _read(text: str, wanted: Wanted) -> Request:
     return request
 
 
-def _change(
-    request: Request, wanted: Wanted, status: HotUpgradeStatus, now: datetime
-) -> HotUpgradeStatus:
-    if request.verb in (Verb.ABORT, Verb.UNDO, Verb.UNDO_TO) and status.started.revision:
-        status = allow_going_back(wanted, status)
-        is_halted = wanted.is_rejected(status) and not status.started.revision
+def _change(request: Request, wanted: Wanted, memory: Memory, now: datetime) -> Memory:
+    if request.verb in (Verb.ABORT, Verb.UNDO, Verb.UNDO_TO) and memory.started.revision:
+        memory = allow_going_back(wanted, memory)
+        is_halted = wanted.is_rejected(memory) and not memory.started.revision
         if is_halted and request.verb is not Verb.UNDO_TO:
-            return status
+            return memory
     match request.verb:
         case Verb.PAUSE:
-            return _pause(status, wanted)
+            return _pause(memory, wanted)
         case Verb.RESUME:
-            return _resume(status, wanted, now)
+            return _resume(memory, wanted, now)
         case Verb.PROMOTE | Verb.PROMOTE_FULL:
             full = request.verb is Verb.PROMOTE_FULL
-            return _promote(wanted, status, full, now)
+            return _promote(wanted, memory, full, now)
         case Verb.ABORT:
-            return _abort(wanted, status, now)
+            return _abort(wanted, memory, now)
         case Verb.RETRY:
-            return _retry(status, wanted)
+            return _retry(memory, wanted)
         case Verb.RESTART:
-            return _restart(wanted, status)
+            return _restart(wanted, memory)
         case Verb.UNDO:
-            return _undo(wanted, status, now)
+            return _undo(wanted, memory, now)
         case Verb.UNDO_TO:
-            return _undo_to(wanted, status, request.version, now)
+            return _undo_to(wanted, memory, request.version, now)
 
 
-def _undone(
-    status: HotUpgradeStatus, wanted: Wanted, back_to: Target, now: datetime
-) -> HotUpgradeStatus:
-    name = version_name(back_to.revision, back_to.version, status)
+def _undone(memory: Memory, wanted: Wanted, back_to: Target, now: datetime) -> Memory:
+    name = version_name(back_to.revision, back_to.version, memory)
     why = _reason(Reason.UNDONE, f"undone by request, back to version {name}", now)
-    return rejected(status, wanted.target.revision, wanted.generation, why)
+    return rejected(memory, wanted.target.revision, wanted.generation, why)
 
 
-def _no_undo(wanted: Wanted, status: HotUpgradeStatus) -> str:
+def _no_undo(wanted: Wanted, memory: Memory) -> str:
     """Why `undo` has nothing to restore while no upgrade is under way; empty if it has."""
     if wanted.follows_workload:
         workload = f"{wanted.spec.workload_ref.kind.lower()}/{wanted.spec.workload_ref.name}"
@@ -229,15 +222,15 @@ def _no_undo(wanted: Wanted, status: HotUpgradeStatus) -> str:
             f"{wanted.seen.name}` or `kubectl rollout undo {workload}` sets the one before"
             f"{MIGRATED}"
         )
-    if program_of(previous_stable(status).revision) == program_of(wanted.target.revision):
+    if program_of(previous_stable(memory).revision) == program_of(wanted.target.revision):
         return "there is no revision before it"
     return ""
 
 
-def _rolled_back(status: HotUpgradeStatus, target: Target) -> str:
+def _rolled_back(memory: Memory, target: Target) -> str:
     """What is the case already, and what can be done next."""
-    rejected_name = version_name(target.revision, target.version, status)
-    stable_name = version_name(status.stable_revision, status.stable_version, status)
+    rejected_name = version_name(target.revision, target.version, memory)
+    stable_name = version_name(memory.stable_revision, memory.stable_version, memory)
     return (
         f"{rejected_name} was rolled back already, and pods run {stable_name}; for another version "
         f"edit spec.artifact, for {rejected_name} again ask to `retry`"

@@ -7,8 +7,8 @@ room.
 
 from collections.abc import Iterable
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.model.actions import Action, Enlarge, GiveBack, StartUpgrade
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.second_process import can_enlarge, has_two_processes
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -17,10 +17,10 @@ from hotupgrade_operator.release.rollout.start_upgrade import start
 
 
 def start_with_room(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, hold: bool
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, hold: bool
 ) -> list[StartUpgrade | Enlarge]:
     """Starts the upgrade of a pod, or enlarges its container first. Empty: it waits."""
-    upgrade = start(wanted, status, pod, target, hold)
+    upgrade = start(wanted, memory, pod, target, hold)
     if not can_enlarge(pod, wanted.spec.handoff):
         return [upgrade]
     if pod.enlargement is not None:

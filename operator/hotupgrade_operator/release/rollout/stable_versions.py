@@ -6,10 +6,12 @@ import msgspec
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus, StableImage
+from hotupgrade_api.resource_status import RememberedStatus, StableImage
 from hotupgrade_api.restart import OF_TEMPLATE
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_operator.release.model.history import Remembered
 from hotupgrade_operator.release.model.image_source import image_source, tag_of
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import REJECTED, STABLE, Target, entry
 from hotupgrade_operator.release.model.standing import runs_its_image
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -23,11 +25,11 @@ class StableVersion:
     names: tuple[str, ...]
 
 
-def was_stable(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool:
+def was_stable(wanted: Wanted, memory: Memory, target: Target) -> bool:
     """Whether the target was stable with the same image, and has not failed since."""
-    if target.revision == status.stable_revision:
+    if target.revision == memory.stable_revision:
         return True
-    known = entry(status, target.revision)
+    known = entry(memory, target.revision)
     if known is not None and known.result == REJECTED:
         return False
     if target.revision == IMAGE_REVISION:
@@ -37,9 +39,9 @@ def was_stable(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> bool
     source = image_source(target.artifact)
     if source is None or not target.image:
         return False
-    images = status.stable_images
+    images = memory.stable_images
     if restart_of(target.revision):  # `helm rollback` restores image and template together
-        settings = wanted.seen.workload.settings_digest if status.restart.template else ""
+        settings = wanted.seen.workload.settings_digest if memory.restart.template else ""
         images = [each for each in images[:-1] if settings and each.settings == settings]
     if digest := image_digest(source.ref):
         return any(each.digest == digest for each in images) or _is_revert(wanted, target, digest)
@@ -54,18 +56,18 @@ def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
 
 
-def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) -> HotUpgradeStatus:
+def with_stable_image(wanted: Wanted, memory: Remembered, upgraded: bool) -> Remembered:
     """Records the followed image that every pod runs. The history is not enough: it has no entry
     for an image that came with new pods. upgraded: whether every pod runs the spec's revision."""
     if upgraded and wanted.followed_image:
         ref, digests = wanted.followed_image, [image_digest(wanted.image.image)]
-    elif wanted.follows_workload and program_of(status.stable_revision) == IMAGE_REVISION:
+    elif wanted.follows_workload and program_of(memory.stable_revision) == IMAGE_REVISION:
         ref, digests = _own_image(wanted)
     else:
-        return status
+        return memory
     if not digests:
-        return status
-    known, workload = status.stable_images, wanted.seen.workload
+        return memory
+    known, workload = memory.stable_images, wanted.seen.workload
     # Nodes may report different digests of one image, so the first one stays.
     is_last = known and known[-1].ref == ref and known[-1].digest in digests
     last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
@@ -74,25 +76,25 @@ def with_stable_image(wanted: Wanted, status: HotUpgradeStatus, upgraded: bool) 
         last = msgspec.structs.replace(last, settings=workload.settings_digest)
     images = [*(each for each in known if each.ref != ref), last]
     most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
-    return msgspec.structs.replace(status, stable_images=images[-most:])
+    return msgspec.structs.replace(memory, stable_images=images[-most:])
 
 
-def stable_revisions(status: HotUpgradeStatus) -> list[StableVersion]:
+def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
     """The newest first. The last one is the program in the container's image."""
-    newest = {program_of(e.revision): e for e in status.history if e.result == STABLE}
-    found = [e for e in status.history if newest.get(program_of(e.revision)) is e]
+    newest = {program_of(e.revision): e for e in memory.history if e.result == STABLE}
+    found = [e for e in memory.history if newest.get(program_of(e.revision)) is e]
     found = [e for e in found if program_of(e.revision) != IMAGE_REVISION]
     versions = [StableVersion(e.revision, (e.version or e.revision, e.revision)) for e in found]
-    tag = status.image_version
+    tag = memory.image_version
     is_free = tag and not any(tag in each.names for each in versions)
     names = (tag, IMAGE_REVISION) if is_free else (IMAGE_REVISION,)
     return [*reversed(versions), StableVersion(IMAGE_REVISION, names)]
 
 
-def stable_images(status: HotUpgradeStatus) -> list[StableVersion]:
+def stable_images(memory: RememberedStatus) -> list[StableVersion]:
     """The followed images, the newest first. Earlier releases recorded them only in the history."""
-    hot = {e.image: e.revision for e in status.history if e.result == STABLE and e.image}
-    refs = dict.fromkeys(reversed([*hot, *(each.ref for each in status.stable_images)]))
+    hot = {e.image: e.revision for e in memory.history if e.result == STABLE and e.image}
+    refs = dict.fromkeys(reversed([*hot, *(each.ref for each in memory.stable_images)]))
     return [StableVersion(ref, (tag_of(ref) or ref, ref, hot.get(ref, ref))) for ref in refs]
 
 

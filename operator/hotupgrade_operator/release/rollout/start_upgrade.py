@@ -3,13 +3,13 @@
 import hashlib
 from datetime import datetime
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.restart import Configuration, Values
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_operator.objects.records.image_container import reader_name
 from hotupgrade_operator.release.model.actions import Action, AddImageContainer, StartUpgrade
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_process import awaits_stop_signal
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import STABLE, Target, entry
 from hotupgrade_operator.release.model.standing import Standing, must_stop_first, uses_own_program
@@ -22,17 +22,17 @@ STARTABLE = (Standing.WAITING, Standing.FAILED)
 
 
 def start(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target, hold: bool
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, hold: bool
 ) -> StartUpgrade:
-    this = attempt(wanted.seen, status, target)
-    given = configuration(wanted, status, pod, target)
-    stop = stop_first.options(wanted, status, pod, target)
+    this = attempt(wanted.seen, memory, target)
+    given = configuration(wanted, memory, pod, target)
+    stop = stop_first.options(wanted, memory, pod, target)
     return StartUpgrade(pod, this.command_id(this.tries_of(pod)), target, hold, given, stop)
 
 
 def may_start(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     pod: AssessedPod,
     standing: Standing,
     target: Target,
@@ -44,18 +44,18 @@ def may_start(
         return False
     if stop_first.is_outdated(wanted, pod, target):
         return False
-    tries = attempt(wanted.seen, status, target).tries_of(pod)
+    tries = attempt(wanted.seen, memory, target).tries_of(pod)
     if standing is Standing.WAITING:
         return not tries or must_stop_first(pod) or _has_paused(pod, tries, now)
-    to_stable = stable_target(status, pod).revision == target.revision
+    to_stable = stable_target(memory, pod).revision == target.revision
     return to_stable and _has_paused(pod, tries, now)
 
 
 def configuration(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target
 ) -> Configuration | None:
     """For the command that upgrades the pod. None before the first restart."""
-    restart, revision = status.restart, target.revision
+    restart, revision = memory.restart, target.revision
     if not restart.number or not pod.is_configurable:
         return None
     app, hold = wanted.app, wanted.seen.workload.hold.record
@@ -72,13 +72,13 @@ def configuration(
         reads = reads and not keeper.reads_settings_itself(wanted, pod, target)
         return Configuration(
             values=Values.READ,
-            settings=_settings_name(wanted.seen, status, revision) if reads else "",
+            settings=_settings_name(wanted.seen, memory, revision) if reads else "",
             own_program=own,
             variables=variables,
             expected=good,
             unchanged=others,
         )
-    if _runs_failed_restart(pod, status):
+    if _runs_failed_restart(pod, memory):
         return Configuration(values=Values.RESTORE, own_program=own, variables=good)
     return Configuration(own_program=own, variables=good, expected=good)
 
@@ -110,14 +110,14 @@ def _has_paused(pod: AssessedPod, tries: int, now: datetime) -> bool:
     return bool((agent.clock or now.timestamp()) - progress.finished_at >= pause)
 
 
-def _runs_failed_restart(pod: AssessedPod, status: HotUpgradeStatus) -> bool:
+def _runs_failed_restart(pod: AssessedPod, memory: Memory) -> bool:
     running = pod.committed_revision
-    known = entry(status, running)
+    known = entry(memory, running)
     # `undo` is about the version. Going back to its values could bring back an old password.
     is_good = known is not None and (known.result == STABLE or known.reason == Reason.UNDONE)
-    return bool(restart_of(running)) and running != status.stable_revision and not is_good
+    return bool(restart_of(running)) and running != memory.stable_revision and not is_good
 
 
-def _settings_name(seen: Observation, status: HotUpgradeStatus, revision: str) -> str:
+def _settings_name(seen: Observation, memory: Memory, revision: str) -> str:
     """Each attempt reads the values again."""
-    return hashlib.sha256(f"{seen.uid} {revision} {status.attempt}".encode()).hexdigest()[:16]
+    return hashlib.sha256(f"{seen.uid} {revision} {memory.attempt}".encode()).hexdigest()[:16]

@@ -8,10 +8,11 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.command_order import attempt_of
-from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
+from hotupgrade_api.resource_status import Rollout
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.agent_activity import is_failed
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target, entry, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing, lacked_resources
@@ -22,71 +23,71 @@ from hotupgrade_operator.release.ways.rolling_in_steps import unproven
 from hotupgrade_operator.release.ways.stop_first import misses_pods, with_unnoted_start
 
 
-def current_status(wanted: Wanted, now: datetime) -> HotUpgradeStatus:
-    status = wanted.status
+def current_status(wanted: Wanted, now: datetime) -> Memory:
+    memory = wanted.memory
     if not wanted.is_accepted:
-        return status
-    status = _forget_other_image(wanted, status)
-    status = with_unnoted_start(wanted, status)
-    status = resumed(wanted, status, now)
-    status = _recover_attempt(wanted, status)
-    status = _complete_previous_upgrade(wanted, status, wanted.target, now)
-    if wanted.seen.generation != status.accepted_generation:
-        status = _retry_after_edit(wanted, status, wanted.target)
-    return status
+        return memory
+    memory = _forget_other_image(wanted, memory)
+    memory = with_unnoted_start(wanted, memory)
+    memory = resumed(wanted, memory, now)
+    memory = _recover_attempt(wanted, memory)
+    memory = _complete_previous_upgrade(wanted, memory, wanted.target, now)
+    if wanted.seen.generation != memory.accepted_generation:
+        memory = _retry_after_edit(wanted, memory, wanted.target)
+    return memory
 
 
-def _recover_attempt(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def _recover_attempt(wanted: Wanted, memory: Memory) -> Memory:
     """Counts on from the last attempt that an agent knows: agents refuse older commands."""
     commands = {pod.agent.progress.id for pod in wanted.pods if pod.agent and pod.agent.progress}
     attempt = max((attempt_of(command, wanted.seen.uid) or 0 for command in commands), default=0)
-    return status if attempt <= status.attempt else msgspec.structs.replace(status, attempt=attempt)
+    return memory if attempt <= memory.attempt else msgspec.structs.replace(memory, attempt=attempt)
 
 
 def _complete_previous_upgrade(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
-) -> HotUpgradeStatus:
+    wanted: Wanted, memory: Memory, target: Target, now: datetime
+) -> Memory:
     """The spec may change at the moment when the last pod gets the revision before: that one is
     stable now."""
-    previous = last_accepted(status)
-    if previous.revision in (target.revision, status.stable_revision, status.rejected_revision):
-        return status
+    previous = last_accepted(memory)
+    if previous.revision in (target.revision, memory.stable_revision, memory.rejected_revision):
+        return memory
     if (
         unproven(wanted)
-        or misses_pods(wanted, status)
-        or not is_stable(status, find_standings(wanted, status, previous))
+        or misses_pods(wanted, memory)
+        or not is_stable(memory, find_standings(wanted, memory, previous))
     ):
-        return status
+        return memory
     limit = wanted.spec.revision_history_limit
-    return history.became_stable(status, previous, format_time(now), limit)
+    return history.became_stable(memory, previous, format_time(now), limit)
 
 
-def _forget_other_image(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def _forget_other_image(wanted: Wanted, memory: Memory) -> Memory:
     """Another image in a followed workload is like an edit of the spec: if the one that was rolled
     back comes again, it is tried again."""
-    if not wanted.follows_workload or status.rejected_revision in ("", wanted.target.revision):
-        return status
-    known = entry(status, status.rejected_revision)
+    if not wanted.follows_workload or memory.rejected_revision in ("", wanted.target.revision):
+        return memory
+    known = entry(memory, memory.rejected_revision)
     images = {container.image for container in wanted.seen.workload.containers}
-    was_halted = status.started.revision == status.rejected_revision  # an edit may be its fix
+    was_halted = memory.started.revision == memory.rejected_revision  # an edit may be its fix
     if known and known.image in images and not (wanted.release.holds_rollout or was_halted):
-        return status  # a user ended the hold: pods run the rejected image
-    return msgspec.structs.replace(status, rejected_revision="", rejected_generation=0)
+        return memory  # a user ended the hold: pods run the rejected image
+    return msgspec.structs.replace(memory, rejected_revision="", rejected_generation=0)
 
 
-def _retry_after_edit(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> HotUpgradeStatus:
+def _retry_after_edit(wanted: Wanted, memory: Memory, target: Target) -> Memory:
     """An edit of the spec may fix what stopped the upgrade, so what failed is tried once more."""
-    if wanted.seen.workload.token != status.rollout.token:
-        status = msgspec.structs.replace(status, rollout=Rollout())
-    if status.fallback_revision:
-        return status
+    if wanted.seen.workload.token != memory.rollout.token:
+        memory = msgspec.structs.replace(memory, rollout=Rollout())
+    if memory.fallback_revision:
+        return memory
     with_failure = tuple(pod for pod in wanted.pods if pod.agent and is_failed(pod.agent))
     failed = {
         pod.uid
-        for pod, standing in find_standings(wanted, status, target, with_failure)
+        for pod, standing in find_standings(wanted, memory, target, with_failure)
         if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
     }
     if not failed:
-        return status
-    in_flight = [uid for uid in status.in_flight if uid not in failed]
-    return msgspec.structs.replace(status, attempt=status.attempt + 1, in_flight=in_flight)
+        return memory
+    in_flight = [uid for uid in memory.in_flight if uid not in failed]
+    return msgspec.structs.replace(memory, attempt=memory.attempt + 1, in_flight=in_flight)

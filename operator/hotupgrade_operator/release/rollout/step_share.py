@@ -5,8 +5,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from hotupgrade_api.resource import HotUpgradeSpec, Step
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.scalars import IntOrPercent
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -24,27 +24,27 @@ class StepShare:
 
 
 def current_share(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> StepShare:
     """Pods that cannot be upgraded hot do not count: a rolling update follows the last step. If
     no pod can, the steps replace them, and a weight inside the pods becomes a share of them."""
-    if not is_stepwise(wanted.spec, status, target, standings):
+    if not is_stepwise(wanted.spec, memory, target, standings):
         return StepShare(upgradable(wanted, standings), 100, holds_processes=False)
-    if not rolling_in_steps.applies(wanted, status, target, standings):
-        return _of_steps(wanted.spec, status, upgradable(wanted, standings))
+    if not rolling_in_steps.applies(wanted, memory, target, standings):
+        return _of_steps(wanted.spec, memory, upgradable(wanted, standings))
     replicas = wanted.delivery.rules.replicas
-    share = _of_steps(wanted.spec, status, replicas)
-    pods = share_of(f"{stage.weight}%", share.pods)
+    share = _of_steps(wanted.spec, memory, replicas)
+    pods = share_of(f"{share.weight}%", share.pods)
     most = replicas if share.weight == 100 else max(replicas - 1, 0)
     return replace(share, pods=min(pods, most), weight=100, replicas=replicas)
 
 
-def _of_steps(spec: HotUpgradeSpec, status: HotUpgradeStatus, pods: int) -> StepShare:
+def _of_steps(spec: HotUpgradeSpec, memory: Memory, pods: int) -> StepShare:
     steps = spec.strategy.steps
-    if status.current_step_index >= len(steps):
+    if memory.current_step_index >= len(steps):
         routed = pods > 1 and changes_routes(spec)
         return StepShare(pods, 100, holds_processes=True, route=100 if routed else None)
-    counts, weights = _set_so_far(steps, status.current_step_index)
+    counts, weights = _set_so_far(steps, memory.current_step_index)
     if changes_routes(spec):
         return _routed(counts, weights[-1] if weights else 0, pods)
     without_count = pods if weights else 0  # 0: the first step is a pause or an analysis
@@ -52,11 +52,9 @@ def _of_steps(spec: HotUpgradeSpec, status: HotUpgradeStatus, pods: int) -> Step
     return StepShare(allowed, weights[-1] if weights else 100, holds_processes=True)
 
 
-def is_stepwise(
-    spec: HotUpgradeSpec, status: HotUpgradeStatus, target: Target, standings: Standings
-) -> bool:
+def is_stepwise(spec: HotUpgradeSpec, memory: Memory, target: Target, standings: Standings) -> bool:
     """Whether the old processes stay until the whole upgrade ends."""
-    if status.stable_revision == target.revision or status.going_back:
+    if memory.stable_revision == target.revision or memory.going_back:
         return False
     if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
         return True

@@ -13,9 +13,10 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.resource import Step
-from hotupgrade_api.resource_status import HotUpgradeStatus, MetricPhase
+from hotupgrade_api.resource_status import MetricPhase
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time, seconds_since
 from hotupgrade_operator.release.model import metric_results, route_state
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import gates
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.stability import is_young
@@ -32,20 +33,18 @@ from hotupgrade_operator.release.rollout.stable_versions import was_stable
 from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, is_stepwise
 
 
-def begin(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, now: datetime
-) -> HotUpgradeStatus:
+def begin(wanted: Wanted, memory: Memory, target: Target, now: datetime) -> Memory:
     """A new target is a new attempt, from the first step. Changed steps also start from the first,
     and pods that are further stay as they are."""
     steps, time = _digest(wanted.spec.strategy.steps), format_time(now)
-    if status.update_revision == target.revision and status.steps_digest == steps:
-        return status
-    same = status.update_revision == target.revision
-    is_first = not status.update_revision
-    back = status.going_back if same else not is_first and was_stable(wanted, status, target)
-    skips = back and target.revision != status.stable_revision
+    if memory.update_revision == target.revision and memory.steps_digest == steps:
+        return memory
+    same = memory.update_revision == target.revision
+    is_first = not memory.update_revision
+    back = memory.going_back if same else not is_first and was_stable(wanted, memory, target)
+    skips = back and target.revision != memory.stable_revision
     first = msgspec.structs.replace(
-        status,
+        memory,
         steps_digest=steps,
         current_step_index=len(wanted.spec.strategy.steps) if skips else 0,
         step_started_at=time,
@@ -55,57 +54,57 @@ def begin(
     )
     if same:
         return first
-    was_settled = is_first or status.update_revision == status.stable_revision
+    was_settled = is_first or memory.update_revision == memory.stable_revision
     return msgspec.structs.replace(
         first,
         update_revision=target.revision,
-        attempt=status.attempt + 1,
+        attempt=memory.attempt + 1,
         upgrade_started_at=time,
-        stable_since=status.upgrade_started_at if was_settled else time,
+        stable_since=memory.upgrade_started_at if was_settled else time,
         progressed_at=time,
         # A rollback keeps the measurements: they may be its reason.
-        analysis=status.analysis if target.revision == status.stable_revision else [],
+        analysis=memory.analysis if target.revision == memory.stable_revision else [],
     )
 
 
 def advance(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings, now: datetime
-) -> HotUpgradeStatus:
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings, now: datetime
+) -> Memory:
     """Goes past every step that is done. After the last one the rollback window starts."""
     steps = wanted.spec.strategy.steps
-    if not is_stepwise(wanted.spec, status, target, standings):
-        return status
-    status = waves.with_first_wave(wanted, status, standings, now)
+    if not is_stepwise(wanted.spec, memory, target, standings):
+        return memory
+    memory = waves.with_first_wave(wanted, memory, standings, now)
     while True:
-        share = current_share(wanted, status, target, standings)
-        if status.current_step_index >= len(steps):
-            return _with_window(wanted, status, share, standings, now)
-        if not _is_done(steps[status.current_step_index], wanted, status, share, standings, now):
-            return status
-        if users.is_trial(wanted, status) and users.is_unreached(standings):
-            return go_to_step(status, status.current_step_index, now)  # it has tested nothing
-        status = go_to_step(status, status.current_step_index + 1, now)
+        share = current_share(wanted, memory, target, standings)
+        if memory.current_step_index >= len(steps):
+            return _with_window(wanted, memory, share, standings, now)
+        if not _is_done(steps[memory.current_step_index], wanted, memory, share, standings, now):
+            return memory
+        if users.is_trial(wanted, memory) and users.is_unreached(standings):
+            return go_to_step(memory, memory.current_step_index, now)  # it has tested nothing
+        memory = go_to_step(memory, memory.current_step_index + 1, now)
 
 
-def go_to_step(status: HotUpgradeStatus, index: int, now: datetime) -> HotUpgradeStatus:
+def go_to_step(memory: Memory, index: int, now: datetime) -> Memory:
     time = format_time(now)
     return msgspec.structs.replace(
-        status, current_step_index=index, step_started_at=time, progressed_at=time
+        memory, current_step_index=index, step_started_at=time, progressed_at=time
     )
 
 
-def window_is_over(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> bool:
+def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
     """Whether the held pods can be promoted: time is up, and the analysis is Successful."""
-    if status.window_started_at in ("", EPOCH):
-        return status.window_started_at == EPOCH
+    if memory.window_started_at in ("", EPOCH):
+        return memory.window_started_at == EPOCH
     window = wanted.window_seconds
-    successful = metric_results.result(status.analysis).phase is MetricPhase.SUCCESSFUL
-    return successful and seconds_since(status.window_started_at, now) >= window
+    successful = metric_results.result(memory.analysis).phase is MetricPhase.SUCCESSFUL
+    return successful and seconds_since(memory.window_started_at, now) >= window
 
 
-def end_window(status: HotUpgradeStatus) -> HotUpgradeStatus:
+def end_window(memory: Memory) -> Memory:
     """A user promoted during the rollback window."""
-    return msgspec.structs.replace(status, window_started_at=EPOCH)
+    return msgspec.structs.replace(memory, window_started_at=EPOCH)
 
 
 def _digest(steps: Sequence[Step]) -> str:
@@ -115,27 +114,25 @@ def _digest(steps: Sequence[Step]) -> str:
 def _is_done(
     step: Step,
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     share: StepShare,
     standings: Standings,
     now: datetime,
 ) -> bool:
     if step.pause is not None:
         seconds = step.pause.duration_seconds
-        return seconds is not None and seconds_since(status.step_started_at, now) >= seconds
+        return seconds is not None and seconds_since(memory.step_started_at, now) >= seconds
     if step.analysis is not None:
         names = step.analysis.metrics
         if not (share.pods if share.replicas else upgradable(wanted, standings)):
             # There is nothing to measure. A rolling update follows, if the gates allow it.
             names = [name for name in names if name in gates(wanted.spec)]
-        return metric_results.step_succeeded(names, status)
+        return metric_results.step_succeeded(names, memory)
     is_routed = step.set_weight is None or route_state.has_weight(wanted.seen, share.route)
-    return is_routed and _is_reached(wanted, status, share, standings)
+    return is_routed and _is_reached(wanted, memory, share, standings)
 
 
-def _is_reached(
-    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings
-) -> bool:
+def _is_reached(wanted: Wanted, memory: Memory, share: StepShare, standings: Standings) -> bool:
     """Whether as many pods as the step asks for serve with its weight. Pods that were created
     since the upgrade began may be missing, as a large fleet always has some; but more than half of
     all pods must serve."""
@@ -144,7 +141,7 @@ def _is_reached(
         held = standing is Standing.HELD and has_weight(pod, share.weight)
         if standing is Standing.DONE or held:
             serving += 1
-        elif is_young(status, pod):
+        elif is_young(memory, pod):
             young.append((pod, standing))
     if share.replicas:
         return serving >= share.pods
@@ -154,15 +151,15 @@ def _is_reached(
 
 
 def _with_window(
-    wanted: Wanted, status: HotUpgradeStatus, share: StepShare, standings: Standings, now: datetime
-) -> HotUpgradeStatus:
+    wanted: Wanted, memory: Memory, share: StepShare, standings: Standings, now: datetime
+) -> Memory:
     """The window starts when every pod serves the revision, and again if no pod serves it."""
     serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)
-    if status.window_started_at:
-        return status if serves else msgspec.structs.replace(status, window_started_at="")
+    if memory.window_started_at:
+        return memory if serves else msgspec.structs.replace(memory, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
-    reached = share.pods and _is_reached(wanted, status, share, able)
+    reached = share.pods and _is_reached(wanted, memory, share, able)
     if reached and route_state.has_weight(wanted.seen, share.route):
-        return msgspec.structs.replace(status, window_started_at=format_time(now))
-    return status
+        return msgspec.structs.replace(memory, window_started_at=format_time(now))
+    return memory

@@ -2,7 +2,7 @@
 
 from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
 from hotupgrade_api.handoff import KeptConnections
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import scraped
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -32,22 +32,20 @@ def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
     return tuple(sorted(ports)[:MOST_PROVEN_PORTS])
 
 
-def is_trial(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+def is_trial(wanted: Wanted, memory: Memory) -> bool:
     """Whether the current step tests the new version, and ends by itself."""
-    steps, index = wanted.spec.strategy.steps, status.current_step_index
+    steps, index = wanted.spec.strategy.steps, memory.current_step_index
     if index >= len(steps):
         return False
     pause = steps[index].pause
     return steps[index].analysis is not None or bool(pause and pause.duration_seconds)
 
 
-def must_drain(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, share: StepShare
-) -> bool:
+def must_drain(wanted: Wanted, memory: Memory, pod: AssessedPod, share: StepShare) -> bool:
     """Whether an old process without weight keeps users that the new one needs: Prometheus for an
     analysis, the route's share, or anybody for a step."""
     progress = pod.progress
-    if progress is None or status.going_back or not progress.old_in_use:
+    if progress is None or memory.going_back or not progress.old_in_use:
         return False
     if not progress.weight == share.weight == 100:
         return False
@@ -55,7 +53,7 @@ def must_drain(
     if scraped(wanted.spec) or (is_routed and not _moves(wanted)):
         return True
     is_needed = (is_routed and progress.unproven) or (
-        progress.reached is False and is_trial(wanted, status)
+        progress.reached is False and is_trial(wanted, memory)
     )
     return is_needed and _had_time(pod)
 

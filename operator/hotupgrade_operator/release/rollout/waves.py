@@ -7,8 +7,9 @@ from datetime import datetime
 
 import msgspec
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_exact_time, seconds_since
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.pod_counts import updated, upgradable
@@ -17,7 +18,7 @@ from hotupgrade_operator.release.rollout.step_share import wave_size
 
 def next_flips(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     standings: Standings,
     waiting: list[AssessedPod],
     now: datetime,
@@ -27,32 +28,30 @@ def next_flips(
     if not waiting:
         return []
     places = wave_size(wanted.spec, upgradable(wanted, standings))
-    if not status.first_wave_at or first_wave_left(wanted, status, now) > 0:
+    if not memory.first_wave_at or first_wave_left(wanted, memory, now) > 0:
         places -= updated(standings)
     return sorted(waiting, key=lambda pod: not _has_command(pod))[: max(places, 0)]
 
 
-def with_first_wave(
-    wanted: Wanted, status: HotUpgradeStatus, standings: Standings, now: datetime
-) -> HotUpgradeStatus:
+def with_first_wave(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) -> Memory:
     """Records when the first wave is complete."""
-    if not wanted.spec.strategy.flips_in_waves or status.first_wave_at:
-        return status
+    if not wanted.spec.strategy.flips_in_waves or memory.first_wave_at:
+        return memory
     if updated(standings) < wave_size(wanted.spec, upgradable(wanted, standings)):
-        return status
-    return msgspec.structs.replace(status, first_wave_at=format_exact_time(now))
+        return memory
+    return msgspec.structs.replace(memory, first_wave_at=format_exact_time(now))
 
 
-def first_wave_left(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> float:
+def first_wave_left(wanted: Wanted, memory: RememberedStatus, now: datetime) -> float:
     """For how many more seconds the first wave serves alone; 0 if it is not complete yet."""
-    if not status.first_wave_at or status.window_started_at:
+    if not memory.first_wave_at or memory.window_started_at:
         return 0.0
-    return max(0.0, wanted.first_wave_seconds - seconds_since(status.first_wave_at, now))
+    return max(0.0, wanted.first_wave_seconds - seconds_since(memory.first_wave_at, now))
 
 
-def end_first_wave(status: HotUpgradeStatus) -> HotUpgradeStatus:
+def end_first_wave(memory: Memory) -> Memory:
     """A user promoted while the first wave served alone."""
-    return msgspec.structs.replace(status, first_wave_at=EPOCH)
+    return msgspec.structs.replace(memory, first_wave_at=EPOCH)
 
 
 def _has_command(pod: AssessedPod) -> bool:

@@ -15,7 +15,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_problems import other_image, problem_of
-from hotupgrade_operator.release.status.upgrade_records import open_record, running
+from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways.rolling import STUCK
 from hotupgrade_operator.release.ways.stop_first import misses_pods
 
@@ -35,7 +35,7 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
         return is_scaled_to_zero(wanted) and boots == plan.target.revision
     if plan.fallback is not None or _all_have_another_image(plan) or replaces_pods(wanted):
         return False
-    if plan.target.revision != plan.status.stable_revision and none_is_ready(plan.standings):
+    if plan.target.revision != plan.memory.stable_revision and none_is_ready(plan.standings):
         return False
     return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
 
@@ -84,7 +84,7 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     if is_stuck and plan.fallback and plan.fallback.reason == Reason.ROLLOUT_UNDONE:
         return false(Reason.ROLLOUT_UNDONE, plan.fallback.why_stuck)
     hot_only = not may_roll(wanted.spec)
-    stable = plan.target.revision == plan.status.stable_revision
+    stable = plan.target.revision == plan.memory.stable_revision
     if not (hot_only or stable or is_stuck):
         return None
     if _may_still_arrive(wanted, plan):
@@ -122,8 +122,7 @@ def boots_new_revision(wanted: Wanted) -> bool:
 
 def _awaits_replica(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     """Each pod of a StatefulSet has its own data, so the others do not show that it will start."""
-    before = wanted.seen.status
-    is_open = bool(before.started.revision or open_record(before.upgrades))
+    is_open = bool(wanted.seen.memory.started.revision) or wanted.memory.has_open_release
     has_own_data = wanted.delivery.keeps_data and wanted.delivery.rules.is_ordered
     return is_open and has_own_data and after.ready_pods < (wanted.seen.workload.replicas or 0)
 
@@ -147,4 +146,4 @@ def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
 def _all_have_another_image(plan: Plan) -> bool:
     """Whether the image of every pod was replaced before the target was stable."""
     replaced = 0 < plan.count(Standing.SUPERSEDED) == plan.present
-    return replaced and plan.target.revision != plan.status.stable_revision
+    return replaced and plan.target.revision != plan.memory.stable_revision

@@ -209,7 +209,7 @@ def _superseded(plan: Plan) -> ConditionContent:
 
 
 def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:
-    if why := wanted.status.injection.problem:
+    if why := wanted.memory.injection.problem:
         return true(Reason.INJECTION_SUSPENDED, f"new pods get no launcher, because {why}")
     found = with_standing(plan, Standing.NOT_INJECTED, Standing.UNREACHABLE, Standing.FAILED)
     degraded = [e for e in found if not (e[1] is Standing.UNREACHABLE and e[0].agent_starts)]

@@ -23,6 +23,10 @@ class EventReason(StrEnum):
     NOT_SENT = "NotSent"
 
 
+def is_true(status: HotUpgradeStatus, kind: str) -> bool:
+    return any(each.type == kind and each.status == "True" for each in status.conditions)
+
+
 def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event]:
     """One for a request, one for each step that began, one if drains cut connections, and one for
     each changed reason of Ready and of the conditions above."""
@@ -40,9 +44,7 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
         if old.get(condition.type) == (condition.status, condition.reason):
             continue
         if condition.type == ConditionType.READY:
-            stalled = any(
-                c.type == ConditionType.STALLED and c.status == "True" for c in after.conditions
-            )
+            stalled = is_true(after, ConditionType.STALLED)
             found.append(Event(condition.reason, condition.message, warning=stalled))
         elif condition.type in REPORTED_IF_TRUE and condition.status == "True":
             found.append(Event(condition.reason, condition.message, warning=True))

@@ -127,7 +127,7 @@ def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
     view = wanted.seen.injection
     if view is None or any(pod.injected and pod.started for pod in wanted.pods):
         return
-    unknown = {"is admitted": view.unknown, "can start": wanted.status.injection.untried}
+    unknown = {"is admitted": view.unknown, "can start": wanted.memory.injection.untried}
     for what, why in unknown.items():
         if why:
             found = Finding("", f"cannot tell whether an injected pod {what}: {why}")

@@ -64,7 +64,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     follows = follows_workload(wanted.seen.spec.artifact)
     workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
     after = msgspec.structs.replace(
-        plan.status,
+        plan.memory.written_to(before),
         observed_generation=wanted.seen.generation,
         workload_generation=workload.generation if follows or is_halted else 0,
         halted_template=workload.template_digest if is_halted and not follows else "",
@@ -79,7 +79,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         image_command=wanted.images.image_command,
         inspecting=wanted.images.is_busy or has_check_pods(wanted.seen, plan.actions),
         identity_sign=sign_of(wanted.seen),
-        injection=wanted.status.injection,
+        injection=wanted.memory.injection,
         image_version=image_version(wanted),
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
         connections=connections(wanted, plan.target.revision),
@@ -181,7 +181,7 @@ def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) ->
 
 
 def _started(wanted: Wanted, plan: Plan) -> StartedVersion:
-    so_far = PlanSoFar(plan.status, plan.target, plan.standings, plan.actions)
+    so_far = PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
     return started_version(wanted, plan.goal, so_far)
 
 
@@ -194,11 +194,11 @@ def _in_flight(plan: Plan) -> list[str]:
     """
     starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
     begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
-    return sorted(begun.union(pods_in_flight(plan.status, plan.standings)))[:MAX_IN_FLIGHT]
+    return sorted(begun.union(pods_in_flight(plan.memory, plan.standings)))[:MAX_IN_FLIGHT]
 
 
 def _update_version(before: HotUpgradeStatus, plan: Plan) -> str:
-    named = plan.status.update_revision == plan.target.revision
+    named = plan.memory.update_revision == plan.target.revision
     return plan.target.version if named else before.update_version
 
 
@@ -242,10 +242,10 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
         if isinstance(action, StartRollingUpdate):
             return rolling.started(seen.workload, seen.status.rollout, action.token, now)
         if isinstance(action, ReplaceMissed) and plan.fallback:
-            return missed_injection.started(plan.status.rollout, plan.fallback.token, now)
+            return missed_injection.started(plan.memory.rollout, plan.fallback.token, now)
     if missed_injection.has_helped(wanted):
         return Rollout()
-    return rolling.current(seen.workload, plan.status.rollout, plan.status.rollout.token)
+    return rolling.current(seen.workload, plan.memory.rollout, plan.memory.rollout.token)
 
 
 def _with_base_digest(plan: Plan) -> Target:

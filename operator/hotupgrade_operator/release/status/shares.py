@@ -25,7 +25,7 @@ def weights(plan: Plan) -> Weights:
         return Weights(stable=100 - plan.route, update=plan.route)
     present = [(pod, found) for pod, found in plan.standings if found is not Standing.ABSENT]
     if plan.goal in AFTER_REJECTION:
-        rejected = plan.rejection.revision if plan.rejection else plan.status.rejected_revision
+        rejected = plan.rejection.revision if plan.rejection else plan.memory.rejected_revision
         total = sum(_share(pod, rejected) for pod, found in present if found is not Standing.DONE)
     else:
         revision = plan.target.revision

@@ -186,7 +186,7 @@ def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord)
     if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
         return wanted.seen.authors.request
     if (
-        plan.status.restart.number > wanted.seen.status.restart.number
+        plan.memory.restart.number > wanted.seen.status.restart.number
         and not wanted.seen.workload.hold.new_settings
     ):
         return Author()  # the operator does not read who changed a ConfigMap or Secret

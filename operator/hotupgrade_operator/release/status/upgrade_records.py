@@ -7,24 +7,6 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.upgrade_record import Result, UpgradeRecord
 
 
-def records_of(status: HotUpgradeStatus) -> list[UpgradeRecord]:
-    """The oldest first. Earlier releases wrote only status.history."""
-    return status.upgrades or [
-        UpgradeRecord(
-            number=number,
-            revision=entry.revision,
-            version=entry.version,
-            image=entry.image,
-            ended_at=entry.time,
-            result=entry.result
-            or ("" if entry.revision == status.update_revision else Result.SUPERSEDED.value),
-            reason=entry.reason,
-            message=entry.message,
-        )
-        for number, entry in enumerate(status.history, 1)
-    ]
-
-
 def running(records: Sequence[UpgradeRecord]) -> UpgradeRecord | None:
     """That of the stable version."""
     return next((each for each in reversed(records) if each.result == Result.STABLE), None)

@@ -9,6 +9,7 @@ from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.resolution import PullingForRollout
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
@@ -16,7 +17,7 @@ from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status import upgrade_facts as facts
 from hotupgrade_operator.release.status.completion import rolls_after_hold
 from hotupgrade_operator.release.status.plain_messages import plain
-from hotupgrade_operator.release.status.upgrade_records import records_of, running
+from hotupgrade_operator.release.status.upgrade_records import running
 
 MAX_BYTES = 64 << 10
 MAX_MESSAGE_CHARACTERS = 1000

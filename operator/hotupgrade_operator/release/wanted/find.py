@@ -9,7 +9,7 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
-from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage
+from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
@@ -17,6 +17,7 @@ from hotupgrade_operator.release.delivery.table import delivery, forecast, may_r
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, pinned_spec
 from hotupgrade_operator.release.model.revisions import (
@@ -38,9 +39,9 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 
 
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
-    wanted = _find(replace(seen, status=lost_status.with_started(seen)), now)
+    wanted = _find(seen.remembering(lost_status.with_started(seen)), now)
     if recovered := lost_status.with_stable_revision(wanted, now):
-        return _find(replace(seen, status=recovered), now)
+        return _find(seen.remembering(recovered), now)
     return wanted
 
 
@@ -65,11 +66,11 @@ def _find(seen: Observation, now: datetime) -> Wanted:
     is_accepted = isinstance(found, Resolved)
     # 3. Whether a restart begins, and the revision.
     rolls = _rolls_out_image(seen, is_left=scope is not None and not followed)
-    status = seen.status
+    memory = seen.memory
     if is_accepted:
-        status = _for_new_image(seen, restart.next_status(seen, spec, now), rolls, now)
-    status = msgspec.structs.replace(status, injection=next_injection(seen, now))
-    target = target_of(seen, spec, status, followed) if is_accepted else last_accepted(status)
+        memory = _for_new_image(seen, restart.next_status(seen, spec, now), rolls, now)
+    memory = msgspec.structs.replace(memory, injection=next_injection(seen, now))
+    target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
     of_image = (resolved.refused, images.unknown_stop_signal)
     known = Facts.of_reconcile(seen, spec, scope if followed else None, *of_image)
@@ -77,13 +78,13 @@ def _find(seen: Observation, now: datetime) -> Wanted:
     of_next = forecast(seen, spec, scope, *of_image) if scope and not followed else decided
     # 5. The pods. Those without a launcher may stay if the next image replaces them anyway.
     all_roll = may_roll(spec) and any(each.check for each in of_next.obstacles)
-    has_rolled = status.fallback_revision or missed_injection.may_stay(seen, status.rollout)
+    has_rolled = memory.fallback_revision or missed_injection.may_stay(seen, memory.rollout)
     stay = bool(scope and (all_roll or has_rolled))
     assessed = pods.assess(seen, release, _as_chosen(spec, images), decided, now, missed_stay=stay)
-    if status.restart.number:
-        stable = status.stable_revision
-        goal = target.revision if is_accepted else status.update_revision
-        goal = stable if is_rejected(status, goal, seen.generation) else goal
+    if memory.restart.number:
+        stable = memory.stable_revision
+        goal = target.revision if is_accepted else memory.update_revision
+        goal = stable if is_rejected(memory, goal, seen.generation) else goal
         assessed = pods.for_restart(assessed, known, decided.why_not_hot, goal, stable)
     source = None if is_accepted or invalid else image_source(named.artifact)
     name = (version_of(named.artifact) or source.ref) if source else ""
@@ -91,7 +92,7 @@ def _find(seen: Observation, now: datetime) -> Wanted:
         seen=seen,
         release=release,
         spec=spec,
-        status=status,
+        memory=memory,
         target=target,
         resolution=found,
         delivery=decided,
@@ -121,7 +122,7 @@ def _in_force(
 ) -> tuple[HotUpgradeSpec, ResolvedImage]:
     if isinstance(found, Resolved):
         return pinned_spec(spec, found.image), found.image
-    return accepted_spec(seen.status) or spec, seen.status.image
+    return accepted_spec(seen.memory) or spec, seen.memory.image
 
 
 def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
@@ -142,24 +143,22 @@ def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
     return bool(images and old) and (seen.workload.rolling or stays_hot)
 
 
-def _for_new_image(
-    seen: Observation, status: HotUpgradeStatus, rolls: bool, now: datetime
-) -> HotUpgradeStatus:
+def _for_new_image(seen: Observation, memory: Memory, rolls: bool, now: datetime) -> Memory:
     """A revision is made for one image. So its upgrade begins again if one `kubectl apply` changed
     the revision and the image, or if the spec was edited after the image changed."""
-    if status.update_revision in ("", status.stable_revision):
-        return status
-    just_begun = seconds_since(status.upgrade_started_at, now) <= SAME_APPLY_SECONDS
+    if memory.update_revision in ("", memory.stable_revision):
+        return memory
+    just_begun = seconds_since(memory.upgrade_started_at, now) <= SAME_APPLY_SECONDS
     # With a fallback revision, the rollout is the one that the operator started.
-    same_apply = just_begun and not status.fallback_revision and rolls
-    edited = seen.generation != status.accepted_generation
-    if same_apply or (edited and _has_other_image(seen, status)):
-        return msgspec.structs.replace(status, update_revision="")
-    return status
+    same_apply = just_begun and not memory.fallback_revision and rolls
+    edited = seen.generation != memory.accepted_generation
+    if same_apply or (edited and _has_other_image(seen, memory)):
+        return msgspec.structs.replace(memory, update_revision="")
+    return memory
 
 
-def _has_other_image(seen: Observation, status: HotUpgradeStatus) -> bool:
+def _has_other_image(seen: Observation, memory: Memory) -> bool:
     """Whether new pods have another image than the upgrade's revision was made for."""
-    known, base = entry(status, status.update_revision), current_base(seen)
+    known, base = entry(memory, memory.update_revision), current_base(seen)
     made_for = known.base.image if known and known.artifact and known.base else ""
     return base is not None and made_for not in ("", base.image)

@@ -21,7 +21,6 @@ from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
 from hotupgrade_operator.release.delivery.table import forecast, may_roll, new_image_obstacle
-from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
 from hotupgrade_operator.release.model.image_source import (
     image_source,
@@ -42,9 +41,7 @@ from hotupgrade_operator.release.model.resolution import (
     unavailable,
 )
 from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
-from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import Release
-from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.validation.workload import replaced_path
 from hotupgrade_operator.release.wanted.lost_status import pods_with_good_image
 from hotupgrade_operator.release.ways import rolling
@@ -76,7 +73,7 @@ def followed_image(seen: Observation) -> str:
     is_free = not (seen.workload.held or seen.workload.left_behind)
     got_hot = pods_with_good_image(seen, image) if is_free else []
     in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
-    came_hot = stable(seen.status).image == image or in_pods
+    came_hot = stable(seen.memory).image == image or in_pods
     return image if came_hot or (seen.workload.held and not only_restarts) else ""
 
 
@@ -96,11 +93,11 @@ def resolve(
     source = image_source(spec.artifact)
     if source is None:
         return Resolved(_rolled_out(seen, release, spec, scope)) if scope else Resolved()
-    is_known = is_resolved(source, seen.status.image)
+    is_known = is_resolved(source, seen.memory.image)
     if scope:
         found = _of_followed(seen, release, spec, source)
     else:
-        found = Resolved(seen.status.image) if is_known else _of_named(seen, spec, source)
+        found = Resolved(seen.memory.image) if is_known else _of_named(seen, spec, source)
     is_new = not is_known and release in (Release.NAMED, Release.NEW_IMAGE)
     if is_new and isinstance(found, Resolved) and not (found.image.refused or found.cannot_start):
         digest = image_digest(found.image.image)
@@ -114,7 +111,7 @@ def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> R
     if _is_rejected(seen, facts.spec):
         return found
     ref = found.image.ref
-    if seen.status.image.ref != ref and any(each.of_command for each in facts.images.open):
+    if seen.memory.image.ref != ref and any(each.of_command for each in facts.images.open):
         waits = pulling(seen, f"{ref} and reports its command")
         return replace(waits, comparisons=found.comparisons)
     if found.image.refused or found.cannot_start:
@@ -131,22 +128,15 @@ def _rolled_out(
 ) -> ResolvedImage:
     """The status says why the template's image did not come hot, also if the webhook did not hold
     its rollout. Any other image is forgotten, so that its tag is resolved again later."""
-    known, stable_images, workload = seen.status.image, seen.status.stable_images, seen.workload
+    known, stable_images, workload = seen.memory.image, seen.memory.stable_images, seen.workload
     if known.refused and any(each.image == known.ref for each in workload.containers):
         return known
     image, why = workload.app(spec.container).image, ""
     if release is Release.LEFT_TO_WORKLOAD and stable_images and stable_images[-1].ref != image:
         why = forecast(seen, spec, scope).why_not_hot
-    why = why or _recorded_obstacle(seen, image)
+    # The old pods that showed the obstacle may be gone by now.
+    why = why or seen.memory.hold_obstacles.get(image, "")
     return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
-
-
-def _recorded_obstacle(seen: Observation, image: str) -> str:
-    """The obstacle that has ended the hold. The old pods that showed it may be gone by now."""
-    last = open_record(seen.status.upgrades)
-    if last is None or last.method or last.image != image:
-        return ""
-    return last.message if last.reason == Cause.REQUIRES_RESTART.value else ""
 
 
 def _of_followed(
@@ -155,7 +145,7 @@ def _of_followed(
     """No running pod pulls an image that only new pods can get."""
     if source.path and not source.path.startswith("/"):
         return _without_path(seen, source)
-    known, is_edited = seen.status.image, seen.workload.hold.rolls
+    known, is_edited = seen.memory.image, seen.workload.hold.rolls
     is_new = release.holds_rollout and not is_resolved(source, known)
     if is_new or is_edited:
         expected = forecast(seen, spec, source.scope)
@@ -178,7 +168,7 @@ def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") 
 
 
 def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:
-    return is_rejected(seen.status, wanted_revision(spec.artifact, seen.status), seen.generation)
+    return is_rejected(seen.memory, wanted_revision(spec.artifact, seen.memory), seen.generation)
 
 
 def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Resolution:
@@ -214,10 +204,8 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
 def _not_checked_yet(seen: Observation, check: ImageCheck) -> Pulling | Unavailable:
     """The launcher's file checks the image. The status names the pods without one, or some of them
     in a large workload."""
-    reason = Standing.NOT_INJECTED.value
-    without = {pod.name for pod in seen.status.failed_pods if pod.reason == reason}
     started = {pod.name for pod in seen.pods if pod.started and not pod.is_ending}
-    if started and started <= without:
+    if started and started <= seen.memory.not_injected_since.keys():
         advice = "replace the pods (kubectl rollout restart)"
         return unavailable(check.ref, f"no pod has a launcher that could check it: {advice}")
     pod = "a pod" if seen.pods else "the first pod"

@@ -45,56 +45,56 @@ PULL_REMEDY = (
 
 
 def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
-    view, last, time = seen.injection, seen.status.injection, format_time(now)
+    view, last, time = seen.injection, seen.memory.injection, format_time(now)
     if view is None:
         return InjectionStatus()
-    status = replace(last, refused=view.refused if view.is_confirmed else "", checking="")
+    memory = replace(last, refused=view.refused if view.is_confirmed else "", checking="")
     if stuck := stuck_pods(seen.pods, seen.injection):
         if last.cannot_start and not last.checking:
-            return status
-        failed = _failed(status, stuck[0].injection_problem, view.failed_node)
+            return memory
+        failed = _failed(memory, stuck[0].injection_problem, view.failed_node)
         return replace(failed, tried_for=view.occasion, tried_at=time)
     if view.refused:
-        return replace(status, checking="" if view.is_confirmed else InjectionCheck.DRY_RUN.value)
+        return replace(memory, checking="" if view.is_confirmed else InjectionCheck.DRY_RUN.value)
     if last.tried_for != view.occasion and not last.cannot_start:
-        status = InjectionStatus()
+        memory = InjectionStatus()
     if last.checking == InjectionCheck.TRIAL and last.tried_for == view.occasion:
-        ended = _after_trial(status, view, now)
+        ended = _after_trial(memory, view, now)
         return replace(ended, tried_at=time) if ended else last
-    if not _is_trial_due(seen, status, view, now):
-        return status
+    if not _is_trial_due(seen, memory, view, now):
+        return memory
     trial = InjectionCheck.TRIAL.value
-    return replace(status, checking=trial, tried_for=view.occasion, tried_at=time)
+    return replace(memory, checking=trial, tried_for=view.occasion, tried_at=time)
 
 
 def trial_actions(wanted: Wanted) -> list[TryAgentImage | DeleteShortLivedPod]:
     """A trial has a pod for as long as the status names that trial."""
-    seen, view, status = wanted.seen, wanted.seen.injection, wanted.status.injection
-    is_running = status.checking == InjectionCheck.TRIAL
+    seen, view, memory = wanted.seen, wanted.seen.injection, wanted.memory.injection
+    is_running = memory.checking == InjectionCheck.TRIAL
     if view and view.trial:
-        is_current = is_running and status.tried_at == seen.status.injection.tried_at
+        is_current = is_running and memory.tried_at == seen.memory.injection.tried_at
         return [] if is_current else [DeleteShortLivedPod(view.trial.metadata.name)]
     # A quota may have room only for the pods that inspect the app's image.
     if not (view and is_running) or (view.has_quota and wanted.images.is_busy):
         return []
-    return [TryAgentImage(trial_label(seen.uid, status.tried_at), status.node)]
+    return [TryAgentImage(trial_label(seen.uid, memory.tried_at), memory.node)]
 
 
 def stuck_pod_deletions(wanted: Wanted) -> list[DeleteStuckPod]:
     """The status is written first, so the webhook injects nothing into their successors."""
     stuck = stuck_pods(wanted.seen.pods, wanted.seen.injection)
-    return [DeleteStuckPod(pod) for pod in stuck if wanted.status.injection.cannot_start]
+    return [DeleteStuckPod(pod) for pod in stuck if wanted.memory.injection.cannot_start]
 
 
 def next_check_seconds(wanted: Wanted) -> float | None:
     """No watch reports the end of a trial, or a change of a policy or a quota. Returns the time
     until a reconcile must look, or None if none has to."""
-    seen, status = wanted.seen, wanted.status.injection
+    seen, memory = wanted.seen, wanted.memory.injection
     if seen.injection is None:
         return None
-    if status.checking == InjectionCheck.TRIAL:
+    if memory.checking == InjectionCheck.TRIAL:
         return TRIAL_POLL_SECONDS
-    is_failing = status.cannot_start or any(pod.injection_problem for pod in seen.pods)
+    is_failing = memory.cannot_start or any(pod.injection_problem for pod in seen.pods)
     return CONFIRM_SECONDS if is_failing else seen.injection.next_dry_run_seconds
 
 
@@ -142,38 +142,38 @@ def _needed_pods(seen: Observation) -> int:
 
 
 def _is_trial_due(
-    seen: Observation, status: InjectionStatus, view: InjectionView, now: datetime
+    seen: Observation, memory: InjectionStatus, view: InjectionView, now: datetime
 ) -> bool:
-    is_new = status.tried_for != view.occasion
-    if status.cannot_start:
-        pause = PAUSES_SECONDS[min(status.failures, len(PAUSES_SECONDS)) - 1]
-        return is_new or seconds_since(status.tried_at, now) >= pause
+    is_new = memory.tried_for != view.occasion
+    if memory.cannot_start:
+        pause = PAUSES_SECONDS[min(memory.failures, len(PAUSES_SECONDS)) - 1]
+        return is_new or seconds_since(memory.tried_at, now) >= pause
     # Otherwise the workload's own pods show it.
     has_missed = bool(seen.pods) and not any(pod.injected for pod in seen.pods)
     return is_new and (has_missed or not seen.is_labelled)
 
 
 def _after_trial(
-    status: InjectionStatus, view: InjectionView, now: datetime
+    memory: InjectionStatus, view: InjectionView, now: datetime
 ) -> InjectionStatus | None:
     """None while it runs."""
     found = outcome(view.trial, now) if view.trial else None
     why = view.no_trial
     if view.trial and isinstance(found, ImageConfig):
         if not found.problem:
-            return InjectionStatus(kernel=view.kernel, tried_for=status.tried_for)
+            return InjectionStatus(kernel=view.kernel, tried_for=memory.tried_for)
         if problem := _problem_of_image(view.trial, found.problem):
-            return _failed(status, problem, view.trial.spec.node_name)
+            return _failed(memory, problem, view.trial.spec.node_name)
         why = found.problem
-    elif seconds_since(status.tried_at, now) >= TRIAL_SECONDS:
+    elif seconds_since(memory.tried_at, now) >= TRIAL_SECONDS:
         why = f"no node has run it within {TRIAL_SECONDS:g} s"
     if not why:
         return None
     # The node may be gone. If no trial has a result for long, the next real pod is the trial.
-    failures = status.failures + 1
-    if status.cannot_start and (status.node or failures <= len(PAUSES_SECONDS)):
-        return replace(status, untried=why, node="", failures=failures)
-    return InjectionStatus(untried=why, tried_for=status.tried_for)
+    failures = memory.failures + 1
+    if memory.cannot_start and (memory.node or failures <= len(PAUSES_SECONDS)):
+        return replace(memory, untried=why, node="", failures=failures)
+    return InjectionStatus(untried=why, tried_for=memory.tried_for)
 
 
 def _problem_of_image(trial: InspectionPod, problem: str) -> str:
@@ -189,9 +189,9 @@ def _problem_of_image(trial: InspectionPod, problem: str) -> str:
     return ""
 
 
-def _failed(status: InjectionStatus, problem: str, node: str) -> InjectionStatus:
+def _failed(memory: InjectionStatus, problem: str, node: str) -> InjectionStatus:
     remedy = "" if problem == NO_EXEC else f"; {PULL_REMEDY}"
     why = f"the agent's image does not start on node {node}: {plain(problem)[:MAX_CHARACTERS]}"
     return replace(
-        status, cannot_start=why + remedy, node=node, failures=status.failures + 1, untried=""
+        memory, cannot_start=why + remedy, node=node, failures=memory.failures + 1, untried=""
     )

@@ -31,7 +31,7 @@ def inspected(
     """The stored results with the new ones, the open questions, and the pods that they need."""
     if not facts.images.enabled:
         return facts.images
-    text = f"{seen.generation} {facts.app.image} {seen.request} {seen.status.restart.number}"
+    text = f"{seen.generation} {facts.app.image} {seen.request} {seen.memory.restart.number}"
     occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
     results = [*seen.shared_images, *results_of(seen.inspection_pods, now)]
     view = _with_results(facts.images, questions(facts, image), results, occasion)

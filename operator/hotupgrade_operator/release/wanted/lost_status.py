@@ -11,32 +11,33 @@ from msgspec.structs import replace
 
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.revisions import STABLE, entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
 
-def with_started(seen: Observation) -> HotUpgradeStatus:
+def with_started(seen: Observation) -> Memory:
     """Takes the versions that may have changed data from the workload's annotations. A status that
     knows a version is newer than these: a user may just have allowed the pods to go back."""
-    status, started, added = seen.status, seen.workload.hold.started, list[HistoryEntry]()
+    memory, started, added = seen.memory, seen.workload.hold.started, list[HistoryEntry]()
     named = seen.workload.data_version
     # `kubectl rollout undo` brings back earlier annotations of the same HotUpgrade.
     if named and named.hot_upgrade != seen.uid and not follows_workload(seen.spec.artifact):
-        lacks_stable = status.stable_revision == IMAGE_REVISION
-        if lacks_stable and named.stable and not entry(status, named.stable.revision):
-            status = _with_stable(status, _entry_of(named.stable))
+        lacks_stable = memory.stable_revision == IMAGE_REVISION
+        if lacks_stable and named.stable and not entry(memory, named.stable.revision):
+            memory = _with_stable(memory, _entry_of(named.stable))
         if named.started:
             started = StartedVersion(revision=named.started.revision, pods=named.pods)
             added = [_entry_of(named.started)]
-    if not started.revision or status.started.revision or entry(status, started.revision):
-        return status
-    return replace(status, started=started, history=[*status.history, *added])
+    if not started.revision or memory.started.revision or entry(memory, started.revision):
+        return memory
+    return replace(memory, started=started, history=[*memory.history, *added])
 
 
 def _entry_of(config: BootConfig) -> HistoryEntry:
@@ -45,23 +46,23 @@ def _entry_of(config: BootConfig) -> HistoryEntry:
     )
 
 
-def _with_stable(status: HotUpgradeStatus, found: HistoryEntry) -> HotUpgradeStatus:
-    history = [replace(found, result=STABLE), *status.history]
+def _with_stable(memory: Memory, found: HistoryEntry) -> Memory:
+    history = [replace(found, result=STABLE), *memory.history]
     return replace(
-        status, stable_revision=found.revision, stable_version=found.version, history=history
+        memory, stable_revision=found.revision, stable_version=found.version, history=history
     )
 
 
-def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | None:
+def with_stable_revision(wanted: Wanted, now: datetime) -> Memory | None:
     """Takes the stable revision from the pods. None: the status lacks none.
 
     Only its ID is known. Each pod can roll back to it from its own store, but no other pod starts
     with a revision only because an agent reports it.
     """
-    status = wanted.seen.status
-    if status.stable_revision != IMAGE_REVISION:
+    memory = wanted.seen.memory
+    if memory.stable_revision != IMAGE_REVISION:
         return None
-    known = {IMAGE_REVISION, status.started.revision, *(each.revision for each in status.history)}
+    known = {IMAGE_REVISION, memory.started.revision, *(each.revision for each in memory.history)}
     pods = _with_stable_program(wanted) or _majority(wanted)
     pod = next((each for each in pods if each.committed_revision not in known), None)
     if pod is None:
@@ -72,7 +73,7 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> HotUpgradeStatus | No
         image=pod.running_image,
         time=format_time(now),
     )
-    return _with_stable(status, found)
+    return _with_stable(memory, found)
 
 
 def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:

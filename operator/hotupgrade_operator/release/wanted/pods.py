@@ -17,7 +17,7 @@ from hotupgrade_operator.release.delivery.pod_checks import no_init_run, no_rest
 from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.release.model.origin import origin
-from hotupgrade_operator.release.model.standing import Standing, has_restart
+from hotupgrade_operator.release.model.standing import has_restart
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release
 from hotupgrade_operator.release.wanted.drift import Drift, find_drift, other_mode
 
@@ -129,8 +129,6 @@ def _with_timeouts(
     A pod that cannot fetch what it starts with never starts, also if another version is wanted
     meanwhile. While other pods serve, it waits, unless a rollout waits for it.
     """
-    failed = seen.status.failed_pods
-    since = {pod.name: pod.since for pod in failed if pod.reason == Standing.UNREACHABLE.value}
     serves = any(pod.ready and not pod.is_ending for pod in pods)
     waits_for_nodes = rules.is_ordered or rules.recreates  # as the workload's own rollout does
     # A held rollout can replace the pods without their agents.
@@ -142,7 +140,7 @@ def _with_timeouts(
             return replace(
                 pod, needs_replacement=rolls, is_left_out=not rolls, upgrade_has_ended=True
             )
-        began = since.get(pod.name, "")
+        began = seen.memory.unreachable_since.get(pod.name, "")
         # A StatefulSet gives a new pod the name of the old one.
         silent = seconds_since(began, now) if began >= pod.created else 0.0
         if pod.started:
@@ -168,6 +166,6 @@ def _must_lose_pod(
     """A Deployment counts the pod of a lost node as unavailable. That keeps a held rollout from
     ending, and other pods from stopping. Only a rolling update removes it before its eviction."""
     goes_forward = release in (Release.NEW_IMAGE, Release.RESTART)
-    is_under_way = seen.status.update_revision not in ("", seen.status.stable_revision)
+    is_under_way = seen.memory.update_revision not in ("", seen.memory.stable_revision)
     is_blocked = is_under_way and (goes_forward or not pod.may_overlap)
     return spec.workload_ref.kind == "Deployment" and is_blocked

@@ -24,12 +24,13 @@ from msgspec.structs import replace
 
 from hotupgrade_api.request import Verb, parse
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.restart import ObjectChanges, Restart
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
 from hotupgrade_operator.release.model.condition import DECIDED
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import (
     STABLE,
@@ -51,67 +52,65 @@ class RestartState(Enum):
     REJECTED = auto()
 
 
-def state_of(restart: Restart, status: HotUpgradeStatus) -> RestartState:
+def state_of(restart: Restart, memory: Memory) -> RestartState:
     if not (restart.program and restart.number):
         return RestartState.NONE
     revision = with_restart(restart.program, restart.number)
-    if revision == status.rejected_revision:
+    if revision == memory.rejected_revision:
         return RestartState.REJECTED
-    return RestartState.STABLE if revision == status.stable_revision else RestartState.UNDER_WAY
+    return RestartState.STABLE if revision == memory.stable_revision else RestartState.UNDER_WAY
 
 
-def next_status(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> HotUpgradeStatus:
+def next_status(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memory:
     """The stored status, with the restart as it must be now."""
     program, hold = revision_of(spec.artifact), seen.workload.hold
     restart = _for_program(seen, program)
-    has_held_values = restart.template and state_of(restart, seen.status) is RestartState.STABLE
+    has_held_values = restart.template and state_of(restart, seen.memory) is RestartState.STABLE
     is_undone = has_held_values and hold.state.is_held and not hold.new_settings
-    status = replace(seen.status, restart=_after_hold(seen, program, restart))
-    if cause := "an undo of the pod template" if is_undone else _cause(seen, spec, status, now):
-        return _without_rejection(_begin(seen, program, status, cause, now))
-    if state_of(status.restart, status) is not RestartState.REJECTED:
-        return status
-    if _verb(seen) is Verb.RETRY or status.rejected_generation != seen.generation:
+    memory = replace(seen.memory, restart=_after_hold(seen, program, restart))
+    if cause := "an undo of the pod template" if is_undone else _cause(seen, spec, memory, now):
+        return _without_rejection(_begin(seen, program, memory, cause, now))
+    if state_of(memory.restart, memory) is not RestartState.REJECTED:
+        return memory
+    if _verb(seen) is Verb.RETRY or memory.rejected_generation != seen.generation:
         # Pods that were created since its rejection have other values than today's.
-        return _begin(seen, program, status, status.restart.cause, now)
-    return _without_rejection(status) if _has_only_newer_pods(seen, status) else status
+        return _begin(seen, program, memory, memory.restart.cause, now)
+    return _without_rejection(memory) if _has_only_newer_pods(seen, memory) else memory
 
 
-def why_no_restart(seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus) -> str:
+def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
     """Empty if one can begin."""
-    revision = wanted_revision(spec.artifact, status)
-    rejected, is_stable = _rejected(seen, revision), _is_stable_program(revision, status)
+    revision = wanted_revision(spec.artifact, memory)
+    rejected, is_stable = _rejected(seen, revision), _is_stable_program(revision, memory)
     if rejected and rejected.reason in DECIDED and not is_stable:
-        name = version_name(revision, "", status)
+        name = version_name(revision, "", memory)
         return f"version {name} was rolled back; `retry` it, or put the stable one into the spec"
-    made_for = stable(status).base_image if spec.artifact else ""
+    made_for = stable(memory).base_image if spec.artifact else ""
     images = {pod.agent.base.image for pod in seen.pods if pod.agent}
     if made_for and images and made_for not in images and is_stable:
         return f"spec.artifact was made for the image {made_for}, which no pod has; remove it"
     return ""
 
 
-def _cause(seen: Observation, spec: HotUpgradeSpec, status: HotUpgradeStatus, now: datetime) -> str:
+def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetime) -> str:
     """Why a restart begins now; empty if none does."""
     settings = seen.workload.hold.new_settings
-    if settings and settings.digest != status.restart.template:
+    if settings and settings.digest != memory.restart.template:
         return f"a change of {_listed([*settings.env, *settings.annotations])} in the pod template"
-    if _verb(seen) is Verb.RESTART and status.observed_generation:
+    if _verb(seen) is Verb.RESTART and memory.observed_generation:
         objects = seen.workload.objects_of_app(spec.container)
         cause = f"a request, with {_listed(list(objects))}" if objects else "a request"
-    elif changed := _changed_objects(seen, wanted_revision(spec.artifact, status), now):
+    elif changed := _changed_objects(seen, wanted_revision(spec.artifact, memory), now):
         cause = f"a change of {_listed(changed)}"
     else:
         return ""
-    return "" if why_no_restart(seen, spec, status) else cause
+    return "" if why_no_restart(seen, spec, memory) else cause
 
 
-def _begin(
-    seen: Observation, program: str, status: HotUpgradeStatus, cause: str, now: datetime
-) -> HotUpgradeStatus:
-    last, held = status.restart, seen.workload.hold.new_settings
+def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: datetime) -> Memory:
+    last, held = memory.restart, seen.workload.hold.new_settings
     settings = held or TemplateSettings()
-    used = (restart_of(each.revision) for each in status.history)
+    used = (restart_of(each.revision) for each in memory.history)
     restart = Restart(
         number=max(int(now.timestamp()), last.number + 1, max(used, default=0) + 1),
         program=program,
@@ -121,58 +120,58 @@ def _begin(
         held_annotations=sorted(settings.annotations),
         variables=sorted({*last.variables, *settings.env}),
     )
-    return replace(status, restart=restart)
+    return replace(memory, restart=restart)
 
 
-def _without_rejection(status: HotUpgradeStatus) -> HotUpgradeStatus:
-    return replace(status, rejected_revision="", rejected_generation=0)
+def _without_rejection(memory: Memory) -> Memory:
+    return replace(memory, rejected_revision="", rejected_generation=0)
 
 
-def _has_only_newer_pods(seen: Observation, status: HotUpgradeStatus) -> bool:
+def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
     """Than the rejected restart. They show that it works now."""
-    if seen.workload.held or seen.workload.rolling or not _rejected(seen, status.rejected_revision):
+    if seen.workload.held or seen.workload.rolling or not _rejected(seen, memory.rejected_revision):
         return False
     pods = [pod for pod in seen.pods if not pod.is_ending]
-    are_new = bool(pods) and all(pod.ready and pod.restart >= status.restart.number for pod in pods)
-    return are_new and _is_stable_program(status.rejected_revision, status)
+    are_new = bool(pods) and all(pod.ready and pod.restart >= memory.restart.number for pod in pods)
+    return are_new and _is_stable_program(memory.rejected_revision, memory)
 
 
 def _verb(seen: Observation) -> Verb | None:
     """Of the request that is not handled yet."""
-    request = parse(seen.request) if seen.request != seen.status.handled_request else None
+    request = parse(seen.request) if seen.request != seen.memory.handled_request else None
     return request.verb if request else None
 
 
 def _for_program(seen: Observation, program: str) -> Restart:
     """A restart that is not finished goes on with the next version. Else it ends with its own."""
-    status, restart = seen.status, seen.status.restart
+    memory, restart = seen.memory, seen.memory.restart
     if restart.program == program:
         return restart
-    if not restart.number and not status.observed_generation:  # only the pods still know
+    if not restart.number and not memory.observed_generation:  # only the pods still know
         own = [p.agent.committed_revision if p.agent else p.revision_label for p in seen.pods]
         number = max((restart_of(r) for r in own if program_of(r) == program), default=0)
         return Restart(number=number, program=program) if number else restart
-    known = entry(status, with_restart(restart.program, restart.number))
+    known = entry(memory, with_restart(restart.program, restart.number))
     has_ended = known is not None and (known.result == STABLE or known.reason in DECIDED)
     if restart.program and not has_ended and not restart.template:
         return replace(restart, program=program)
     # That of a held template begins again, if the template still asks for it.
-    return _without_restart(status, program, restart)
+    return _without_restart(memory, program, restart)
 
 
 def _after_hold(seen: Observation, program: str, restart: Restart) -> Restart:
     """A held change of the template was brought, undone, or is rolled out."""
     if not restart.template or seen.workload.hold.new_settings:
         return restart
-    revision, status = with_restart(restart.program, restart.number), seen.status
-    if not seen.workload.held and revision in (status.stable_revision, status.fallback_revision):
+    revision, memory = with_restart(restart.program, restart.number), seen.memory
+    if not seen.workload.held and revision in (memory.stable_revision, memory.fallback_revision):
         return replace(restart, template="", held_variables=[], held_annotations=[])
-    return _without_restart(status, program, restart)
+    return _without_restart(memory, program, restart)
 
 
-def _without_restart(status: HotUpgradeStatus, program: str, last: Restart) -> Restart:
+def _without_restart(memory: Memory, program: str, last: Restart) -> Restart:
     """The program as it was before: with the restart that is stable, if it has one."""
-    if (number := restart_of(status.stable_revision)) and _is_stable_program(program, status):
+    if (number := restart_of(memory.stable_revision)) and _is_stable_program(program, memory):
         return Restart(number=number, program=program, variables=last.variables)
     return Restart(number=last.number, variables=last.variables)
 
@@ -190,7 +189,7 @@ def _new_reports(seen: Observation, revision: str, now: datetime) -> list[Object
     """Kubelets notice one change at different times. So only a pod that has had the last restart
     can tell a further change."""
     number, rejected = restart_of(revision), _rejected(seen, revision)
-    if not (number or rejected or revision == seen.status.stable_revision):
+    if not (number or rejected or revision == seen.memory.stable_revision):
         return []  # an upgrade is finished first
     agents = [(pod, pod.agent) for pod in seen.pods if pod.agent and not pod.is_ending]
     reports = [(pod, agent.objects) for pod, agent in agents if agent.objects]
@@ -206,12 +205,12 @@ def _new_reports(seen: Observation, revision: str, now: datetime) -> list[Object
 
 
 def _rejected(seen: Observation, revision: str) -> HistoryEntry | None:
-    status = seen.status
-    return entry(status, revision) if is_rejected(status, revision, seen.generation) else None
+    memory = seen.memory
+    return entry(memory, revision) if is_rejected(memory, revision, seen.generation) else None
 
 
-def _is_stable_program(revision: str, status: HotUpgradeStatus) -> bool:
-    return program_of(revision) == program_of(status.stable_revision)
+def _is_stable_program(revision: str, memory: Memory) -> bool:
+    return program_of(revision) == program_of(memory.stable_revision)
 
 
 def _listed(names: list[str]) -> str:

@@ -8,7 +8,7 @@ import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid
@@ -37,11 +37,11 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
     return spec, Invalid(seen.route.problem, Reason.ROUTE_NOT_FOUND) if seen.route.problem else None
 
 
-def accepted_spec(status: HotUpgradeStatus) -> HotUpgradeSpec | None:
+def accepted_spec(memory: RememberedStatus) -> HotUpgradeSpec | None:
     """None if no spec was accepted yet, or if another release wrote one that this release cannot
     read."""
     try:
-        return decode(status.accepted_spec, HotUpgradeSpec) if status.accepted_spec else None
+        return decode(memory.accepted_spec, HotUpgradeSpec) if memory.accepted_spec else None
     except msgspec.DecodeError:
         return None
 

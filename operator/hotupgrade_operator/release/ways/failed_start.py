@@ -12,13 +12,14 @@ from msgspec.structs import replace
 
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.pod_state import PodState
-from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
-from hotupgrade_operator.release.model.revisions import STABLE, entry
+from hotupgrade_operator.release.model.memory import Memory
+from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
 MOST_FAILURES = 2
@@ -27,7 +28,7 @@ BACKS_OFF = (PodState.FETCHING, PodState.STAGED)
 SERVES = (PodState.FLIPPING, PodState.WATCHING, PodState.COMMITTING)
 
 
-def is_undecided(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def is_undecided(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Whether the failed upgrade of this pod is no verdict on the version yet."""
     again = pod.recovery
     if again is None or pod.stop is None:
@@ -38,28 +39,26 @@ def is_undecided(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> 
         return again.failures > 0 or _clients_wait(wanted, pod)
     if not wanted.delivery.keeps_data:
         return False
-    is_next = _clients_wait(wanted, pod) and _can_replace(wanted, status, pod)
-    return is_next or not _keeps_failing(wanted, pod) or _is_due(wanted, status, pod)
+    is_next = _clients_wait(wanted, pod) and _can_replace(wanted, memory, pod)
+    return is_next or not _keeps_failing(wanted, pod) or _is_due(wanted, memory, pod)
 
 
-def lasting_problem(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime
-) -> str:
+def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> str:
     """Why the version does not start in a pod that stays; empty if it still may."""
     has_version = _is_fresh(wanted, pod) or pod.committed_revision == wanted.target.revision
-    if pod.ready or pod.is_ending or not (has_version and status.started.includes(pod.name)):
+    if pod.ready or pod.is_ending or not (has_version and memory.started.includes(pod.name)):
         return ""
-    since = max(pod.created, pod.unready_since, status.upgrade_started_at)
+    since = max(pod.created, pod.unready_since, memory.upgrade_started_at)
     is_late = seconds_since(since, now) >= PATIENCE_SECONDS
     return (
         pod.start_problem
-        if is_late and pod.keeps_crashing and not _can_replace(wanted, status, pod)
+        if is_late and pod.keeps_crashing and not _can_replace(wanted, memory, pod)
         else ""
     )
 
 
 def replacements(
-    wanted: Wanted, status: HotUpgradeStatus, *, goes_back: bool, rolls: bool
+    wanted: Wanted, memory: Memory, *, goes_back: bool, rolls: bool
 ) -> list[ReplacePods]:
     """goes_back: new pods get the good version. rolls: this plan ends the hold."""
     record = wanted.seen.workload.hold.record
@@ -67,37 +66,37 @@ def replacements(
         return []
     pods = [pod for pod in wanted.pods if pod.is_at_hand and not pod.ready]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
-        started = wanted.seen.status.started
+        started = wanted.seen.memory.started
         touched = (p for p in pods if p.is_down or p.is_stopping_first or started.includes(p.name))
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
     elif goes_back:
         pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_end(wanted, pod)]
     else:
-        pods = [pod for pod in pods if _is_due(wanted, status, pod)]
+        pods = [pod for pod in pods if _is_due(wanted, memory, pod)]
     return [ReplacePods(tuple(pods))] if pods else []
 
 
-def resumed(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> HotUpgradeStatus:
+def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     """Ends a halt whose version has become healthy, or may have got its fix. The release begins
     with its first step."""
-    failed = entry(status, status.rejected_revision)
-    if not (failed and wanted.is_rejected(status) and status.started.revision == failed.revision):
-        return status
+    failed = entry(memory, memory.rejected_revision)
+    if not (failed and wanted.is_rejected(memory) and memory.started.revision == failed.revision):
+        return memory
     pods = [
         p for p in wanted.pods if _is_fresh(wanted, p) or p.committed_revision == failed.revision
     ]
     are_ready = all(pod.ready and not pod.is_ending for pod in pods)
     is_healthy = are_ready and any(_has_recovered(pod, failed, now) for pod in pods)
-    if failed.reason in DECIDED or not (is_healthy or _is_edited(wanted, status)):
-        return status
-    return replace(status, rejected_revision="", rejected_generation=0, update_revision="")
+    if failed.reason in DECIDED or not (is_healthy or _is_edited(wanted, memory)):
+        return memory
+    return replace(memory, rejected_revision="", rejected_generation=0, update_revision="")
 
 
-def _is_edited(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+def _is_edited(wanted: Wanted, memory: Memory) -> bool:
     """Whether the pod template has changed during the halt of a named version, which has no hold to
     say so. Another image is no fix: the revision was made for this one. A StatefulSet stays
     halted, because it applies no edit until a person deletes its broken pod."""
-    is_other = status.halted_template not in ("", wanted.seen.workload.template_digest)
+    is_other = memory.halted_template not in ("", wanted.seen.workload.template_digest)
     return is_other and not (wanted.rolls_out_image or wanted.delivery.rules.is_ordered)
 
 
@@ -112,26 +111,26 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
     )
 
 
-def _is_due(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def _is_due(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Its successor must get a launcher, which needs the image's command."""
-    if any(each.of_command for each in wanted.images.open) or not _can_replace(wanted, status, pod):
+    if any(each.of_command for each in wanted.images.open) or not _can_replace(wanted, memory, pod):
         return False
     return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_end(wanted, pod))
 
 
-def _can_replace(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Whether its successor would have the held template, which this pod was not created with."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
-    return may_delete and (is_undone or _has_started(status, pod)) and not _is_fresh(wanted, pod)
+    return may_delete and (is_undone or _has_started(memory, pod)) and not _is_fresh(wanted, pod)
 
 
-def _has_started(status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def _has_started(memory: Memory, pod: AssessedPod) -> bool:
     """Whether it has had a version that is not stable. Only a StatefulSet's pods are recorded."""
-    started = status.started
+    started = memory.started
     if started.pods or not started.revision:
         return pod.name in started.pods
-    tried = {each.image for each in status.upgrades if each.result != STABLE} - {started.replaces}
+    tried = memory.unproven_images - {started.replaces}
     return pod.is_down or pod.committed_revision == started.revision or pod.origin in tried
 
 
@@ -140,7 +139,7 @@ def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
     hold = wanted.seen.workload.hold
     if hold.is_edited or not wanted.held_image or pod.origin != wanted.held_image:
         return False
-    has_settings = not hold.new_settings or pod.restart >= wanted.status.restart.number
+    has_settings = not hold.new_settings or pod.restart >= wanted.memory.restart.number
     return has_settings and program_of(pod.committed_revision) in ("", IMAGE_REVISION)
 
 

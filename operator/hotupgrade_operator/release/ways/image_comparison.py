@@ -20,12 +20,12 @@ from hotupgrade_operator.objects.records.image_container import PREFIX, ImageCon
 from hotupgrade_operator.release.delivery.pod_checks import abandoned_container
 from hotupgrade_operator.release.model.image_source import (
     is_resolved,
-    is_uncompared,
     name_to_pull,
     name_with_digest,
     scope_image_command,
     with_digest,
 )
+from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.model.resolution import (
     Comparison,
@@ -52,7 +52,7 @@ def compare(
     seen: Observation, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolved | Pulling | Unavailable:
     """source: names the followed image."""
-    known, replaces = seen.status.image, spec.artifact.replaces if spec.artifact else ""
+    known, replaces = seen.memory.image, spec.artifact.replaces if spec.artifact else ""
     path = source.path or (replaces if replaces.startswith("/") else "")
     asked = AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
     if not (is_resolved(source, known) and (asked.path in ("", known.path) or known.refused)):
@@ -71,7 +71,7 @@ def _compare_all(
     able = _able(seen.pods)
     pods = [pod for pod in able if not _runs(pod, ref)] or able
     # A tag may have moved since an earlier upgrade to it.
-    results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.status.attempt}")
+    results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.memory.attempt}")
     refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
     if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
         return Resolved(msgspec.structs.replace(refused, refused=obstacle))

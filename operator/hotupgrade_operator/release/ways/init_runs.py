@@ -10,7 +10,6 @@ from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.init_run import InitRuns, container_name
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.release.model.actions import (
@@ -27,6 +26,7 @@ from hotupgrade_operator.release.model.image_source import (
     name_to_pull,
     with_image_digest,
 )
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -95,7 +95,7 @@ def actions(wanted: Wanted, so_far: PlanSoFar) -> list[Action]:
     for pod, standing in so_far.standings:
         if standing is not Standing.ABSENT and pod.agent is not None:
             found += _add_containers(reruns, so_far, pod, by_tag)
-            found += _change_images(wanted, reruns, so_far.status, pod, by_tag)
+            found += _change_images(wanted, reruns, so_far.memory, pod, by_tag)
     return found
 
 
@@ -108,8 +108,8 @@ def _add_containers(
         return []
     target = so_far.target
     if progress.revision != target.revision:
-        target = from_history(so_far.status, progress.revision, "")
-    serving = from_history(so_far.status, progress.previous_revision, "")
+        target = from_history(so_far.memory, progress.revision, "")
+    serving = from_history(so_far.memory, progress.previous_revision, "")
     copies = [
         InitCopy(container_name(progress.id, name, back), name, image)
         for back, version in ((False, target), (True, serving))
@@ -122,13 +122,13 @@ def _add_containers(
 
 
 def _change_images(
-    wanted: Wanted, reruns: Reruns, status: HotUpgradeStatus, pod: AssessedPod, by_tag: bool
+    wanted: Wanted, reruns: Reruns, memory: Memory, pod: AssessedPod, by_tag: bool
 ) -> list[Action]:
     """To that of the version which the app's container would start."""
     keeper = pod.twin if pod.record.stop_first else None
     if keeper and any(image == keeper.app.image for _, image in pod.init_images):
         return []  # see `with_app_image`
-    version = from_history(status, pod.committed_revision, "")
+    version = from_history(memory, pod.committed_revision, "")
     is_own = program_of(version.revision) == IMAGE_REVISION
     ref, image = pod.first_image if is_own else version.image, _image(pod, version, by_tag)
     if not image or not (wanted.release.holds_rollout or ref == wanted.app.image):
@@ -168,5 +168,5 @@ def _goes_back(wanted: Wanted, target: Target) -> bool:
     record = wanted.seen.workload.hold.record
     if record is None:
         return False
-    is_stable = program_of(target.revision) == program_of(wanted.status.stable_revision)
+    is_stable = program_of(target.revision) == program_of(wanted.memory.stable_revision)
     return target.image == record.good_image or (is_stable and target.image != record.image)

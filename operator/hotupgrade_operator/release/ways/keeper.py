@@ -53,16 +53,16 @@ STATUS_SECONDS = 10.0  # after a change, the container's status may be that of i
 
 
 def actions(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAction]:
-    status, target, found = so_far.status, so_far.target, list[TwinAction]()
+    memory, target, found = so_far.memory, so_far.target, list[TwinAction]()
     for pod, standing in so_far.standings:
         if pod.twin is None or pod.agent is None or standing is Standing.ABSENT:
             continue
         if change := way_back(pod.twin, pod.agent.recovery, now):
             found.append(ChangeImage(pod, change))
         progress = _needs_image(pod)
-        if progress and progress.revision in (target.revision, stable_target(status, pod).revision):
+        if progress and progress.revision in (target.revision, stable_target(memory, pod).revision):
             by_tag = digests_are_of_one_platform(seen)
-            image = image_of(pod, progress.revision, status, target, by_tag)
+            image = image_of(pod, progress.revision, memory, target, by_tag)
             found += _forward(pod, progress, image, now) if image else []
     return found
 
@@ -82,7 +82,7 @@ def after_check(wanted: Wanted, command: StartUpgrade) -> list[TwinAction | Star
     if check := check_for(pod, command.id):
         return [command] if check.finished_at or check.problem else []
     by_tag = digests_are_of_one_platform(wanted.seen)
-    if image := image_of(pod, target.revision, wanted.status, target, by_tag):
+    if image := image_of(pod, target.revision, wanted.memory, target, by_tag):
         return [*add_check(pod, check_name(image.ref, command.id), image.to_pull)]
     return [command]
 
@@ -118,7 +118,7 @@ def _needs_check(wanted: Wanted, pod: PodObservation | None, name: str) -> bool:
         return True
     if not name.startswith(check_name(wanted.followed_image, "")):
         return False
-    is_due = wanted.release.holds_rollout and not wanted.is_rejected(wanted.status)
+    is_due = wanted.release.holds_rollout and not wanted.is_rejected(wanted.memory)
     return not wanted.is_accepted or (is_due and _lacks_image(pod, wanted.target))
 
 
@@ -131,7 +131,7 @@ def is_checked(pod: PodObservation, so_far: PlanSoFar) -> bool:
     if (progress := _needs_image(pod)) is None:
         return True
     # By its tag, because the nodes of other platforms report other digests.
-    image = image_of(pod, progress.revision, so_far.status, so_far.target, by_tag=True)
+    image = image_of(pod, progress.revision, so_far.memory, so_far.target, by_tag=True)
     check = _check(pod, progress, image)
     return check is not None and check.passed
 

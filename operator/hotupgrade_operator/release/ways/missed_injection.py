@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource_status import HotUpgradeStatus, Rollout
+from hotupgrade_api.resource_status import Rollout
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.single_pod import (
@@ -27,8 +27,8 @@ from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.actions import AttachPods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.ways import wrong_image
 from hotupgrade_operator.release.ways.next_replacement import can_roll_all, next_pods, rules_of
@@ -71,9 +71,9 @@ def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
     return [(pod, why) for pod, why in missed(wanted) if _may_replace(wanted, pod, now)]
 
 
-def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> Fallback | None:
+def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback | None:
     """While no upgrade is under way. None: the pods stay."""
-    last = status.rollout
+    last = memory.rollout
     if _is_under_way(wanted, last):
         text = "a successor is not ready yet"
         reason = Reason.ROLLOUT_UNDER_WAY
@@ -85,7 +85,7 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
     what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
     cause, message = Cause.NOT_INJECTED.value, f"{pod.name}: {why}"
     later = Fallback(Replacement.BACKING_OFF, cause, message, what=what)
-    if _waits(wanted, status, pod, now):
+    if _waits(wanted, memory, pod, now):
         return later
     if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
@@ -101,7 +101,7 @@ def find_replacement(wanted: Wanted, status: HotUpgradeStatus, now: datetime) ->
 
 def why_kept(wanted: Wanted) -> str:
     """Why pods of `missed` stay although the spec asks for new ones; empty if it does not."""
-    last, pods = wanted.status.rollout, [pod for pod, _ in missed(wanted)]
+    last, pods = wanted.memory.rollout, [pod for pod, _ in missed(wanted)]
     is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _has_begun(last)
     if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
         return ""
@@ -110,7 +110,7 @@ def why_kept(wanted: Wanted) -> str:
 
 def why_wrong_image_stays(wanted: Wanted) -> str:
     """Why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
-    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.status.rollout, None):
+    if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.memory.rollout, None):
         return why
     pods = [pod for pod, _ in wrong_image.pods(wanted)]
     return "" if can_roll_all(wanted, pods) else _why_none_is_next(wanted, pods)
@@ -122,20 +122,20 @@ def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
     return step if isinstance(step, str) else ""
 
 
-def attachments(wanted: Wanted, status: HotUpgradeStatus, now: datetime) -> list[AttachPods]:
+def attachments(wanted: Wanted, memory: Memory, now: datetime) -> list[AttachPods]:
     """Detached pods return to their ReplicaSet when their successors are available. It deletes them
     then. After the deadline, or for a release, it deletes a successor that is not ready instead."""
     pods = tuple(pod for pod in wanted.pods if is_detached(pod.labels) and not pod.terminating)
     if not pods:
         return []
-    last, workload, available = status.rollout, wanted.seen.workload, _available(wanted, now)
+    last, workload, available = memory.rollout, wanted.seen.workload, _available(wanted, now)
     others = [pod.uid for pod in wanted.pods if not (is_detached(pod.labels) or pod.terminating)]
     is_done = len(others) >= (workload.replicas or 0) and available.issuperset(others)
     is_late = seconds_since(last.time, now) >= wanted.spec.progress_deadline_seconds
     if is_late and _has_begun(last):  # the ReplicaSet would delete an unready peer
         peers = (pod for pod in wanted.pods if pod.uid in others and not pod.ready)
         is_late = all(pod.created > _newest_before(last) for pod in peers)
-    is_released = wanted.release.holds_rollout or wanted.is_under_way(status)
+    is_released = wanted.release.holds_rollout or wanted.is_under_way(memory)
     return [AttachPods(pods)] if is_done or is_late or is_released or not _has_begun(last) else []
 
 
@@ -153,7 +153,7 @@ def may_stay(seen: Observation, last: Rollout) -> bool:
 
 def has_helped(wanted: Wanted) -> bool:
     """Whether status.rollout has such a replacement, and can forget it."""
-    is_ours = wanted.status.rollout.token.startswith((TOKEN, SINGLE_PODS))
+    is_ours = wanted.memory.rollout.token.startswith((TOKEN, SINGLE_PODS))
     if not is_ours or wanted.seen.workload.rolling:
         return False
     pods = [pod for pod in wanted.pods if pod.is_at_hand]
@@ -199,17 +199,17 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
     return ""
 
 
-def _waits(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime) -> bool:
+def _waits(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
     """Whether it is too early: a successor might lack something, too."""
-    workload, last = wanted.seen.workload, status.rollout
+    workload, last = wanted.seen.workload, memory.rollout
     return (
         workload.rolling
         or (last.token.startswith(TOKEN) and pauses(workload, last, now))
         or (_has_begun(last) and seconds_since(last.time, now) < RETRY_SECONDS)
-        or bool(wanted.status.injection.checking)
+        or bool(wanted.memory.injection.checking)
         or any(each.is_being_restored for each in wanted.pods)
         or any(each.of_command for each in wanted.images.open)
-        or not (pod.injected or pod.refused or _webhook_had_time(status, now))
+        or not (pod.injected or pod.refused or _webhook_had_time(memory, now))
     )
 
 
@@ -250,7 +250,7 @@ def _lack(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
 
 
 def _may_replace_any(wanted: Wanted) -> bool:
-    is_in_vain = wanted.forecast.obstacles or wanted.status.injection.problem
+    is_in_vain = wanted.forecast.obstacles or wanted.memory.injection.problem
     is_kept = wanted.spec.missed_injection is MissedInjection.KEEP or not may_roll(wanted.spec)
     cannot_roll = wanted.release.holds_rollout or wanted.seen.workload.unrollable
     return not (cannot_roll or is_kept or is_in_vain)
@@ -260,15 +260,12 @@ def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:
     if wanted.spec.missed_injection is MissedInjection.REPLACE:
         return True
     is_first = pod.record.without_spec and wanted.seen.generation == 1
-    last = wanted.status.rollout
+    last = wanted.memory.rollout
     if _has_begun(last):  # one pod after the other may take longer than the limit
         now -= timedelta(seconds=seconds_since(_newest_before(last), now))
     return is_first and seconds_since(pod.created, now) < INSTALL_SECONDS
 
 
-def _webhook_had_time(status: HotUpgradeStatus, now: datetime) -> bool:
-    return any(
-        pod.reason == Standing.NOT_INJECTED.value
-        and seconds_since(pod.since, now) >= WEBHOOK_SECONDS
-        for pod in status.failed_pods
-    )
+def _webhook_had_time(memory: Memory, now: datetime) -> bool:
+    times = memory.not_injected_since.values()
+    return any(seconds_since(each, now) >= WEBHOOK_SECONDS for each in times)

@@ -16,7 +16,7 @@ from enum import Enum, auto
 import msgspec
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED, HotUpgradeSpec, OciSource
-from hotupgrade_api.resource_status import HotUpgradeStatus, ResolvedImage, Rollout
+from hotupgrade_api.resource_status import ResolvedImage, Rollout
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.workload import Workload
@@ -25,6 +25,7 @@ from hotupgrade_operator.release.model.actions import ReplaceMissed, StartRollin
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause, Finding, Obstacle
 from hotupgrade_operator.release.model.image_process import moved_tag
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import Target
@@ -87,7 +88,7 @@ def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str
 
 def find_fallback(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     target: Target,
     standings: Standings,
     rollback: bool,
@@ -99,24 +100,24 @@ def find_fallback(
         return None
     if rollback and wanted.release.holds_rollout:
         return None  # a rolling update would bring the rejected image
-    token = token_of(wanted.seen.uid, status, target)
-    rollout = current(wanted.seen.workload, status.rollout, token)
+    token = token_of(wanted.seen.uid, memory, target)
+    rollout = current(wanted.seen.workload, memory.rollout, token)
     rolled = wanted.seen.workload.token == token or rollout.ended
     only_booted = all(standing is Standing.BOOTED for _, standing in left)
     if rolled and (wanted.seen.workload.rolling or only_booted):
         pod = min(left, key=lambda each: each[0].ready)[0]
         message = f"{len(left)} pods are not replaced or not ready yet; one is {pod.name}"
         return Fallback(Replacement.RUNNING, Reason.ROLLOUT_UNDER_WAY, message, token)
-    obstacle = _remaining_obstacle(wanted, status, target, left, rollback, now)
+    obstacle = _remaining_obstacle(wanted, memory, target, left, rollback, now)
     if obstacle is None:
         return None
     return _for_obstacle(obstacle, wanted, rollout, rolled, left[0][0].name, now)
 
 
-def token_of(uid: str, status: HotUpgradeStatus, target: Target) -> str:
+def token_of(uid: str, memory: Memory, target: Target) -> str:
     """One for each attempt. A HotUpgrade that is created again counts its attempts from 1, so the
     token has a part of the UID."""
-    return f"{target.revision}.{uid.partition('-')[0]}.{status.attempt}"
+    return f"{target.revision}.{uid.partition('-')[0]}.{memory.attempt}"
 
 
 def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
@@ -156,20 +157,20 @@ def started(workload: Workload, recorded: Rollout, token: str, now: datetime) ->
 
 def _remaining_obstacle(
     wanted: Wanted,
-    status: HotUpgradeStatus,
+    memory: Memory,
     target: Target,
     left: Standings,
     rollback: bool,
     now: datetime,
 ) -> Obstacle | None:
     """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
-    if not rollback and status.current_step_index < len(wanted.spec.strategy.steps):
+    if not rollback and memory.current_step_index < len(wanted.spec.strategy.steps):
         return None
     if wanted.delivery.obstacles:
         left = tuple((p, Standing.WAITING if _waits_in_vain(p, at) else at) for p, at in left)
     if _hot_upgrades_continue(wanted, left):
         return None
-    targets = {pod.name: stable_target(status, pod) if rollback else target for pod, _ in left}
+    targets = {pod.name: stable_target(memory, pod) if rollback else target for pod, _ in left}
     lacking = tuple(
         (pod, standing)
         for pod, standing in left
@@ -180,12 +181,12 @@ def _remaining_obstacle(
         pod.name: Obstacle(Cause.RESOURCE_SHORTAGE, Finding("", f"{pod.name}: {message}"))
         for pod, standing in lacking
         if standing is Standing.WAITING
-        and (message := _lasting_shortage(wanted.seen, status, pod, targets[pod.name]))
+        and (message := _lasting_shortage(wanted.seen, memory, pod, targets[pod.name]))
     }
     obstacles = {**short, **pod_obstacles(wanted, lacking)}
     if any(standing is Standing.WAITING for pod, standing in lacking if pod.name not in obstacles):
         return None
-    reasons = [each for each in obstacles.values() if is_reason(each, status, rollback, now)]
+    reasons = [each for each in obstacles.values() if is_reason(each, memory, rollback, now)]
     return min(reasons, key=lambda obstacle: obstacle.lasting, default=None)
 
 
@@ -243,22 +244,20 @@ def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:
     return is_silent and pod.committed_revision == revision
 
 
-def _lasting_shortage(
-    seen: Observation, status: HotUpgradeStatus, pod: AssessedPod, target: Target
-) -> str:
+def _lasting_shortage(seen: Observation, memory: Memory, pod: AssessedPod, target: Target) -> str:
     """What the launcher lacks for a second process, after the last try; empty: nothing."""
     failed = lacked_resources(pod)
-    if failed and attempt(seen, status, target).tries_of(pod) >= MOST_TRIES:
+    if failed and attempt(seen, memory, target).tries_of(pod) >= MOST_TRIES:
         return failed.message
     return ""
 
 
-def is_reason(obstacle: Obstacle, status: HotUpgradeStatus, rollback: bool, now: datetime) -> bool:
+def is_reason(obstacle: Obstacle, memory: Memory, rollback: bool, now: datetime) -> bool:
     """Whether the obstacle is a reason for a rolling update now."""
     if rollback and obstacle.cause is Cause.NOT_INJECTED:
         return False  # the pod never had the rejected revision
     if obstacle.may_pass:
-        since = status.progressed_at
+        since = memory.progressed_at
         return bool(since) and seconds_since(since, now) >= MEMORY_TIMEOUT_SECONDS
     return True
 

@@ -10,23 +10,23 @@ from collections.abc import Sequence
 from datetime import datetime
 
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Obstacle
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import STABLE, Target
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
-def applies(wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings) -> bool:
+def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings) -> bool:
     """Whether no pod can get the held image hot. Once pods are replaced, that stays so."""
     if not (wanted.is_held_image(target) and wanted.delivery.can_roll_in_steps):
         return False
-    if status.going_back or target.revision == status.stable_revision:
+    if memory.going_back or target.revision == memory.stable_revision:
         return False
     return wanted.seen.workload.hold.replaced > 0 or bool(obstacles(wanted, standings))
 
@@ -46,7 +46,7 @@ def unproven(wanted: Wanted) -> dict[str, str]:
     record = wanted.seen.workload.hold.record
     if record is None or not wanted.delivery.can_replace_pods:
         return {}
-    tried = {e.image: e.revision for e in wanted.status.history if e.image and e.result != STABLE}
+    tried = {e.image: e.revision for e in wanted.memory.history if e.image and e.result != STABLE}
     tried.pop(record.good_image, None)
     return {
         pod.name: tried[image]
@@ -64,13 +64,13 @@ def strays(wanted: Wanted, target: Target) -> set[str]:
 
 
 def find_fallback(
-    wanted: Wanted, status: HotUpgradeStatus, target: Target, standings: Standings
+    wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Fallback | None:
     """None: no pod is replaced while the rollout is held."""
     reason, message = str(Reason.ROLLOUT_UNDER_WAY), "step by step"
     if back := strays(wanted, target):
         message = f"{len(back)} go back to the last good image"
-    elif not applies(wanted, status, target, standings):
+    elif not applies(wanted, memory, target, standings):
         return None
     elif found := obstacles(wanted, standings):
         reason, message = found[0].cause.value, found[0].message

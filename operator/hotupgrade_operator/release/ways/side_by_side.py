@@ -24,9 +24,9 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.image_source import (
     copied_source,
-    is_uncompared,
     name_to_pull,
 )
+from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import (
     Invalid,
@@ -135,12 +135,12 @@ def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
 
 def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
     """In each pod whose agent waits for a copy that no container makes yet."""
-    copiers, actions, status, target = _Copiers(wanted), [], so_far.status, so_far.target
+    copiers, actions, memory, target = _Copiers(wanted), [], so_far.memory, so_far.target
     for pod, standing in so_far.standings:
         progress = _fetching(pod)
         if progress is None or standing is Standing.ABSENT or pod.image_container_error:
             continue
-        known = target if progress.revision == target.revision else entry(status, progress.revision)
+        known = target if progress.revision == target.revision else entry(memory, progress.revision)
         source = copied_source(known.artifact) if known else None
         if known and needs_no_copy(pod, known.revision, known.image):
             continue

@@ -16,7 +16,7 @@ from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.launcher_messages import Base
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GapStatus, Permit, StartedVersion, StopFirst
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
@@ -31,6 +31,7 @@ from hotupgrade_operator.release.model.actions import (
     StoreVersion,
 )
 from hotupgrade_operator.release.model.image_source import follows_workload
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.origin import is_other_release
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.standing import Standing, Standings, runs_its_image
@@ -43,13 +44,11 @@ NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
 BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)
 
 
-def options(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, target: Target
-) -> StopFirst | None:
+def options(wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target) -> StopFirst | None:
     """For the command of an upgrade. With Recreate, all pods must go back together."""
     if pod.may_overlap:
         return None
-    is_back = status.going_back or target.revision == stable_target(status, pod).revision
+    is_back = memory.going_back or target.revision == stable_target(memory, pod).revision
     alone = wanted.delivery.goes_back and not (is_back or stop_together(wanted))
     hook = pod.termination.command(wanted.spec.handoff)
     return StopFirst(go_back=alone, pre_stop=hook, stays_ready=not pod.has_readiness_gate)
@@ -92,9 +91,8 @@ def stored_first(
     if not (hold.record and (wanted.delivery.keeps_data or is_changed)):
         return actions
     names = _leaving(actions)
-    before, is_news = wanted.seen.status, any(isinstance(each, ReportHold) for each in actions)
-    # Operators up to 0.2.0 stored nothing, and wrote no delivery.
-    is_late = before.started.revision and (is_news or not before.delivery.way)
+    before, is_news = wanted.seen.memory, any(isinstance(each, ReportHold) for each in actions)
+    is_late = before.started.revision and (is_news or before.lacks_stored_version)
     names |= {*before.started.pods} if is_late else set()
     if not (names or is_late or is_changed or (goes_back and is_news)):
         return actions
@@ -109,25 +107,25 @@ def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
     return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
 
 
-def misses_pods(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+def misses_pods(wanted: Wanted, memory: RememberedStatus) -> bool:
     """Whether a pod that may have started the version is still being replaced."""
     present = sum(pod.started and not pod.is_ending for pod in wanted.pods)
-    return status.started.revision not in ("", status.stable_revision) and present < (
+    return memory.started.revision not in ("", memory.stable_revision) and present < (
         wanted.seen.workload.replicas or 0
     )
 
 
-def keeps_failed_version(wanted: Wanted, status: HotUpgradeStatus) -> bool:
+def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
     """Whether a rejected version stays in the pods that have it."""
-    if not status.started.revision or wanted.delivery.goes_back:
+    if not memory.started.revision or wanted.delivery.goes_back:
         return False
-    if not {pod.name for pod in wanted.pods}.issuperset(status.started.pods):
+    if not {pod.name for pod in wanted.pods}.issuperset(memory.started.pods):
         return True  # its claim outlasts a scale-down
     untouched = sum(
-        standing is Standing.DONE for _, standing in find_rollback_standings(wanted, status)
+        standing is Standing.DONE for _, standing in find_rollback_standings(wanted, memory)
     )
     return untouched < (wanted.seen.workload.replicas or 1) or bool(
-        created_with(wanted, status.started)
+        created_with(wanted, memory.started)
     )
 
 
@@ -137,41 +135,41 @@ def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
     return {pod.name for pod in wanted.pods if is_new and pod.origin == version.image}
 
 
-def allow_going_back(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def allow_going_back(wanted: Wanted, memory: Memory) -> Memory:
     """A user has asked for it. A pod with the image itself goes back only with its workload."""
-    is_stuck = created_with(wanted, status.started)
-    return status if is_stuck else replace(status, started=StartedVersion())
+    is_stuck = created_with(wanted, memory.started)
+    return memory if is_stuck else replace(memory, started=StartedVersion())
 
 
 def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
     """Includes the pods that stop now, because the status is written before they get that
     permit. From then on, a new sandbox may start the version."""
-    status, target, before = so_far.status, so_far.target, so_far.status.started
-    is_stable = target.revision == status.stable_revision
+    memory, target, before = so_far.memory, so_far.target, so_far.memory.started
+    is_stable = target.revision == memory.stable_revision
     is_undone = wanted.release.has_good_image and before.image != before.replaces
-    if before.revision != target.revision and (is_stable or status.going_back or is_undone):
+    if before.revision != target.revision and (is_stable or memory.going_back or is_undone):
         before = StartedVersion()
     if is_stable:
         return before if wanted.release.holds_rollout else StartedVersion()
     names = _leaving(
         a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
     )
-    return _with_pods(wanted, before, target, names | _having(wanted, status, target))
+    return _with_pods(wanted, before, target, names | _having(wanted, memory, target))
 
 
-def with_unnoted_start(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeStatus:
+def with_unnoted_start(wanted: Wanted, memory: Memory) -> Memory:
     """A pod may get the wanted version without a permit: by a restore, a rolling update or a missed
     webhook. That must count before a failure is judged, or the old version would follow."""
     target = wanted.target
-    if status.started.revision or program_of(target.revision) == program_of(status.stable_revision):
-        return status
-    if not target.image and wanted.is_rejected(status):
-        return status  # a user may have allowed these pods to go back
-    found = _with_pods(wanted, status.started, target, _having(wanted, status, target))
-    return replace(status, started=found) if found.revision else status
+    if memory.started.revision or program_of(target.revision) == program_of(memory.stable_revision):
+        return memory
+    if not target.image and wanted.is_rejected(memory):
+        return memory  # a user may have allowed these pods to go back
+    found = _with_pods(wanted, memory.started, target, _having(wanted, memory, target))
+    return replace(memory, started=found) if found.revision else memory
 
 
-def _having(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> set[str]:
+def _having(wanted: Wanted, memory: Memory, target: Target) -> set[str]:
     """The names of the pods that start this version by themselves."""
     pods = wanted.pods
     if not wanted.delivery.keeps_data:
@@ -179,7 +177,7 @@ def _having(wanted: Wanted, status: HotUpgradeStatus, target: Target) -> set[str
     if wanted.is_held_image(target):
         without_agent = {p.name for p in pods if not p.injected and p.origin == target.image}
         return without_agent | {pod.name for pod in pods if runs_its_image(pod, target.image)}
-    is_restart = program_of(target.revision) == program_of(status.stable_revision)
+    is_restart = program_of(target.revision) == program_of(memory.stable_revision)
     if target.image or target.artifact is None or is_restart:
         return set()
     # A restored pod keeps its former label until its agent answers.
@@ -201,14 +199,14 @@ def _with_pods(
     )
 
 
-def data_revision(wanted: Wanted, status: HotUpgradeStatus) -> str:
+def data_revision(wanted: Wanted, memory: RememberedStatus) -> str:
     """The named version that a new pod must get, because the program of its image may be older than
     the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
     if follows_workload(wanted.seen.spec.artifact) or not wanted.delivery.keeps_data:
         return ""
-    newest_first = status.fallback_revision, status.started.revision, status.stable_revision
+    newest_first = memory.fallback_revision, memory.started.revision, memory.stable_revision
     named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
-    known = (from_history(status, each, "") for each in named)
+    known = (from_history(memory, each, "") for each in named)
     return next((e.revision for e in known if not (e.image or _is_superseded(wanted, e))), "")
 
 
@@ -220,7 +218,7 @@ def _is_superseded(wanted: Wanted, version: Target) -> bool:
         return False
     if wanted.pods and not wanted.seen.workload.rolling:
         return True
-    return not wanted.seen.status.data_revision and is_other_release(image, base)
+    return not wanted.seen.memory.data_revision and is_other_release(image, base)
 
 
 def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
@@ -235,7 +233,7 @@ def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str |
     at its creation, or from an earlier release. Empty: it is removed. None: it stays, also if the
     status does not know the pod's revision."""
     noted = running_version.read(pod.named_version) if pod.named_version else None
-    may_have_data = program_of(revision), program_of(wanted.status.started.revision)
+    may_have_data = program_of(revision), program_of(wanted.memory.started.revision)
     if pod.is_stopping_first or (noted and noted.revision in may_have_data):
         return None
     if noted is None:
@@ -248,7 +246,7 @@ def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str |
 
 def _known(wanted: Wanted, revision: str) -> Target:
     is_target = revision == wanted.target.revision
-    return wanted.target if is_target else from_history(wanted.status, revision, "")
+    return wanted.target if is_target else from_history(wanted.memory, revision, "")
 
 
 def _boot_config(known: Target) -> BootConfig | None:
@@ -272,8 +270,8 @@ def gap(pods: Iterable[AssessedPod]) -> GapStatus:
 
 
 def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
-    rules, status = wanted.delivery.rules, so_far.status
-    available = {pod.name for pod in wanted.pods if _is_available(wanted, status, pod, now)}
+    rules, memory = wanted.delivery.rules, so_far.memory
+    available = {pod.name for pod in wanted.pods if _is_available(wanted, memory, pod, now)}
     stopping = {pod.name for pod in wanted.pods if pod.is_stopping_first and _has(pod, Permit.STOP)}
     obstacles = pod_obstacles(wanted, so_far.standings)
     chosen, is_next = dict[str, Permit](), True
@@ -286,7 +284,7 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
             chosen[pod.name] = Permit.START
             continue
         others = available - {pod.name}
-        is_lost = not pod.ready and _has_nothing_to_lose(wanted, status, pod)
+        is_lost = not pod.ready and _has_nothing_to_lose(wanted, memory, pod)
         fits = is_next and len(stopping) < wave and rules.spare(len(others)) >= 0
         if not (fits or (wave and is_lost)):
             chosen[pod.name], is_next = Permit.STAGE, is_next and not rules.is_ordered
@@ -330,18 +328,16 @@ def _is_staged(so_far: PlanSoFar, pod: AssessedPod) -> bool:
         return False
     if not (_has(pod, Permit.STOP) or keeper.is_checked(pod, so_far)):
         return False
-    return progress.revision in (so_far.target.revision, stable_target(so_far.status, pod).revision)
+    return progress.revision in (so_far.target.revision, stable_target(so_far.memory, pod).revision)
 
 
 def _has(pod: AssessedPod, permit: Permit) -> bool:
     return pod.stop is not None and pod.stop.permit.includes(permit)
 
 
-def _is_available(
-    wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod, now: datetime
-) -> bool:
+def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
     """As for the workload: ready for minReadySeconds. A new process begins that time again."""
-    may_be_down = pod.uid in status.in_flight or status.started.includes(pod.name)
+    may_be_down = pod.uid in memory.in_flight or memory.started.includes(pod.name)
     is_lost = may_be_down and pod.injected and not pod.responds
     if not pod.ready or pod.is_ending or is_lost:
         return False
@@ -356,11 +352,11 @@ def _is_available(
     return rules.is_available(since, now)
 
 
-def _has_nothing_to_lose(wanted: Wanted, status: HotUpgradeStatus, pod: AssessedPod) -> bool:
+def _has_nothing_to_lose(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Of an unready pod. That of a StatefulSet may be needed for a quorum, unless it was unready
     before this attempt, with a version that never became stable."""
-    is_unproven = pod.committed_revision != stable_target(status, pod).revision
-    was_unready = "" < pod.unready_since < status.upgrade_started_at
+    is_unproven = pod.committed_revision != stable_target(memory, pod).revision
+    was_unready = "" < pod.unready_since < memory.upgrade_started_at
     return not wanted.delivery.rules.is_ordered or (is_unproven and was_unready)
 
 

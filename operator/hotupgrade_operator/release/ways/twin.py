@@ -67,7 +67,7 @@ def resolve(
     seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolution:
     """An image that cannot start is accepted, and then fails in a pod as any bad version does."""
-    known, ref = seen.status.image, source.ref
+    known, ref = seen.memory.image, source.ref
     if is_resolved(source, known) and known.refused:
         return Resolved(known)
     if release.holds_rollout and (why := image_obstacle(spec, seen.pods)):
@@ -77,7 +77,7 @@ def resolve(
     if is_resolved(source, known):
         return Resolved(known, cannot_start=cannot_start)
     # A tag may have moved since an earlier upgrade to it.
-    name = check_name(ref, f"{seen.uid} {seen.generation} {seen.status.attempt}")
+    name = check_name(ref, f"{seen.uid} {seen.generation} {seen.memory.attempt}")
     found = [c for pod in seen.pods if not pod.terminating and (c := pod.image_container(name))]
     ended = next((each for each in found if each.finished_at or each.cannot_start), None)
     if ended is None:
@@ -141,7 +141,7 @@ def _check_image(wanted: Wanted) -> list[CheckImage]:
 
 def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAction]:
     """For each pod whose agent waits for an image."""
-    status, target = so_far.status, so_far.target
+    memory, target = so_far.memory, so_far.target
     pods = [pod for pod, where in so_far.standings if pod.twin and where is not Standing.ABSENT]
     waiting = [(pod, progress) for pod in pods if (progress := _awaited(pod))]
     if not waiting:
@@ -152,8 +152,8 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
         if progress.awaits is Role.APP:
             actions += _to_app(pod, progress, now)
             continue
-        is_stable = progress.revision == stable_target(status, pod).revision
-        image = image_of(pod, progress.revision, status, target, by_tag)
+        is_stable = progress.revision == stable_target(memory, pod).revision
+        image = image_of(pod, progress.revision, memory, target, by_tag)
         if image and (is_stable or progress.revision == target.revision):  # else it is stopped
             planned = _to_twin(pod, progress, image, now)
             changes = any(isinstance(each, ChangeImage) for each in planned)

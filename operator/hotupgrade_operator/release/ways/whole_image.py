@@ -9,7 +9,6 @@ from datetime import datetime
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import IMAGE_REVISION
-from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
@@ -20,6 +19,7 @@ from hotupgrade_operator.release.model.image_source import (
     is_of_repository,
     with_image_digest,
 )
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.revisions import Target, entry
 
@@ -39,11 +39,11 @@ class Image:
 
 
 def image_of(
-    pod: PodObservation, revision: str, status: HotUpgradeStatus, target: Target, by_tag: bool
+    pod: PodObservation, revision: str, memory: Memory, target: Target, by_tag: bool
 ) -> Image | None:
     if program_of(revision) == IMAGE_REVISION:
         return Image(pod.first_image, image_digest(pod.first_image) or pod.image_digest)
-    known = target if revision == target.revision else entry(status, revision)
+    known = target if revision == target.revision else entry(memory, revision)
     source = image_source(known.artifact) if known else None
     if known is None or source is None or not known.image:
         return None

@@ -121,7 +121,7 @@ def test_weights_only_increase_and_set_pods_is_never_exceeded() -> None:
     before = 0
     for _ in range(40):
         made = w.reconcile()
-        if made.status.current_step_index <= 4 and made.status.stable_revision != NEW:
+        if made.memory.current_step_index <= 4 and made.memory.stable_revision != NEW:
             assert len(weights(w)) <= 2
         share = w.seen.status.weights.update
         assert share >= before

@@ -25,6 +25,7 @@ from hotupgrade_operator.objects.records.inspection import InspectionPod, outcom
 from hotupgrade_operator.release.model.actions import InspectImage, StartUpgrade
 from hotupgrade_operator.release.model.image_process import ImageFacts, questions
 from hotupgrade_operator.release.model.image_view import ImageView
+from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.inspections import MOST_UNUSED, command_is_due
 from tests.worlds.examples import template_of
@@ -291,7 +292,8 @@ def test_a_new_pod_waits_for_its_command_only_while_an_old_one_can_serve(overlap
     status = running(FIRST, handoff=Handoff(overlap=overlap)).seen.status
     metadata = {"name": "web", "namespace": "default", "uid": "u", "resourceVersion": "1"}
     raw = json.dumps({"metadata": metadata, "spec": {}})
-    view = ImageView.stored(msgspec.json.decode(raw, type=HotUpgradeObject), status, enabled=True)
+    resource = msgspec.json.decode(raw, type=HotUpgradeObject)
+    view = ImageView.stored(resource, Memory.of(status), enabled=True)
     assert view.pods_may_wait == (overlap is not Overlap.NEVER)
 
 

@@ -1,0 +1,114 @@
+"""Decodes the stored status into what decisions may know of earlier reconciles.
+
+A status has two parts. The operator remembers the fields of RememberedStatus for itself. The others
+are a report for people, which is cut and reworded. A decision that read the report would change
+with its wording. So decisions get only a Memory, and the few facts that are stored nowhere but in
+the report are taken from it here. So is what earlier releases stored in another form.
+"""
+
+from itertools import takewhile
+from typing import Any, Self
+
+from msgspec.structs import replace
+
+from hotupgrade_api.resource_status import (
+    HotUpgradeStatus,
+    PreflightLevel,
+    RememberedStatus,
+    ResolvedImage,
+)
+from hotupgrade_api.upgrade_record import Result, UpgradeRecord
+from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
+from hotupgrade_operator.release.model.delivery import Cause
+
+OF_OVERLAP = (PreflightCheck.OVERLAP, PreflightCheck.SHARED_VOLUMES)
+
+
+class Memory(RememberedStatus, frozen=True, kw_only=True):
+    """Each phase of a plan returns a changed copy. The fields below are never written back."""
+
+    # From status.upgrades, which has the last spec.revisionHistoryLimit releases.
+    released_images: frozenset[str]
+    unproven_images: frozenset[str]  # of the releases that have not become stable
+    last_stable_image: str
+    images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
+    has_open_release: bool
+    hold_obstacles: dict[str, str]  # by image: what has ended its hold, until its rollout begins
+    # From status.failedPods, by the pod's name. Beyond 20 pods, a pod's time begins only when
+    # another one has left the list.
+    unreachable_since: dict[str, str]
+    not_injected_since: dict[str, str]
+    # From the conditions and the preflight checks.
+    image_unavailable_since: str
+    forbids_overlap: bool
+    # Operators up to 0.2.0 did not store a started version in the workload's other objects.
+    lacks_stored_version: bool
+
+    @classmethod
+    def of(cls, status: HotUpgradeStatus) -> Self:
+        records = status.upgrades
+        stable = [each.image for each in records if each.result == Result.STABLE]
+        recent = takewhile(lambda each: each.result != Result.STABLE, reversed(records))
+        return cls(
+            **_remembered(status),
+            released_images=frozenset(each.image for each in records if each.image),
+            unproven_images=frozenset(e.image for e in records if e.result != Result.STABLE),
+            last_stable_image=stable[-1] if stable else "",
+            images_since_stable=tuple((e.image, e.started_at) for e in recent if e.image),
+            has_open_release=any(not each.result for each in records[-1:]),
+            hold_obstacles={
+                each.image: each.message
+                for each in records[-1:]
+                if each.reason == Cause.REQUIRES_RESTART.value and not (each.result or each.method)
+            },
+            unreachable_since=_failed_since(status, Cause.UNREACHABLE),
+            not_injected_since=_failed_since(status, Cause.NOT_INJECTED),
+            image_unavailable_since=_stalled_since(status, Reason.IMAGE_UNAVAILABLE),
+            forbids_overlap=any(
+                each.check == PreflightCheck.STOP_FIRST
+                or (each.check in OF_OVERLAP and each.level == PreflightLevel.BLOCK)
+                for each in status.preflight
+            ),
+            lacks_stored_version=not status.delivery.way,  # they wrote no delivery either
+        )
+
+    def written_to(self, status: HotUpgradeStatus) -> HotUpgradeStatus:
+        """Returns the status with the remembered fields of this memory. Its report stays."""
+        return replace(status, **_remembered(self))
+
+
+def is_uncompared(image: ResolvedImage) -> bool:
+    """Whether commit 5c3b093 resolved this followed image. Its launchers can neither compare nor
+    copy as the app's user, so the upgrade goes on as it began."""
+    return bool(image.path) and not (image.compared or image.refused)
+
+
+def records_of(status: HotUpgradeStatus) -> list[UpgradeRecord]:
+    """Returns status.upgrades, the oldest first. Earlier releases wrote only status.history."""
+    return status.upgrades or [
+        UpgradeRecord(
+            number=number,
+            revision=entry.revision,
+            version=entry.version,
+            image=entry.image,
+            ended_at=entry.time,
+            result=entry.result
+            or ("" if entry.revision == status.update_revision else Result.SUPERSEDED.value),
+            reason=entry.reason,
+            message=entry.message,
+        )
+        for number, entry in enumerate(status.history, 1)
+    ]
+
+
+def _remembered(source: RememberedStatus) -> dict[str, Any]:
+    return {name: getattr(source, name) for name in RememberedStatus.__struct_fields__}
+
+
+def _failed_since(status: HotUpgradeStatus, cause: Cause) -> dict[str, str]:
+    return {pod.name: pod.since for pod in status.failed_pods if pod.reason == cause.value}
+
+
+def _stalled_since(status: HotUpgradeStatus, reason: Reason) -> str:
+    stalled = (each for each in status.conditions if each.type == ConditionType.STALLED)
+    return next((each.last_transition_time for each in stalled if each.reason == reason), "")
