@@ -175,7 +175,7 @@ class WorkloadActions:
         log.info("audit: release the held rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held = self._cluster.held_rollouts[ref.kind]
         if action.upgraded and await self._label_pods(wanted):
-            image, settings = wanted.held_image, seen.workload.hold.new_settings
+            image, settings = wanted.image_of_hold, seen.workload.hold.new_settings
             await held.release_upgraded(seen.namespace, ref.name, wanted.app.name, image, settings)
         else:
             await held.release(seen.namespace, ref.name, generation=seen.workload.generation)

@@ -95,7 +95,7 @@ def measured(
     new, old = [], []
     for pod, standing in sorted(standings, key=lambda each: each[0].name):
         serves = has_flipped(pod, standing)
-        weight = weight_of(pod) if standing is Standing.HELD else 100 if serves else 0
+        weight = weight_of(pod) if standing is Standing.PROCESS_HELD else 100 if serves else 0
         if serves:
             new.append(WebhookPod(name=pod.name, ip=pod.ip, weight=weight))
         # Both processes of a pod may serve. Only a label of the program itself tells them apart.
@@ -127,13 +127,13 @@ def _must_wait(standings: Standings) -> bool:
 
 
 def _held(standings: Standings) -> list[Progress]:
-    agents = (pod.agent for pod, standing in standings if standing is Standing.HELD)
+    agents = (pod.agent for pod, standing in standings if standing is Standing.PROCESS_HELD)
     return [agent.progress for agent in agents if agent and agent.progress]
 
 
 def _samples(target: Target, standings: Standings, now: datetime) -> tuple[PodSample, ...]:
     """Prefers pods whose new process is held, because only they have both processes."""
-    order = sorted(standings, key=lambda each: (each[1] is not Standing.HELD, each[0].name))
+    order = sorted(standings, key=lambda each: (each[1] is not Standing.PROCESS_HELD, each[0].name))
     samples = [found for each in order if (found := _sample(*each, target, now))]
     upgraded = [each for each in samples if each.upgraded]
     return (*upgraded[:MAX_SAMPLES], *[each for each in samples if not each.upgraded][:MAX_SAMPLES])
@@ -155,7 +155,7 @@ def _sample(
         upgraded=born or standing in SERVING,
         born_upgraded=born,
     )
-    if standing is not Standing.HELD or not (pod.agent and launcher and launcher.upgrade):
+    if standing is not Standing.PROCESS_HELD or not (pod.agent and launcher and launcher.upgrade):
         return sample
     alive = {each.number: each for each in live_processes(launcher)}
     # Launchers of earlier releases do not report which process the new one replaces.

@@ -20,3 +20,8 @@ def seconds_since(text: str, now: datetime) -> float:
         return (now - datetime.fromisoformat(text)).total_seconds()
     except (ValueError, TypeError):
         return 0.0
+
+
+def is_before(first: str, second: str) -> bool:
+    """Whether both times are known, and the first is earlier. Such texts sort by time."""
+    return bool(first) and first < second

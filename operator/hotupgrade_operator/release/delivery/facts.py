@@ -158,8 +158,8 @@ class Facts:
     @cached_property
     def reruns(self) -> Reruns:
         """Before a release, it is assumed to change all that have the app's image."""
-        held = self.workload.hold.record
-        names = held.init_containers if held else None
+        hold = self.workload.hold.record
+        names = hold.init_containers if hold else None
         return Reruns.of(self.workload.spec, self.app, names if self.changes_image else ())
 
 

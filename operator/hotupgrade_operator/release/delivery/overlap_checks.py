@@ -35,7 +35,7 @@ def recreate(facts: Facts) -> Iterator[Finding]:
 
 
 def one_name(facts: Facts) -> Iterator[Finding]:
-    if facts.rules.is_ordered and _is_open(facts):
+    if facts.rules.is_ordered and _is_undecided(facts):
         yield Finding("", "a StatefulSet runs one pod with each name at a time", ALLOW)
 
 
@@ -43,12 +43,12 @@ def no_surge(facts: Facts) -> Iterator[Finding]:
     name = {"Deployment": "strategy", "DaemonSet": "updateStrategy"}.get(
         facts.spec.workload_ref.kind
     )
-    if name and not (facts.rules.surge or facts.rules.recreates) and _is_open(facts):
+    if name and not (facts.rules.surge or facts.rules.recreates) and _is_undecided(facts):
         yield Finding(f"spec.{name}.rollingUpdate.maxSurge", "is 0: no extra copy may run", ALLOW)
 
 
 def one_identity(facts: Facts) -> Iterator[Finding]:
-    if facts.identity_sign and _is_open(facts):
+    if facts.identity_sign and _is_undecided(facts):
         why = (
             f"the app connects to {facts.identity_sign}, where two processes may share one "
             "identity (spec.handoff.overlap Allow overrides this)"
@@ -56,7 +56,7 @@ def one_identity(facts: Facts) -> Iterator[Finding]:
         yield Finding("", why)
 
 
-def _is_open(facts: Facts) -> bool:
+def _is_undecided(facts: Facts) -> bool:
     """An upgrade that has begun with two processes ends that way."""
     return facts.spec.handoff.checks_overlap and Way.SIDE_BY_SIDE not in facts.begun
 

@@ -58,10 +58,9 @@ def goes_back(facts: Facts) -> bool:
 
 
 def unable_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    has_keeper = pod.twin is not None and pod.record.stop_first
     needs_twin = is_whole_image(spec.artifact) and not pod.restarts_in_place
     if pod.may_overlap:
-        is_short = has_keeper and needs_twin
+        is_short = pod.has_keeper and needs_twin
         return f"{pod.name}: its twin was made only to keep the sockets" if is_short else ""
     if not (pod.agent and pod.agent.stops_first and pod.launcher and pod.launcher.stops_first):
         return f"{pod.name}: {MUST_STOP}, and its agent or launcher is of an earlier release"
@@ -82,12 +81,8 @@ def migration(facts: Facts) -> Iterator[Finding]:
 
 def named_version(facts: Facts) -> Iterator[Finding]:
     """Only the webhook gives such a version to a new pod, so a rolling update is no safer."""
-    if (
-        facts.spec.artifact
-        and not facts.changes_image
-        and lasting_mounts(facts)
-        and not goes_back(facts)
-    ):
+    is_named = facts.spec.artifact and not facts.changes_image
+    if is_named and lasting_mounts(facts) and not goes_back(facts):
         why = (
             "while no operator answers, no new pod starts; in a cluster without hotupgrade, a "
             "restored workload creates pods that start the image's older program on the data"

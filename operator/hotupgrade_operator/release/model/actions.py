@@ -33,7 +33,7 @@ class StartUpgrade:
     pod: AssessedPod
     id: str
     target: Target
-    hold: bool
+    hold: bool  # the new process waits for a weight and a promotion
     configuration: Configuration | None = None
     stop_first: StopFirst | None = None
     drains_at_flip: bool = False

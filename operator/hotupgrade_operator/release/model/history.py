@@ -6,6 +6,7 @@ Each function returns the changed status. limit: spec.revisionHistoryLimit; time
 from typing import TypeVar
 
 import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
 from hotupgrade_operator.release.model.revisions import (
@@ -44,25 +45,19 @@ def renamed(memory: Remembered, target: Target) -> Remembered:
     names = (target.artifact, target.version, target.image)
     if known is None or (known.artifact, known.version, known.image) == names:
         return memory
-    changed = msgspec.structs.replace(
-        known, artifact=target.artifact, version=target.version, image=target.image
-    )
+    changed = replace(known, artifact=target.artifact, version=target.version, image=target.image)
     history = [changed if e is known else e for e in memory.history]
     is_stable = memory.stable_revision == target.revision
     stable_version = target.version if is_stable else memory.stable_version
-    return msgspec.structs.replace(memory, history=history, stable_version=stable_version)
+    return replace(memory, history=history, stable_version=stable_version)
 
 
 def became_stable(memory: Remembered, target: Target, time: str, limit: int) -> Remembered:
     if memory.stable_revision == target.revision:
         return memory
     known = entry(memory, target.revision) or HistoryEntry(revision=target.revision)
-    changed = msgspec.structs.replace(
-        known, result=STABLE, time=time, base=target.base, image=target.image
-    )
-    memory = msgspec.structs.replace(
-        memory, stable_revision=target.revision, stable_version=target.version
-    )
+    changed = replace(known, result=STABLE, time=time, base=target.base, image=target.image)
+    memory = replace(memory, stable_revision=target.revision, stable_version=target.version)
     return _with_entry(memory, changed, limit)
 
 
@@ -70,16 +65,20 @@ def rejected(memory: Remembered, revision: str, generation: int, why: HistoryEnt
     """The revision is not tried again for this generation of the spec. why: its reason, message,
     pod and time."""
     known = entry(memory, revision) or HistoryEntry(revision=revision)
-    changed = msgspec.structs.replace(
+    changed = replace(
         known, result=REJECTED, reason=why.reason, message=why.message, pod=why.pod, time=why.time
     )
-    return msgspec.structs.replace(
+    return replace(
         memory,
         rejected_revision=revision,
         rejected_generation=generation,
         history=[*(e for e in memory.history if e.revision != revision), changed],
         paused=False,
     )
+
+
+def without_rejection(memory: Remembered) -> Remembered:
+    return replace(memory, rejected_revision="", rejected_generation=0)
 
 
 def _with_entry(memory: Remembered, added: HistoryEntry, limit: int) -> Remembered:
@@ -91,4 +90,4 @@ def _with_entry(memory: Remembered, added: HistoryEntry, limit: int) -> Remember
         if oldest is None:
             break
         rest.remove(oldest)
-    return msgspec.structs.replace(memory, history=[*rest, added])
+    return replace(memory, history=[*rest, added])

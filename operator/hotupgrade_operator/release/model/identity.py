@@ -34,7 +34,8 @@ def signs(launcher: LauncherStatus) -> Iterator[str]:
     for each in launcher.generations:
         if each.state is not ProcessState.EXITED:
             yield from (f"port {p}, that of {BY_PORT[p]}" for p in each.connects_to if p in BY_PORT)
-            yield from [KUBERNETES] * each.calls_kubernetes
+            if each.calls_kubernetes:
+                yield KUBERNETES
 
 
 def keeps_connections(launcher: LauncherStatus | None) -> bool:

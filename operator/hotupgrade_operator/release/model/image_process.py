@@ -62,15 +62,10 @@ def questions(facts: ImageFacts, image: ResolvedImage) -> list[Question]:
     if facts.workload.held and image.ref == app.image and image_digest(image.image):
         pull = name_to_pull(image.image, app.image)
         found.append(Question(app.image, image_digest(image.image), pull, of_command))
-    elif of_command or (facts.workload.held and any(map(_has_keeper, facts.pods))):
+    elif of_command or (facts.workload.held and any(pod.has_keeper for pod in facts.pods)):
+        # After its check, an inspection would start during a keeper's gap, and slow the app down.
         found.append(Question(app.image, "", app.image, of_command))
     return found
-
-
-def _has_keeper(pod: PodObservation) -> bool:
-    """Its next image is inspected while it is checked. Afterwards, that pod would start during the
-    gap, and slow the app's start down."""
-    return pod.twin is not None and pod.record.stop_first
 
 
 def image_command(facts: ImageFacts) -> list[str]:

@@ -2,7 +2,7 @@
 
 import re
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.artifact import OciScope, is_whole_image
 from hotupgrade_api.image_copy import image_digest
@@ -36,10 +36,10 @@ def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | N
         return artifact
     if not is_resolved(source, image):
         return artifact
-    pinned = msgspec.structs.replace(source, ref=image.image, path=image.path)
-    own = msgspec.structs.replace(artifact.source, oci=pinned)
+    pinned = replace(source, ref=image.image, path=image.path)
+    own = replace(artifact.source, oci=pinned)
     version, replaces = version_of(artifact), artifact.replaces or image.replaces
-    return msgspec.structs.replace(artifact, source=own, version=version, replaces=replaces)
+    return replace(artifact, source=own, version=version, replaces=replaces)
 
 
 def version_of(artifact: Artifact | None) -> str:

@@ -38,6 +38,11 @@ class ImageView:
     def is_busy(self) -> bool:
         return bool(self.open or self.to_delete)
 
+    @property
+    def awaits_command(self) -> bool:
+        """Whether an image's command is still being inspected. A new pod would get no launcher."""
+        return any(each.of_command for each in self.open)
+
     def find(self, ref: str, digest: str = "") -> ImageConfig | None:
         """Without a digest: the image that the tag named last."""
         named = (each for each in reversed(self.configs) if ref in (each.ref, each.alias or None))

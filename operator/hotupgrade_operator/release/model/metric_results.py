@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.analysis import Analysis, AnalysisProvider
 from hotupgrade_api.resource import HotUpgradeSpec, Metric
@@ -47,10 +47,7 @@ def started(name: str, at: str) -> MetricStatus:
 
 def waived(statuses: Sequence[MetricStatus]) -> list[MetricStatus]:
     """A person promoted the upgrade: it goes on without the metrics that paused it."""
-    return [
-        msgspec.structs.replace(s, phase=MetricPhase.WAIVED) if s.phase in PAUSING else s
-        for s in statuses
-    ]
+    return [replace(s, phase=MetricPhase.WAIVED) if s.phase in PAUSING else s for s in statuses]
 
 
 def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricStatus]:

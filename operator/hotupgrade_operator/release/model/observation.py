@@ -6,6 +6,7 @@ What follows from it is in wanted.py.
 from collections.abc import Mapping
 from dataclasses import dataclass, field, replace
 from functools import cached_property
+from itertools import combinations
 from types import MappingProxyType
 from typing import Self
 
@@ -193,6 +194,11 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.launcher is not None and self.launcher.configurable
 
     @property
+    def has_keeper(self) -> bool:
+        """Whether its twin only keeps the sockets, while the app stops first."""
+        return self.twin is not None and self.record.stop_first
+
+    @property
     def is_enlarged(self) -> bool:
         """Whether its launcher has the memory that the operator asked for."""
         launcher, asked = self.launcher, self.enlargement
@@ -206,7 +212,7 @@ class PodObservation(msgspec.Struct, frozen=True):
         return self.terminating or (launcher is not None and launcher.stopping)
 
     @property
-    def is_at_hand(self) -> bool:
+    def is_live(self) -> bool:
         """Whether a container that is added to it can report a result."""
         return not (self.is_ending or self.node_is_lost)
 
@@ -249,6 +255,19 @@ class Observation:
         """Returns the observation as if the status had stored this memory."""
         return (
             self if memory is self.memory else replace(self, status=memory.written_to(self.status))
+        )
+
+    @cached_property
+    def digests_are_of_one_platform(self) -> bool:
+        """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
+        found = {
+            (pod.first_image, pod.launcher.architecture, pod.image_digest)
+            for pod in self.pods
+            if pod.launcher and pod.launcher.architecture
+        }
+        return any(
+            one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
+            for one, other in combinations(found, 2)
         )
 
     @property

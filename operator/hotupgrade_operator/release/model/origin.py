@@ -16,7 +16,6 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.release.model.image_source import TAG, tag_of
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
 
 
 def origin(seen: Observation, pod: PodObservation, own: str) -> str:
@@ -47,7 +46,7 @@ def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -
     digests = {pod.first_image: pod.image_digest for pod in pods if pod.first_image}
     if digests.keys() <= {name}:
         return frozenset()
-    if digests_are_of_one_platform(seen):
+    if seen.digests_are_of_one_platform:
         digests = dict.fromkeys(digests, "")
     releases = seen.memory.released_images
     others = frozenset(own for own in digests if _is_other(name, own, digests, releases))
@@ -61,7 +60,7 @@ def _is_other(name: str, own: str, digests: Mapping[str, str], releases: Collect
     release from that repository."""
     if is_other_release(name, own):
         return True
-    if _path(name) == _path(own) or "" != image_digest(name) == image_digest(own):
+    if _path(name) == _path(own) or _name_same_digest(name, own):
         return False
     if digests.get(name) and digests[own]:
         return digests[name] != digests[own]
@@ -87,7 +86,11 @@ def _may_become(name: str, own: str) -> bool:
 
 def _likeness(name: str, own: str) -> tuple[bool, int]:
     """To name the digest counts more than any part of the repository."""
-    return "" != image_digest(name) == image_digest(own), _equal_parts(name, own)
+    return _name_same_digest(name, own), _equal_parts(name, own)
+
+
+def _name_same_digest(name: str, own: str) -> bool:
+    return bool(image_digest(name)) and image_digest(name) == image_digest(own)
 
 
 def _equal_parts(name: str, own: str) -> int:

@@ -5,9 +5,8 @@ so that a typing error or a registry that is down changes nothing that runs.
 """
 
 from dataclasses import dataclass, field
-from itertools import combinations
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.image_copy import AppContainer
 from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec
@@ -107,18 +106,5 @@ def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:
     can get with `requires: Restart`."""
     artifact = with_digest(spec.artifact, image)
     if artifact is not None and image.refused:
-        artifact = msgspec.structs.replace(artifact, requires=ArtifactRequires.RESTART)
-    return spec if artifact is spec.artifact else msgspec.structs.replace(spec, artifact=artifact)
-
-
-def digests_are_of_one_platform(seen: Observation) -> bool:
-    """CRI-O may report the digest of its node's platform, which is wrong for other nodes."""
-    found = {
-        (pod.first_image, pod.agent.launcher.architecture, pod.image_digest)
-        for pod in seen.pods
-        if pod.agent and pod.agent.launcher and pod.agent.launcher.architecture
-    }
-    return any(
-        one[1] != other[1] and (one[0] != other[0] or one[2] != other[2])
-        for one, other in combinations(found, 2)
-    )
+        artifact = replace(artifact, requires=ArtifactRequires.RESTART)
+    return spec if artifact is spec.artifact else replace(spec, artifact=artifact)

@@ -37,7 +37,7 @@ IMAGE = Target(IMAGE_REVISION)
 def last_accepted(memory: RememberedStatus) -> Target:
     """What the last accepted spec asks for, also where it was rejected since."""
     if memory.rejected_revision and memory.rejected_generation == memory.accepted_generation:
-        return from_history(memory, memory.rejected_revision, "")
+        return from_history(memory, memory.rejected_revision)
     if not memory.update_revision:
         return stable(memory)
     return from_history(memory, memory.update_revision, memory.update_version)
@@ -66,10 +66,9 @@ def stable(memory: RememberedStatus) -> Target:
 def previous_stable(memory: RememberedStatus) -> HistoryEntry:
     """The stable revision before the present one and its restarts; the image's own where there is
     no other."""
+    present = program_of(memory.stable_revision)
     for known in reversed(memory.history):
-        if known.result == STABLE and program_of(known.revision) != program_of(
-            memory.stable_revision
-        ):
+        if known.result == STABLE and program_of(known.revision) != present:
             return known
     return HistoryEntry(revision=IMAGE_REVISION)
 
@@ -90,7 +89,7 @@ def current_base(seen: Observation) -> Base | None:
     return Base(image=newest.agent.base.image) if newest and newest.agent else None
 
 
-def from_history(memory: RememberedStatus, revision: str, version: str) -> Target:
+def from_history(memory: RememberedStatus, revision: str, version: str = "") -> Target:
     known = entry(memory, revision)
     if known is None:
         return Target(revision, version)

@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import RememberedStatus
-from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import format_time, is_before
 from hotupgrade_operator.release.model.standing import NOT_COUNTED, Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
@@ -29,8 +29,8 @@ def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
 
 
 def is_young(memory: RememberedStatus, pod: AssessedPod) -> bool:
-    """Whether the pod was created after the upgrade began. RFC 3339 texts in UTC sort by time."""
-    return "" < memory.upgrade_started_at < pod.created
+    """Whether the pod was created after the upgrade began."""
+    return is_before(memory.upgrade_started_at, pod.created)
 
 
 def none_is_ready(standings: Standings) -> bool:
@@ -48,7 +48,7 @@ def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
     """
     also_committed = none_is_ready(standings)
     for pod, standing in standings:
-        progress = pod.agent.progress if pod.unready_since and pod.agent and pod.responds else None
+        progress = pod.progress if pod.unready_since and pod.responds else None
         if progress is None or progress.revision != revision or standing is Standing.ABSENT:
             continue
         counts = (

@@ -5,6 +5,7 @@ from enum import Enum
 from functools import cached_property
 
 import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
 from hotupgrade_api.command_order import command_id
@@ -27,7 +28,7 @@ class Standing(Enum):
     OTHER = "OtherUpgrade"  # an upgrade to another revision is under way
     WAITING = "Waiting"  # it can start
     RUNNING = "Running"
-    HELD = "Held"  # the new process is healthy, and serves with the weight that it was given
+    PROCESS_HELD = "Held"  # the new process is healthy, and waits with its weight for a promotion
     BOOTED = "Booted"  # it started with the revision and is not ready: this proves nothing
     REPLACED = "Replaced"  # it was created with a rejected image, so it has no hot way back
     FAILED = "Failed"
@@ -101,7 +102,7 @@ def standing_of(pod: AssessedPod, attempt: Attempt) -> Standing:
     if progress is not None and progress.state not in FINAL:
         if progress.revision != revision:
             return Standing.OTHER
-        return Standing.HELD if progress.state is PodState.HOLDING else Standing.RUNNING
+        return Standing.PROCESS_HELD if progress.state is PodState.HOLDING else Standing.RUNNING
     is_kept = _keeps_failed(pod, revision)
     if progress and is_kept and not attempt.is_stable and attempt.has_failed(pod, progress):
         return Standing.FAILED
@@ -159,7 +160,7 @@ def has_restart(pod: AssessedPod, revision: str) -> bool:
     return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
 
 
-def holds(pod: AssessedPod) -> bool:
+def holds_process(pod: AssessedPod) -> bool:
     """Whether its new process is healthy, and waits for a weight or to be promoted."""
     return bool(pod.progress and pod.progress.state is PodState.HOLDING)
 
@@ -186,7 +187,7 @@ def killed_for_memory(pod: AssessedPod) -> Progress | None:
     if last is None or last.state is not PodState.FAILED or last.retired or not last.interrupted:
         return None
     why = "the kernel killed the container while two processes shared its memory limit"
-    return msgspec.structs.replace(last, message=f"{why}; raise the limit")
+    return replace(last, message=f"{why}; raise the limit")
 
 
 def must_stop_first(pod: AssessedPod) -> bool:
@@ -230,9 +231,9 @@ def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
     return is_restart or uses_own_program(pod, revision, image)
 
 
-IN_FLIGHT = (Standing.RUNNING, Standing.HELD, Standing.OTHER)
+IN_FLIGHT = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.OTHER)
 
-SERVING = (Standing.DONE, Standing.HELD)
+SERVING = (Standing.DONE, Standing.PROCESS_HELD)
 NOT_COUNTED = (Standing.ABSENT, Standing.SUPERSEDED)
 
 FINISHED = (Standing.ABSENT, Standing.SUPERSEDED, Standing.DONE)

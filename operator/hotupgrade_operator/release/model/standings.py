@@ -25,7 +25,7 @@ def find_standings(
     pods = wanted.pods if only is None else only
     found = tuple((pod, _standing(pod, target, this)) for pod in pods)
     if wanted.spec.strategy.flips_in_waves:  # a pod that waits for its wave does not serve yet
-        found = tuple((pod, Standing.RUNNING if _is_dark(pod, s) else s) for pod, s in found)
+        found = tuple((pod, Standing.RUNNING if _awaits_wave(pod, s) else s) for pod, s in found)
     if target.revision != memory.stable_revision:
         return found
     # A pod that booted the stable revision is done, ready or not.
@@ -86,15 +86,11 @@ def _standing(pod: AssessedPod, target: Target, this: Attempt) -> Standing:
     if target.artifact or is_own or found in NEEDS_NO_ARTIFACT:
         return found
     # Without its artifact, only pods that ran the revision before can go back to it.
-    return found if _ran_before(pod, target.revision) else Standing.ABSENT
+    last = pod.progress
+    ran_before = last is not None and target.revision in (last.previous_revision, last.revision)
+    return found if ran_before else Standing.ABSENT
 
 
-def _is_dark(pod: AssessedPod, standing: Standing) -> bool:
+def _awaits_wave(pod: AssessedPod, standing: Standing) -> bool:
     progress = pod.progress
-    return standing is Standing.HELD and progress is not None and not progress.weight
-
-
-def _ran_before(pod: AssessedPod, revision: str) -> bool:
-    """Whether the pod's last upgrade was one from or to the revision."""
-    progress = pod.progress
-    return progress is not None and revision in (progress.previous_revision, progress.revision)
+    return standing is Standing.PROCESS_HELD and progress is not None and not progress.weight

@@ -7,7 +7,7 @@ from functools import cached_property
 from types import MappingProxyType
 
 from hotupgrade_api.artifact import OciScope
-from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec
+from hotupgrade_api.resource import IMAGE_REVISION, HotUpgradeSpec, Step
 from hotupgrade_api.resource_status import RememberedStatus, ResolvedImage
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.pod_template import Container
@@ -154,7 +154,7 @@ class Wanted:
         return self.scope is not None
 
     @property
-    def held_image(self) -> str:
+    def image_of_hold(self) -> str:
         """The image that the rollout is held for, or else the followed one."""
         record = self.seen.workload.hold.record
         return record.image if record else self.followed_image
@@ -197,10 +197,15 @@ class Wanted:
             image = known.image
         return None if image == pod.running_image else image
 
-    def is_held_image(self, target: Target) -> bool:
+    def is_image_of_hold(self, target: Target) -> bool:
         """Whether the target is the new image that the rollout is held for."""
         record = self.seen.workload.hold.record
         return self.release is Release.NEW_IMAGE and bool(record and target.image == record.image)
+
+    def step(self, memory: RememberedStatus) -> Step | None:
+        """Returns the current step, or None after the last one."""
+        steps, index = self.spec.strategy.steps, memory.current_step_index
+        return steps[index] if index < len(steps) else None
 
     def is_rejected(self, memory: RememberedStatus) -> bool:
         return is_rejected(memory, self.target.revision, self.generation)

@@ -4,6 +4,7 @@ The actions on one pod run in the order of this list, and so do those on the wor
 """
 
 from collections.abc import Mapping, Set
+from dataclasses import replace
 from datetime import datetime
 
 from hotupgrade_api.stop_first import StartedVersion
@@ -51,16 +52,19 @@ def list_actions(
 ) -> tuple[Action, ...]:
     goal, target = decision.goal, decision.target
     memory, fallback = state.memory, state.fallback
+    # 1. Agents learn their owner, and end upgrades to another revision.
     actions: list[Action] = [*_connect_agents(wanted.seen, state.standings)]
     if goal is not Goal.WAIT:
         # In a halt, a version that still starts may yet become healthy.
         others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
         actions += pod_commands.stop_other_upgrades(wanted, memory, target, tuple(others))
+    # 2. The workload replaces pods.
     if goal in MOVES_PODS and fallback is not None and fallback.state is Replacement.DUE:
         actions.append(fallback.single or StartRollingUpdate(fallback.token))
     elif goal not in AFTER_REJECTION and fallback is None:
         actions += after_moved_tag(wanted)
     actions += attachments(wanted, memory, now)
+    # 3. Pods are upgraded hot or rolled back, as far as the route is ready for that.
     if goal is Goal.UPGRADE and not state.in_steps:
         commands = _upgrade(wanted, decision, state, now)
         commands = with_readers(init_runs.one_pod_first(wanted, state.standings, commands))
@@ -75,11 +79,13 @@ def list_actions(
     waiting = tracks.too_early(wanted, traffic, actions)
     withheld = set(map(id, waiting))
     actions = [each for each in actions if id(each) not in withheld]
+    # 4. The rollout's hold ends or reports, and a step replaces pods.
     replaced = _replaced_pods(wanted, decision, state, traffic, now)
     actions += end_of_hold.actions(wanted, decision, state, replaced, now)
     is_written = replaced == wanted.seen.workload.hold.replaced
     if state.in_steps and is_written and goal in MOVES_PODS:
         actions += rolling_in_steps.actions(wanted, target, now)
+    # 5. Pods get the containers and labels that their upgrades need.
     for way in HOT_WAYS.values():
         actions += way.actions(wanted, PlanSoFar(memory, target, state.standings, (*actions,)), now)
     actions += init_runs.actions(wanted, PlanSoFar(memory, target, state.standings, ()))
@@ -89,9 +95,8 @@ def list_actions(
     keep = route_state.pods_that_keep_their_label(wanted.seen, traffic, labels)
     actions += _publish_revisions(wanted, state.standings, labels, keep)
     if not wanted.delivery.may_overlap or wanted.seen.workload.hold.started.revision:
-        actions = _for_stop_first(
-            wanted, goal, PlanSoFar(memory, target, state.standings, (*actions,))
-        )
+        so_far = PlanSoFar(memory, target, state.standings, (*actions,))
+        actions = _for_stop_first(wanted, goal, so_far)
     return tuple(actions)
 
 
@@ -115,9 +120,7 @@ def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Actio
     actions = [*failed, *(init_runs.with_app_image(wanted, each) for each in kept)]
     if rolls:
         return actions
-    started = started_version(
-        wanted, goal, PlanSoFar(memory, so_far.target, so_far.standings, (*actions,))
-    )
+    started = started_version(wanted, goal, replace(so_far, actions=(*actions,)))
     return stop_first.stored_first(wanted, actions, started, goes_back=goes_back)
 
 
@@ -164,7 +167,7 @@ def _permits(
     wave = wave_size(wanted.spec, len(wanted.pods)) if goes_on else 0
     memory, target, standings = state.memory, decision.target, state.standings
     if goes_on and decision.goal is Goal.UPGRADE:
-        standings = pod_commands.that_can_go_on(wanted, memory, target, standings)
+        standings = pod_commands.without_displaced_pods(wanted, memory, target, standings)
     return stop_first.permits(wanted, PlanSoFar(memory, target, standings, ()), wave, now)
 
 

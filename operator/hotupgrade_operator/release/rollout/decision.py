@@ -105,7 +105,11 @@ def advance_upgrade(
         if goal is Goal.UPGRADE and not back:
             memory = steps.advance(wanted, memory, target, standings, now)
         return UpgradeState(memory, standings, fallback)
-    if rollback or wanted.target.revision != memory.stable_revision or _needs_all(wanted, goal):
+    if (
+        rollback
+        or wanted.target.revision != memory.stable_revision
+        or _must_replace_all(wanted, goal)
+    ):
         fallback = find_fallback(wanted, memory, target, standings, rollback, now)
     elif goal is Goal.UPGRADE:
         fallback = find_replacement(wanted, memory, now)
@@ -114,7 +118,7 @@ def advance_upgrade(
     return UpgradeState(memory, standings, fallback)
 
 
-def _needs_all(wanted: Wanted, goal: Goal) -> bool:
+def _must_replace_all(wanted: Wanted, goal: Goal) -> bool:
     """Whether one pod that cannot get the stable revision is a reason to replace all. A held
     rollout would never end without it. If its first image is gone, no such pod could restart."""
     hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout

@@ -87,7 +87,7 @@ def _event(rollout: "_HeldRollout") -> HoldEvent:
 
 def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
     """Why the image of the held rollout was rejected; empty if it was not."""
-    new, image, memory = decision.rejection, wanted.held_image, state.memory
+    new, image, memory = decision.rejection, wanted.image_of_hold, state.memory
     known = entry(memory, new.revision if new else memory.rejected_revision)
     if decision.goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:
         return ""
@@ -120,8 +120,8 @@ class _HeldRollout:
         overdue = is_overdue(wanted, memory, self.state.standings, self.now)
         if not wanted.is_accepted or (overdue and goal is not Goal.WAIT):
             return HoldEvent.STUCK
-        steps, index = wanted.spec.strategy.steps, memory.current_step_index
-        step_waits = index < len(steps) and (steps[index].pause or steps[index].analysis)
+        step = wanted.step(memory)
+        step_waits = step is not None and (step.pause or step.analysis)
         is_paused = step_waits and goal is Goal.UPGRADE and wanted.is_under_way(memory)
         return HoldEvent.PAUSE if is_paused or goal is Goal.WAIT else HoldEvent.PROGRESS
 
@@ -149,13 +149,13 @@ class _HeldRollout:
         """Every pod fails before its app runs, as in an init container, with the image that the
         hold would also give its successor. No step and no hot upgrade brings the fix to it."""
         memory, standings = self.state.memory, self.state.standings
-        has_steps_left = memory.current_step_index < len(self.wanted.spec.strategy.steps)
+        has_steps_left = self.wanted.step(memory) is not None
         if self.decision.goal is not Goal.UPGRADE or has_steps_left or memory.started.revision:
             return False
         return bool(standings and not self.awaits_command) and all(
             standing is Standing.ABSENT
             and pod.keeps_crashing
-            and not (pod.started or pod.is_ending or pod.origin == self.wanted.held_image)
+            and not (pod.started or pod.is_ending or pod.origin == self.wanted.image_of_hold)
             for pod, standing in standings
         )
 
@@ -236,7 +236,7 @@ class _HeldRollout:
         if wanted.is_accepted:
             return self.decision.goal is not Goal.UPGRADE or target.image != wanted.followed_image
         # The way back needs no registry: the pods run this image already.
-        return not (wanted.release.has_good_image and target.image in ("", wanted.held_image))
+        return not (wanted.release.has_good_image and target.image in ("", wanted.image_of_hold))
 
     def changes_process(self) -> bool:
         """A node may report another stop signal only when the pods have the image already."""
@@ -248,7 +248,7 @@ class _HeldRollout:
         restart = self.wanted.memory.restart.number if self.hold.new_settings else 0
         return any(
             not (pod.started or pod.terminating)
-            and (pod.origin != self.wanted.held_image or pod.restart < restart)
+            and (pod.origin != self.wanted.image_of_hold or pod.restart < restart)
             and seconds_since(pod.created, self.now) < START_SECONDS
             for pod in self.wanted.pods
         )
@@ -263,4 +263,4 @@ class _HeldRollout:
         """New pods need the image's command to get a launcher, so their rollout waits for it."""
         wanted = self.wanted
         may_wait = wanted.memory.ready_pods or isinstance(wanted.resolution, PullingForRollout)
-        return bool(may_wait) and any(each.of_command for each in wanted.images.open)
+        return bool(may_wait) and wanted.images.awaits_command

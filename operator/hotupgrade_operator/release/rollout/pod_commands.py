@@ -10,7 +10,7 @@ from hotupgrade_operator.release.model.actions import PodAction, Promote, RollBa
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
-from hotupgrade_operator.release.model.standing import Standing, Standings, holds
+from hotupgrade_operator.release.model.standing import Standing, Standings, holds_process
 from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout import surge, users, waves
@@ -28,9 +28,9 @@ from hotupgrade_operator.release.ways import stop_first
 
 BUSY = (Standing.RUNNING, Standing.OTHER)
 # An earlier operator went hot in spite of most obstacles with these causes.
-OF_RELEASES = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
+ONCE_IGNORED = (Cause.REQUIRES_RESTART, Cause.NOT_CAPABLE)
 # These pods run the revision, or are on their way to it.
-STARTED = (Standing.RUNNING, Standing.HELD, Standing.BOOTED, Standing.DONE)
+STARTED = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.BOOTED, Standing.DONE)
 
 
 def upgrade(
@@ -44,22 +44,24 @@ def upgrade(
     obstacles = pod_obstacles(wanted, standings)
     pods = counted(standings) - len(obstacles)
     free, reserved = _free_places(wanted, memory, share, standings, pods), 0
-    dark = [pod for pod, standing in standings if standing is Standing.RUNNING and holds(pod)]
+    dark = [
+        pod for pod, standing in standings if standing is Standing.RUNNING and holds_process(pod)
+    ]
     wave = dark if promotes else waves.next_flips(wanted, memory, standings, dark, now)
     flips = {pod.name for pod in wave}
     may_overlap = wanted.delivery.may_overlap
     proven = users.proven_ports(target, standings) if promotes else ()
     actions: list[PodAction] = []
     for pod, standing in stop_first.in_order(wanted, standings):
-        if standing is Standing.HELD or pod.name in flips:
-            actions += (
-                _promote(pod, target, memory, proven)
-                if promotes
-                else _set_weight(wanted, memory, pod, target, share)
-            )
+        if standing is Standing.PROCESS_HELD or pod.name in flips:
+            if promotes:
+                actions += _promote(pod, target, memory, proven)
+            else:
+                actions += _set_weight(wanted, memory, pod, target, share)
         elif not may_start(wanted, memory, pod, standing, target, now):
             is_late = standing in stop_first.NOT_BEGUN and pod.name not in obstacles
-            reserved += is_late and _stop_in_order(wanted)
+            if is_late and _stop_in_order(wanted):
+                reserved += 1
         elif standing is Standing.FAILED:  # a retry, which needs no free place
             if may_overlap or pod.name not in obstacles:
                 actions += start_with_room(wanted, memory, pod, target, share.holds_processes)
@@ -69,7 +71,7 @@ def upgrade(
     return actions
 
 
-def that_can_go_on(
+def without_displaced_pods(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Standings:
     """Without the pods whose turn has come, but whose place a later pod has taken. That happens if
@@ -93,13 +95,13 @@ def roll_back(
     obstacles = pod_obstacles(wanted, standings)
     alone = not wanted.delivery.may_overlap
     if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image
-        obstacles = {name: o for name, o in obstacles.items() if o.cause not in OF_RELEASES}
+        obstacles = {name: o for name, o in obstacles.items() if o.cause not in ONCE_IGNORED}
     actions: list[PodAction] = []
     for pod, standing in standings:
         target = stable_target(memory, pod)
         may = may_start(wanted, memory, pod, standing, target, now)
         if may and (pod.name not in obstacles or not (pod.ready or alone)):
-            actions += start_with_room(wanted, memory, pod, target, hold=False)
+            actions += start_with_room(wanted, memory, pod, target, holds_process=False)
     return actions
 
 

@@ -45,7 +45,7 @@ def has_flipped(pod: AssessedPod, standing: Standing) -> bool:
 
 def weight_of(pod: AssessedPod) -> int:
     """The share of new connections that a held pod gives to the new process."""
-    return pod.agent.progress.weight if pod.agent and pod.agent.progress else 0
+    return pod.progress.weight if pod.progress else 0
 
 
 def has_weight(pod: AssessedPod, weight: int) -> bool:

@@ -18,7 +18,7 @@ from hotupgrade_operator.release.model.standing import (
     fetch_failed,
     found_other_libraries,
 )
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.pod_counts import flipped
 from hotupgrade_operator.release.rollout.waves import first_wave_left
 from hotupgrade_operator.release.ways import failed_start
@@ -39,37 +39,15 @@ def find_rejection(
 ) -> Rejection | None:
     """The first failed pod, then the analysis, then the deadline."""
     revision = wanted.target.revision
-    hot_only = not may_roll(wanted.spec)
-    rolls_instead = bool(wanted.followed_image) and not hot_only  # a new pod needs no copy
     for pod, standing in standings:
-        progress = pod.progress
-        if memory.started.revision and (
-            why := failed_start.lasting_problem(wanted, memory, pod, now)
-        ):
-            return Rejection(revision, pod.name, FailureReason.PROCESS_EXITED.value, why)
-        if standing is Standing.FAILED and failed_start.is_undecided(wanted, memory, pod):
-            continue
-        # Only a workload with the program's image gives its new pods the libraries of that.
-        lasting = found_other_libraries(pod) is not None and not wanted.followed_image
-        by_pod = failed_hand_over(pod) or found_other_libraries(pod)
-        if standing is Standing.FAILED and by_pod and not (hot_only or lasting):
-            continue  # the new version may be good: a rolling update brings it to the pod
-        if standing is Standing.FAILED and rolls_instead and fetch_failed(pod):
-            continue
-        for way in HOT_WAYS.values() if standing is Standing.RUNNING else ():
-            if failed := way.failure(wanted, pod, now):
-                return Rejection(revision, pod.name, failed[0].value, failed[1])
-        if standing is Standing.FAILED and progress is not None:
-            reason = progress.reason.value if progress.reason else Reason.FAILED
-            return Rejection(revision, pod.name, reason, progress.message)
-    unready = turned_unready(standings, revision)
-    # Where no pod goes back, there is no hurry.
-    if unready and not (
-        wanted.delivery.keeps_data
-        and seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
-    ):
-        message = "the pod turned unready after the new process got its users"
-        return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
+        if failure := _failure_in_pod(wanted, memory, pod, standing, now):
+            return Rejection(revision, pod.name, *failure)
+    if unready := turned_unready(standings, revision):
+        # Where no pod goes back, there is no hurry.
+        is_recent = seconds_since(unready.unready_since, now) < failed_start.PATIENCE_SECONDS
+        if not (wanted.delivery.keeps_data and is_recent):
+            message = "the pod turned unready after the new process got its users"
+            return Rejection(revision, unready.name, FailureReason.PROBE_FAILED.value, message)
     analysis = result_of_upgrade(memory, wanted)
     if analysis.phase is MetricPhase.FAILED:
         return Rejection(revision, "", Reason.ANALYSIS_FAILED, analysis.message)
@@ -78,6 +56,28 @@ def find_rejection(
         message = f"the {stuck} made no progress for {wanted.spec.progress_deadline_seconds} s"
         return Rejection(revision, "", Reason.PROGRESS_DEADLINE_EXCEEDED, message)
     return None
+
+
+def _failure_in_pod(
+    wanted: Wanted, memory: Memory, pod: AssessedPod, standing: Standing, now: datetime
+) -> tuple[str, str] | None:
+    """Returns a reason and a message if the version is to blame, and not the pod."""
+    if memory.started.revision and (why := failed_start.lasting_problem(wanted, memory, pod, now)):
+        return FailureReason.PROCESS_EXITED.value, why
+    if standing is Standing.RUNNING:
+        failures = filter(None, (way.failure(wanted, pod, now) for way in HOT_WAYS.values()))
+        return next(((reason.value, message) for reason, message in failures), None)
+    last = pod.progress
+    if standing is not Standing.FAILED or last is None:
+        return None
+    # A new pod has no old process. Only with a followed image does it get the libraries, too.
+    if wanted.followed_image:
+        new_pod_helps = any((failed_hand_over(pod), found_other_libraries(pod), fetch_failed(pod)))
+    else:
+        new_pod_helps = failed_hand_over(pod) is not None and not found_other_libraries(pod)
+    if (new_pod_helps and may_roll(wanted.spec)) or failed_start.is_undecided(wanted, memory, pod):
+        return None
+    return last.reason.value if last.reason else Reason.FAILED, last.message
 
 
 def is_overdue(
@@ -91,8 +91,8 @@ def is_overdue(
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
     if flipped(standings) != memory.updated_pods or wanted.generation != memory.accepted_generation:
         return False
-    index, steps = memory.current_step_index, wanted.spec.strategy.steps
-    waits = index < len(steps) and bool(steps[index].pause or steps[index].analysis)
+    step = wanted.step(memory)
+    waits = step is not None and bool(step.pause or step.analysis)
     waits = waits or first_wave_left(wanted, memory, now) > 0
     waits = waits or any(pod.in_probation for pod, _ in standings)
     is_down = not (wanted.delivery.may_overlap or all(pod.ready for pod in wanted.pods))

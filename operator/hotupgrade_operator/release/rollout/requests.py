@@ -6,7 +6,7 @@ Each request is handled once: status.handledRequest keeps it, also where it was 
 from dataclasses import dataclass
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HistoryEntry
@@ -14,7 +14,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.history import became_stable, rejected
+from hotupgrade_operator.release.model.history import became_stable, rejected, without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.resolution import Resolved
 from hotupgrade_operator.release.model.revisions import (
@@ -46,7 +46,7 @@ def handle(wanted: Wanted, memory: Memory, now: datetime) -> Handled:
     text = wanted.seen.request[:MOST_CHARACTERS]
     if not text or text == memory.handled_request:
         return Handled(memory)
-    memory = msgspec.structs.replace(memory, handled_request=text, request_refused="")
+    memory = replace(memory, handled_request=text, request_refused="")
     if not memory.observed_generation:
         return Handled(memory)  # the HotUpgrade was restored from a copy, with an old request
     try:
@@ -54,7 +54,7 @@ def handle(wanted: Wanted, memory: Memory, now: datetime) -> Handled:
         return Handled(_change(request, wanted, memory, now), done=request.verb.value)
     except CannotDo as error:
         refused = str(error)
-        return Handled(msgspec.structs.replace(memory, request_refused=refused), refused)
+        return Handled(replace(memory, request_refused=refused), refused)
 
 
 class CannotDo(Exception):
@@ -64,7 +64,7 @@ class CannotDo(Exception):
 def _pause(memory: Memory, wanted: Wanted) -> Memory:
     if not wanted.is_under_way(memory):
         raise CannotDo("cannot pause: no upgrade is under way")
-    return msgspec.structs.replace(memory, paused=True)
+    return replace(memory, paused=True)
 
 
 def _resume(memory: Memory, wanted: Wanted, now: datetime) -> Memory:
@@ -73,7 +73,7 @@ def _resume(memory: Memory, wanted: Wanted, now: datetime) -> Memory:
     if not memory.paused and not by_metric:
         raise CannotDo("cannot resume: no request has paused it; for spec.paused edit the spec")
     analysis = metric_results.restarted(memory.analysis, now)
-    return msgspec.structs.replace(memory, paused=False, analysis=analysis)
+    return replace(memory, paused=False, analysis=analysis)
 
 
 def _promote(wanted: Wanted, memory: Memory, full: bool, now: datetime) -> Memory:
@@ -82,9 +82,9 @@ def _promote(wanted: Wanted, memory: Memory, full: bool, now: datetime) -> Memor
     spec = wanted.spec
     if not wanted.is_under_way(memory):
         raise CannotDo("cannot promote: no upgrade is under way")
-    memory = msgspec.structs.replace(steps.begin(wanted, memory, wanted.target, now), paused=False)
+    memory = replace(steps.begin(wanted, memory, wanted.target, now), paused=False)
     pausing = metric_results.pausing(memory.analysis)
-    memory = msgspec.structs.replace(memory, analysis=metric_results.waived(memory.analysis))
+    memory = replace(memory, analysis=metric_results.waived(memory.analysis))
     index, count = memory.current_step_index, len(spec.strategy.steps)
     if index >= count:
         if memory.window_started_at:
@@ -118,9 +118,7 @@ def _retry(memory: Memory, wanted: Wanted) -> Memory:
     if not memory.rejected_revision or memory.rejected_generation != wanted.generation:
         name = version_name(wanted.target.revision, wanted.target.version, memory)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
-    return msgspec.structs.replace(
-        memory, rejected_revision="", rejected_generation=0, update_revision=""
-    )
+    return replace(without_rejection(memory), update_revision="")
 
 
 def _restart(wanted: Wanted, memory: Memory) -> Memory:
@@ -142,9 +140,7 @@ def _undo(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
         raise CannotDo(f"cannot undo: {nothing}")
     before = previous_stable(memory)
     memory = _undone(memory, wanted, from_history(memory, before.revision, before.version), now)
-    return msgspec.structs.replace(
-        memory, stable_revision=before.revision, stable_version=before.version
-    )
+    return replace(memory, stable_revision=before.revision, stable_version=before.version)
 
 
 def _undo_to(wanted: Wanted, memory: Memory, name: str, now: datetime) -> Memory:
@@ -152,7 +148,7 @@ def _undo_to(wanted: Wanted, memory: Memory, name: str, now: datetime) -> Memory
     if wanted.follows_workload:
         raise CannotDo(f"cannot undo: {_no_undo(wanted, memory)}")
     try:
-        target = from_history(memory, named(stable_revisions(memory), name).key, "")
+        target = from_history(memory, named(stable_revisions(memory), name).key)
     except LookupError as error:
         raise CannotDo(f"cannot undo: {error}") from None
     settled = not wanted.is_under_way(memory) and target.revision == memory.stable_revision

@@ -17,10 +17,10 @@ from hotupgrade_operator.release.rollout.start_upgrade import start
 
 
 def start_with_room(
-    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, hold: bool
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, holds_process: bool
 ) -> list[StartUpgrade | Enlarge]:
     """Starts the upgrade of a pod, or enlarges its container first. Empty: it waits."""
-    upgrade = start(wanted, memory, pod, target, hold)
+    upgrade = start(wanted, memory, pod, target, holds_process)
     if not can_enlarge(pod, wanted.spec.handoff):
         return [upgrade]
     if pod.enlargement is not None:

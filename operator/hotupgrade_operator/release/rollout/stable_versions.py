@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import IMAGE_REVISION
@@ -73,10 +73,10 @@ def with_stable_image(wanted: Wanted, memory: Remembered, upgraded: bool) -> Rem
     last = known[-1] if is_last else StableImage(ref=ref, digest=digests[0])
     has_template = not (wanted.release.holds_rollout or workload.rolling)
     if has_template and OF_TEMPLATE & {*wanted.spec.restart_on}:
-        last = msgspec.structs.replace(last, settings=workload.settings_digest)
+        last = replace(last, settings=workload.settings_digest)
     images = [*(each for each in known if each.ref != ref), last]
     most = max(wanted.spec.revision_history_limit, 1) + 1  # `undo` needs the one before
-    return msgspec.structs.replace(memory, stable_images=images[-most:])
+    return replace(memory, stable_images=images[-most:])
 
 
 def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:

@@ -22,12 +22,14 @@ STARTABLE = (Standing.WAITING, Standing.FAILED)
 
 
 def start(
-    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, hold: bool
+    wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, holds_process: bool
 ) -> StartUpgrade:
     this = attempt(wanted.seen, memory, target)
     given = configuration(wanted, memory, pod, target)
     stop = stop_first.options(wanted, memory, pod, target)
-    return StartUpgrade(pod, this.command_id(this.tries_of(pod)), target, hold, given, stop)
+    return StartUpgrade(
+        pod, this.command_id(this.tries_of(pod)), target, holds_process, given, stop
+    )
 
 
 def may_start(

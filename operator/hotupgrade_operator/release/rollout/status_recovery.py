@@ -5,7 +5,7 @@ wanted/lost_status.py has already added the versions that a lost status knew.
 
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.command_order import attempt_of
 from hotupgrade_api.resource_status import Rollout
@@ -13,7 +13,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.agent_activity import is_failed
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.revisions import Target, entry, last_accepted
+from hotupgrade_operator.release.model.revisions import entry, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing, lacked_resources
 from hotupgrade_operator.release.model.standings import find_standings
@@ -31,32 +31,31 @@ def current_status(wanted: Wanted, now: datetime) -> Memory:
     memory = with_unnoted_start(wanted, memory)
     memory = resumed(wanted, memory, now)
     memory = _recover_attempt(wanted, memory)
-    memory = _complete_previous_upgrade(wanted, memory, wanted.target, now)
+    memory = _complete_previous_upgrade(wanted, memory, now)
     if wanted.seen.generation != memory.accepted_generation:
-        memory = _retry_after_edit(wanted, memory, wanted.target)
+        memory = _retry_after_edit(wanted, memory)
     return memory
 
 
 def _recover_attempt(wanted: Wanted, memory: Memory) -> Memory:
     """Counts on from the last attempt that an agent knows: agents refuse older commands."""
-    commands = {pod.agent.progress.id for pod in wanted.pods if pod.agent and pod.agent.progress}
+    commands = {pod.progress.id for pod in wanted.pods if pod.progress}
     attempt = max((attempt_of(command, wanted.seen.uid) or 0 for command in commands), default=0)
-    return memory if attempt <= memory.attempt else msgspec.structs.replace(memory, attempt=attempt)
+    return memory if attempt <= memory.attempt else replace(memory, attempt=attempt)
 
 
-def _complete_previous_upgrade(
-    wanted: Wanted, memory: Memory, target: Target, now: datetime
-) -> Memory:
+def _complete_previous_upgrade(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     """The spec may change at the moment when the last pod gets the revision before: that one is
     stable now."""
     previous = last_accepted(memory)
-    if previous.revision in (target.revision, memory.stable_revision, memory.rejected_revision):
-        return memory
-    if (
-        unproven(wanted)
-        or misses_pods(wanted, memory)
-        or not is_stable(memory, find_standings(wanted, memory, previous))
+    if previous.revision in (
+        wanted.target.revision,
+        memory.stable_revision,
+        memory.rejected_revision,
     ):
+        return memory
+    is_replacing = unproven(wanted) or misses_pods(wanted, memory)
+    if is_replacing or not is_stable(memory, find_standings(wanted, memory, previous)):
         return memory
     limit = wanted.spec.revision_history_limit
     return history.became_stable(memory, previous, format_time(now), limit)
@@ -72,22 +71,22 @@ def _forget_other_image(wanted: Wanted, memory: Memory) -> Memory:
     was_halted = memory.started.revision == memory.rejected_revision  # an edit may be its fix
     if known and known.image in images and not (wanted.release.holds_rollout or was_halted):
         return memory  # a user ended the hold: pods run the rejected image
-    return msgspec.structs.replace(memory, rejected_revision="", rejected_generation=0)
+    return history.without_rejection(memory)
 
 
-def _retry_after_edit(wanted: Wanted, memory: Memory, target: Target) -> Memory:
+def _retry_after_edit(wanted: Wanted, memory: Memory) -> Memory:
     """An edit of the spec may fix what stopped the upgrade, so what failed is tried once more."""
     if wanted.seen.workload.token != memory.rollout.token:
-        memory = msgspec.structs.replace(memory, rollout=Rollout())
+        memory = replace(memory, rollout=Rollout())
     if memory.fallback_revision:
         return memory
     with_failure = tuple(pod for pod in wanted.pods if pod.agent and is_failed(pod.agent))
     failed = {
         pod.uid
-        for pod, standing in find_standings(wanted, memory, target, with_failure)
+        for pod, standing in find_standings(wanted, memory, wanted.target, with_failure)
         if standing is Standing.FAILED or (standing is Standing.WAITING and lacked_resources(pod))
     }
     if not failed:
         return memory
     in_flight = [uid for uid in memory.in_flight if uid not in failed]
-    return msgspec.structs.replace(memory, attempt=memory.attempt + 1, in_flight=in_flight)
+    return replace(memory, attempt=memory.attempt + 1, in_flight=in_flight)

@@ -59,7 +59,7 @@ def is_stepwise(spec: HotUpgradeSpec, memory: Memory, target: Target, standings:
     if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
         return True
     # Pods may be held although the steps were removed from the spec since.
-    return Standing.HELD in (standing for _, standing in standings)
+    return Standing.PROCESS_HELD in (standing for _, standing in standings)
 
 
 def changes_routes(spec: HotUpgradeSpec) -> bool:
@@ -96,8 +96,8 @@ def _set_so_far(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], 
     """The values of setPods and setWeight up to this step. A setWeight right after a setPods counts
     with it: the pods start with that weight."""
     end = index + 1
-    if steps[index].set_pods is not None and end < len(steps):
-        end += steps[end].set_weight is not None
+    if steps[index].set_pods is not None and end < len(steps) and steps[end].set_weight is not None:
+        end += 1
     counts = [step.set_pods for step in steps[:end] if step.set_pods is not None]
     weights = [step.set_weight for step in steps[:end] if step.set_weight is not None]
     return counts, weights

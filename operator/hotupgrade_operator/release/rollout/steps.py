@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from datetime import datetime
 
 import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import MetricPhase
@@ -43,7 +44,7 @@ def begin(wanted: Wanted, memory: Memory, target: Target, now: datetime) -> Memo
     is_first = not memory.update_revision
     back = memory.going_back if same else not is_first and was_stable(wanted, memory, target)
     skips = back and target.revision != memory.stable_revision
-    first = msgspec.structs.replace(
+    first = replace(
         memory,
         steps_digest=steps,
         current_step_index=len(wanted.spec.strategy.steps) if skips else 0,
@@ -55,7 +56,7 @@ def begin(wanted: Wanted, memory: Memory, target: Target, now: datetime) -> Memo
     if same:
         return first
     was_settled = is_first or memory.update_revision == memory.stable_revision
-    return msgspec.structs.replace(
+    return replace(
         first,
         update_revision=target.revision,
         attempt=memory.attempt + 1,
@@ -71,15 +72,14 @@ def advance(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings, now: datetime
 ) -> Memory:
     """Goes past every step that is done. After the last one the rollback window starts."""
-    steps = wanted.spec.strategy.steps
     if not is_stepwise(wanted.spec, memory, target, standings):
         return memory
     memory = waves.with_first_wave(wanted, memory, standings, now)
     while True:
         share = current_share(wanted, memory, target, standings)
-        if memory.current_step_index >= len(steps):
+        if (step := wanted.step(memory)) is None:
             return _with_window(wanted, memory, share, standings, now)
-        if not _is_done(steps[memory.current_step_index], wanted, memory, share, standings, now):
+        if not _is_done(step, wanted, memory, share, standings, now):
             return memory
         if users.is_trial(wanted, memory) and users.is_unreached(standings):
             return go_to_step(memory, memory.current_step_index, now)  # it has tested nothing
@@ -88,9 +88,7 @@ def advance(
 
 def go_to_step(memory: Memory, index: int, now: datetime) -> Memory:
     time = format_time(now)
-    return msgspec.structs.replace(
-        memory, current_step_index=index, step_started_at=time, progressed_at=time
-    )
+    return replace(memory, current_step_index=index, step_started_at=time, progressed_at=time)
 
 
 def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
@@ -104,7 +102,7 @@ def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
 
 def end_window(memory: Memory) -> Memory:
     """A user promoted during the rollback window."""
-    return msgspec.structs.replace(memory, window_started_at=EPOCH)
+    return replace(memory, window_started_at=EPOCH)
 
 
 def _digest(steps: Sequence[Step]) -> str:
@@ -138,8 +136,8 @@ def _is_reached(wanted: Wanted, memory: Memory, share: StepShare, standings: Sta
     all pods must serve."""
     serving, young = 0, []
     for pod, standing in standings:
-        held = standing is Standing.HELD and has_weight(pod, share.weight)
-        if standing is Standing.DONE or held:
+        has_step = standing is Standing.PROCESS_HELD and has_weight(pod, share.weight)
+        if standing is Standing.DONE or has_step:
             serving += 1
         elif is_young(memory, pod):
             young.append((pod, standing))
@@ -156,10 +154,10 @@ def _with_window(
     """The window starts when every pod serves the revision, and again if no pod serves it."""
     serves = any(standing in (*SERVING, Standing.UNREACHABLE) for _, standing in standings)
     if memory.window_started_at:
-        return memory if serves else msgspec.structs.replace(memory, window_started_at="")
+        return memory if serves else replace(memory, window_started_at="")
     # A pod that lacks resources may never start. The rolling update for it follows the window.
     able = tuple(e for e in standings if e[1] is not Standing.WAITING or not lacked_resources(e[0]))
     reached = share.pods and _is_reached(wanted, memory, share, able)
     if reached and route_state.has_weight(wanted.seen, share.route):
-        return msgspec.structs.replace(memory, window_started_at=format_time(now))
+        return replace(memory, window_started_at=format_time(now))
     return memory

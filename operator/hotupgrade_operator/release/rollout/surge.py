@@ -16,7 +16,7 @@ from hotupgrade_operator.release.model.actions import (
     StartUpgrade,
 )
 from hotupgrade_operator.release.model.identity import keeps_connections
-from hotupgrade_operator.release.model.standing import IN_FLIGHT, Standing, Standings, holds
+from hotupgrade_operator.release.model.standing import IN_FLIGHT, Standing, Standings, holds_process
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.pod_counts import flipped, weight_of
 
@@ -35,15 +35,17 @@ def limited(
     surge = _surge(wanted) if weight == 100 else 0
     places = _free_places(surge, busy) if surge else len(starts)
     if len(starts) > places:
-        held = [pod for pod, where in standings if where is Standing.HELD]
-        commands = [*map(_draining, commands), *_retire_warm(held, commands)]
+        draining = (
+            replace(c, drains_at_flip=True) if isinstance(c, StartUpgrade) else c for c in commands
+        )
+        commands = [*draining, *_retire_warm(standings, commands)]
     if starts and _is_untried(standings):
         places = min(places, 0 if busy else 1)
     waiting = {*starts[places:]}
     kept = (
         c for c in commands if not (isinstance(c, StartUpgrade | Enlarge) and c.pod.name in waiting)
     )
-    return _returns(surge, busy, [*kept]) if surge else [*kept]
+    return _limit_returns(surge, busy, [*kept]) if surge else [*kept]
 
 
 def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
@@ -75,33 +77,31 @@ def _free_places(surge: int, busy: list[AssessedPod]) -> int:
     return max(0, surge - running - max(0, draining - surge))
 
 
-def _draining(action: Action) -> Action:
-    return replace(action, drains_at_flip=True) if isinstance(action, StartUpgrade) else action
-
-
-def _retire_warm(held: list[AssessedPod], commands: list[Action]) -> list[SetWeight]:
+def _retire_warm(standings: Standings, commands: list[Action]) -> list[SetWeight]:
     """No pod was waiting when these began, as before a later step."""
     commanded = {each.pod.name for each in commands if isinstance(each, SetWeight | Promote)}
     return [
         SetWeight(pod, progress.id, progress.revision, 100, retire=True)
-        for pod in held
-        if (progress := pod.progress) and weight_of(pod) == 100
+        for pod, standing in standings
+        if standing is Standing.PROCESS_HELD
+        and (progress := pod.progress)
+        and weight_of(pod) == 100
         if not (progress.retired or pod.name in commanded)
     ]
 
 
 def _is_untried(standings: Standings) -> bool:
     """Whether a pod has little room, and none has shown yet that the two processes fit."""
-    if flipped(standings) or any(holds(pod) for pod, _ in standings):
+    if flipped(standings) or any(holds_process(pod) for pod, _ in standings):
         return False
     return any(pod.has_thin_room for pod, _ in standings)
 
 
-def _returns(surge: int, busy: list[AssessedPod], commands: list[Action]) -> list[Action]:
+def _limit_returns(surge: int, busy: list[AssessedPod], commands: list[Action]) -> list[Action]:
     """After its promotion, an app starts once more to leave its twin. Warm pods come first."""
     promoted = [each.pod for each in commands if isinstance(each, Promote) and each.pod.twin]
     promoted.sort(key=lambda pod: bool(pod.progress and pod.progress.retired))
-    places = max(0, surge - sum(not (holds(pod) or pod.in_probation) for pod in busy))
+    places = max(0, surge - sum(not (holds_process(pod) or pod.in_probation) for pod in busy))
     waiting = {pod.name for pod in promoted[places:]}
     return [
         each for each in commands if not (isinstance(each, Promote) and each.pod.name in waiting)

@@ -16,7 +16,7 @@ from hotupgrade_operator.release.model.standing import (
     Standing,
     Standings,
     has_restart,
-    holds,
+    holds_process,
     runs_its_image,
 )
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -157,4 +157,6 @@ def _opens(action: SetWeight | SetPermit, revision: str) -> bool:
 
 def _has_left(pod: AssessedPod, revision: str) -> bool:
     is_next = pod.progress is not None and pod.progress.revision == revision
-    return is_next and pod.revision_label == revision and (holds(pod) or pod.is_stopping_first)
+    return (
+        is_next and pod.revision_label == revision and (holds_process(pod) or pod.is_stopping_first)
+    )

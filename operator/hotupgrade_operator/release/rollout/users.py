@@ -10,13 +10,13 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.step_share import StepShare
 
 FOLLOW_SECONDS = 10.0  # for clients to follow a weight
-HEALTHY = (Standing.HELD, Standing.RUNNING, Standing.DONE)
+HEALTHY = (Standing.PROCESS_HELD, Standing.RUNNING, Standing.DONE)
 
 
 def is_unreached(standings: Standings) -> bool:
     """Whether old processes have users, and no new one has had any."""
-    held = (pod.progress for pod, standing in standings if standing is Standing.HELD)
-    reports = {progress.reached for progress in held if progress and progress.weight}
+    waiting = (pod.progress for pod, standing in standings if standing is Standing.PROCESS_HELD)
+    reports = {progress.reached for progress in waiting if progress and progress.weight}
     return False in reports and True not in reports
 
 
@@ -34,11 +34,8 @@ def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
 
 def is_trial(wanted: Wanted, memory: Memory) -> bool:
     """Whether the current step tests the new version, and ends by itself."""
-    steps, index = wanted.spec.strategy.steps, memory.current_step_index
-    if index >= len(steps):
-        return False
-    pause = steps[index].pause
-    return steps[index].analysis is not None or bool(pause and pause.duration_seconds)
+    step = wanted.step(memory)
+    return step is not None and bool(step.analysis or (step.pause and step.pause.duration_seconds))
 
 
 def must_drain(wanted: Wanted, memory: Memory, pod: AssessedPod, share: StepShare) -> bool:
@@ -50,7 +47,7 @@ def must_drain(wanted: Wanted, memory: Memory, pod: AssessedPod, share: StepShar
     if not progress.weight == share.weight == 100:
         return False
     is_routed = share.route is not None and share.route < 100
-    if scraped(wanted.spec) or (is_routed and not _moves(wanted)):
+    if scraped(wanted.spec) or (is_routed and not _moves_connections(wanted)):
         return True
     is_needed = (is_routed and progress.unproven) or (
         progress.reached is False and is_trial(wanted, memory)
@@ -63,10 +60,10 @@ def problem(wanted: Wanted, standings: Standings) -> str:
     split = (
         (pod, pod.progress)
         for pod, standing in standings
-        if standing is Standing.HELD and pod.progress and 0 < pod.progress.weight < 100
+        if standing is Standing.PROCESS_HELD and pod.progress and 0 < pod.progress.weight < 100
     )
     staying = [pod for pod, progress in split if progress.old_in_use and _had_time(pod)]
-    if not _moves(wanted):
+    if not _moves_connections(wanted):
         why = "kept connections stay with their process: set spec.handoff.keptConnections to Move"
     else:
         staying = [pod for pod in staying if not _has_moved(pod)]
@@ -79,7 +76,7 @@ def problem(wanted: Wanted, standings: Standings) -> str:
     return "; ".join(notes)
 
 
-def _moves(wanted: Wanted) -> bool:
+def _moves_connections(wanted: Wanted) -> bool:
     return wanted.spec.handoff.kept_connections is KeptConnections.MOVE
 
 

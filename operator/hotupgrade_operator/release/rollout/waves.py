@@ -5,7 +5,7 @@ A wave follows as soon as the one before has flipped. Only the first wave serves
 
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_exact_time, seconds_since
@@ -30,7 +30,8 @@ def next_flips(
     places = wave_size(wanted.spec, upgradable(wanted, standings))
     if not memory.first_wave_at or first_wave_left(wanted, memory, now) > 0:
         places -= updated(standings)
-    return sorted(waiting, key=lambda pod: not _has_command(pod))[: max(places, 0)]
+    in_turn = sorted(waiting, key=lambda pod: not (pod.progress and pod.progress.commands))
+    return in_turn[: max(places, 0)]
 
 
 def with_first_wave(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) -> Memory:
@@ -39,7 +40,7 @@ def with_first_wave(wanted: Wanted, memory: Memory, standings: Standings, now: d
         return memory
     if updated(standings) < wave_size(wanted.spec, upgradable(wanted, standings)):
         return memory
-    return msgspec.structs.replace(memory, first_wave_at=format_exact_time(now))
+    return replace(memory, first_wave_at=format_exact_time(now))
 
 
 def first_wave_left(wanted: Wanted, memory: RememberedStatus, now: datetime) -> float:
@@ -51,8 +52,4 @@ def first_wave_left(wanted: Wanted, memory: RememberedStatus, now: datetime) -> 
 
 def end_first_wave(memory: Memory) -> Memory:
     """A user promoted while the first wave served alone."""
-    return msgspec.structs.replace(memory, first_wave_at=EPOCH)
-
-
-def _has_command(pod: AssessedPod) -> bool:
-    return bool(pod.progress and pod.progress.commands)
+    return replace(memory, first_wave_at=EPOCH)

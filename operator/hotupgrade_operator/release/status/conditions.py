@@ -170,14 +170,14 @@ def _verified(plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
         progress = pod.progress
         if where is Standing.DONE:
             return true(Reason.DIGEST_MATCHES)
-        started = where in (Standing.RUNNING, Standing.HELD)
+        started = where in (Standing.RUNNING, Standing.PROCESS_HELD)
         if started and progress and not (progress.state in UNFETCHED or progress.reason):
             return true(Reason.DIGEST_MATCHES)
     return unknown(Reason.NOT_FETCHED)
 
 
 def _hot_capable(plan: Plan) -> ConditionContent:
-    responding = [pod for pod, _ in plan.standings if pod.agent and pod.agent.launcher]
+    responding = [pod for pod, _ in plan.standings if pod.responds]
     incapable = [(pod, why) for pod in responding if (why := _incapable(pod)) is not None]
     if not responding:
         return unknown(Reason.NO_AGENT_ANSWERED)

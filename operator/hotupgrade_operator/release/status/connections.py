@@ -28,7 +28,7 @@ def cut_message(before: HotUpgradeStatus, after: HotUpgradeStatus) -> str:
 
 
 def _of_pod(pod: AssessedPod, revision: str) -> PodConnections | None:
-    progress, launcher = (pod.agent.progress, pod.agent.launcher) if pod.agent else (None, None)
+    progress, launcher = pod.progress, pod.launcher
     upgrade = launcher.upgrade if launcher else None
     if progress is None or launcher is None or upgrade is None:
         return None

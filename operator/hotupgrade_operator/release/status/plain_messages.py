@@ -4,7 +4,7 @@ agents, servers or specs."""
 from collections.abc import Iterable
 from typing import TypeVar
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api import plain_text
 from hotupgrade_api.resource_status import (
@@ -26,7 +26,7 @@ def plain(text: str) -> str:
 
 
 def with_plain_messages(status: HotUpgradeStatus) -> HotUpgradeStatus:
-    return msgspec.structs.replace(
+    return replace(
         status,
         conditions=_each(status.conditions),
         failed_pods=_each(status.failed_pods),
@@ -38,4 +38,4 @@ def with_plain_messages(status: HotUpgradeStatus) -> HotUpgradeStatus:
 
 
 def _each(items: Iterable[T]) -> list[T]:
-    return [msgspec.structs.replace(item, message=plain(item.message)) for item in items]
+    return [replace(item, message=plain(item.message)) for item in items]

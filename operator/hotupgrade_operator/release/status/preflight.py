@@ -18,7 +18,7 @@ from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.pod_preflight import BLOCK, PASSED, WARN, pod_findings
 
-MAX_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
+MOST_SERIOUS_FIRST = [level.value for level in reversed(PreflightLevel)]
 MAX_FINDINGS = 20
 WITHOUT_FINDINGS = {
     PreflightCheck.PROBES: "every probe can ask the new process",
@@ -41,7 +41,7 @@ def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     findings += template_findings(app, wanted.forecast)
     findings += _stop_signal(wanted)
     findings += _unchecked_injection(wanted)
-    findings.sort(key=lambda finding: MAX_SERIOUS_FIRST.index(finding.level))
+    findings.sort(key=lambda finding: MOST_SERIOUS_FIRST.index(finding.level))
     same_spec = wanted.seen.status.observed_generation == wanted.seen.generation
     old = wanted.seen.status.preflight if same_spec else []
     before = {_key(finding): finding for finding in old if finding.pod}
@@ -112,9 +112,8 @@ def _routes(wanted: Wanted) -> Iterator[PreflightFinding]:
 
 def _stop_signal(wanted: Wanted) -> Iterator[PreflightFinding]:
     """A chart that follows images also lets the operator inspect them."""
-    if not (wanted.images.enabled or wanted.seen.can_follow) and uses_signal_of_image(
-        wanted.image_facts
-    ):
+    can_inspect = wanted.images.enabled or wanted.seen.can_follow
+    if not can_inspect and uses_signal_of_image(wanted.image_facts):
         text = (
             "the old process gets SIGTERM, whatever the image's STOPSIGNAL is: set "
             "spec.handoff.stopSignal, or install the chart with images.enabled: true"

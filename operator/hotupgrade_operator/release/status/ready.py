@@ -112,11 +112,10 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
 
 def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
     """Whether the current step waits until somebody promotes the upgrade."""
-    steps, index = wanted.spec.strategy.steps, after.current_step_index
-    if index >= len(steps) or after.stable_revision == after.update_revision:
+    step = wanted.step(after)
+    if step is None or after.stable_revision == after.update_revision:
         return False
-    pause = steps[index].pause
-    return pause is not None and pause.duration_seconds is None
+    return step.pause is not None and step.pause.duration_seconds is None
 
 
 def progress_text(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> str:
@@ -314,7 +313,7 @@ def _in_progress(
         return _no_pods(wanted)
     # Only the reason says that a rolling update has not ended. If it changed while the last pod's
     # agent starts, the release would succeed before that pod is ready.
-    rolls = None if wanted.seen.workload.held else _waits_for_workload(wanted, after, progress)
+    rolls = None if wanted.release.holds_rollout else _waits_for_workload(wanted, after, progress)
     return rolls or false(Reason.UPGRADING, progress)
 
 

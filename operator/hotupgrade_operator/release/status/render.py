@@ -15,7 +15,6 @@ from hotupgrade_api.resource_status import (
     Rollout,
 )
 from hotupgrade_api.revision import program_of, revision_of
-from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model import history
 from hotupgrade_operator.release.model.actions import (
@@ -63,6 +62,9 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     before, time = wanted.seen.status, format_time(now)
     follows = follows_workload(wanted.seen.spec.artifact)
     workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
+    is_update = plan.memory.update_revision == plan.target.revision
+    so_far = PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
+    is_rolled = plan.replacement in rolling.STARTED
     after = msgspec.structs.replace(
         plan.memory.written_to(before),
         observed_generation=wanted.seen.generation,
@@ -73,24 +75,21 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),
         accepted_generation=wanted.generation,
         accepted_spec=encode_spec(wanted.spec) if wanted.is_accepted else before.accepted_spec,
-        update_version=_update_version(before, plan),
+        update_version=plan.target.version if is_update else before.update_version,
         image=wanted.image,
         image_configs=list(wanted.images.configs),
         image_command=wanted.images.image_command,
         inspecting=wanted.images.is_busy or has_check_pods(wanted.seen, plan.actions),
         identity_sign=sign_of(wanted.seen),
-        injection=wanted.memory.injection,
         image_version=image_version(wanted),
         failed_pods=_with_since(before, failed_pods(plan)[:MAX_FAILED_PODS], time),
         connections=connections(wanted, plan.target.revision),
         gap=stop_first.gap(wanted.pods),
-        started=_started(wanted, plan),
+        started=started_version(wanted, plan.goal, so_far),
         preflight=preflight(wanted, plan),
         weights=weights(plan),
         fallback_revision=_fallback_revision(wanted, plan),
-        rolled_token=plan.fallback.token
-        if plan.fallback and plan.replacement in rolling.STARTED
-        else "",
+        rolled_token=plan.fallback.token if plan.fallback and is_rolled else "",
         rollout=_rollout(wanted, plan, now),
         fallback_pods=plan.count(Standing.DONE) if plan.fallback else 0,
         in_flight=_in_flight(plan),
@@ -180,11 +179,6 @@ def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) ->
     ]
 
 
-def _started(wanted: Wanted, plan: Plan) -> StartedVersion:
-    so_far = PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
-    return started_version(wanted, plan.goal, so_far)
-
-
 def _in_flight(plan: Plan) -> list[str]:
     """Includes the upgrades that begin now, because the status is written before the agents get
     their commands. Losing one of so many pods is harmless.
@@ -195,11 +189,6 @@ def _in_flight(plan: Plan) -> list[str]:
     starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
     begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
     return sorted(begun.union(pods_in_flight(plan.memory, plan.standings)))[:MAX_IN_FLIGHT]
-
-
-def _update_version(before: HotUpgradeStatus, plan: Plan) -> str:
-    named = plan.memory.update_revision == plan.target.revision
-    return plan.target.version if named else before.update_version
 
 
 def _progressed_at(

@@ -2,7 +2,7 @@
 
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import DeliveryStatus, DeliveryWay, HotUpgradeStatus, Phase
@@ -31,7 +31,7 @@ def second_status(seen: Observation, now: datetime) -> HotUpgradeStatus:
         ConditionType.STALLED: true(reason, text),
         ConditionType.PROGRESSING: false(reason),
     }
-    status = msgspec.structs.replace(
+    status = replace(
         seen.status,
         observed_generation=seen.generation,
         workload_generation=workload.generation if follows_workload(seen.spec.artifact) else 0,

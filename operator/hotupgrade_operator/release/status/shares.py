@@ -3,7 +3,7 @@
 import math
 from datetime import datetime, timedelta
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_api.resource_status import HotUpgradeStatus, Weights
@@ -12,9 +12,9 @@ from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
+from hotupgrade_operator.release.rollout.pod_counts import AFTER_FLIP
 from hotupgrade_operator.release.rollout.waves import first_wave_left
 
-FLIPPED = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 ROUND_SECONDS = 10  # each other value is one more write of the status
 
 
@@ -41,7 +41,7 @@ def with_wait(
     end = _end_of_wait(wanted, after, plan, now)
     left = max(0.0, -seconds_since(end, now))
     rounded = math.ceil(left / ROUND_SECONDS) * ROUND_SECONDS
-    return msgspec.structs.replace(after, wait_ends_at=end, remaining_seconds=rounded)
+    return replace(after, wait_ends_at=end, remaining_seconds=rounded)
 
 
 def _share(pod: AssessedPod, revision: str) -> int:
@@ -53,33 +53,28 @@ def _share(pod: AssessedPod, revision: str) -> int:
         if progress.revision == revision:
             return progress.weight
         return 100 - progress.weight if pod.revision == revision else 0
-    if progress is not None and progress.state in FLIPPED:
+    if progress is not None and progress.state in AFTER_FLIP:
         return 100 if progress.revision == revision else 0
     return 100 if pod.ready and pod.revision == revision else 0
 
 
 def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
     """Empty if no timer runs."""
-    spec, before = wanted.spec, wanted.seen.status
-    window = wanted.window_seconds
-    if any(found is Standing.RUNNING and _has_flipped(pod) for pod, found in plan.standings):
+    before, window = wanted.seen.status, wanted.window_seconds
+    running = (pod.progress for pod, found in plan.standings if found is Standing.RUNNING)
+    if any(progress and progress.state in AFTER_FLIP for progress in running):
         # Each agent times its own window. The last one began when the weights last changed.
         same = before.wait_ends_at and before.weights == after.weights
         return before.wait_ends_at if same else _later(format_time(now), window)
     if plan.goal is not Goal.UPGRADE or after.stable_revision == plan.target.revision:
         return ""
-    steps, index = spec.strategy.steps, after.current_step_index
-    if index < len(steps):
-        seconds = pause.duration_seconds if (pause := steps[index].pause) else None
+    if (step := wanted.step(after)) is not None:
+        seconds = step.pause.duration_seconds if step.pause else None
         return "" if seconds is None else _later(after.step_started_at, seconds)
     if first_wave_left(wanted, after, now):
         return _later(after.first_wave_at, wanted.first_wave_seconds)
     end = _later(after.window_started_at, window)
     return end if end > format_time(now) else ""
-
-
-def _has_flipped(pod: AssessedPod) -> bool:
-    return bool(pod.progress and pod.progress.state in FLIPPED)
 
 
 def _later(time: str, seconds: float) -> str:

@@ -7,6 +7,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
+from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.objects.template_edit import TEMPLATE
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import Reason
@@ -156,7 +157,7 @@ def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     if name := _deleted_for_undo(wanted, record):
         return f"the pod {name} was replaced, to go back"
     present = [pod for pod in wanted.pods if not pod.is_ending]
-    new = [pod for pod in present if record.image and pod.created > record.started_at != ""]
+    new = [pod for pod in present if record.image and is_before(record.started_at, pod.created)]
     if len(new) < len(present):  # a pod that a scale-up has added gets the release hot
         new = [p for p in new if p.origin == record.image and not restart_of(record.revision)]
     return f"the pod {new[0].name} was created during the upgrade" if new else ""
@@ -185,10 +186,8 @@ def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) 
 def _author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
     if plan.request is not None and plan.request.done in ("retry", "restart", "undo", "undo-to"):
         return wanted.seen.authors.request
-    if (
-        plan.memory.restart.number > wanted.seen.status.restart.number
-        and not wanted.seen.workload.hold.new_settings
-    ):
+    begins_restart = plan.memory.restart.number > wanted.seen.status.restart.number
+    if begins_restart and not wanted.seen.workload.hold.new_settings:
         return Author()  # the operator does not read who changed a ConfigMap or Secret
     is_again = last.result == Result.REJECTED and (
         new.image == last.image if new.image else new.revision == last.revision

@@ -102,11 +102,8 @@ class _Change:
             found = wanted.resolution
             obstacle = found.obstacle if isinstance(found, PullingForRollout) else ""
             last = _with_obstacle(last, obstacle or wanted.seen.edit.used_label)
-        if (
-            restart_of(revision) == after.restart.number
-            and after.restart.cause
-            and not last.message
-        ):
+        is_restart = restart_of(revision) == after.restart.number
+        if is_restart and after.restart.cause and not last.message:
             last = _with_reason(last, "", f"a restart for {after.restart.cause}")
         if new.revision and (why := facts.why_rolled(wanted, plan, after)) and not last.method:
             last = _with_reason(replace(last, method=Method.ROLLED.value), *why)

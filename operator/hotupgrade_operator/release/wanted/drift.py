@@ -8,7 +8,7 @@ launchers' options: a release with other defaults is no reason to replace a pod.
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.agent_messages import AgentStatus
 from hotupgrade_api.artifact import is_whole_image
@@ -128,7 +128,7 @@ def _changed_for_handover(record: InjectionRecord, spec: HotUpgradeSpec) -> Iter
 
 
 def _sockets(activation: Activation | None) -> Activation | None:
-    return activation and msgspec.structs.replace(activation, watchdog_seconds=0)
+    return activation and replace(activation, watchdog_seconds=0)
 
 
 def _beside_handover(handoff: Handoff) -> dict[str, object]:

@@ -111,7 +111,7 @@ def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> R
     if _is_rejected(seen, facts.spec):
         return found
     ref = found.image.ref
-    if seen.memory.image.ref != ref and any(each.of_command for each in facts.images.open):
+    if seen.memory.image.ref != ref and facts.images.awaits_command:
         waits = pulling(seen, f"{ref} and reports its command")
         return replace(waits, comparisons=found.comparisons)
     if found.image.refused or found.cannot_start:

@@ -100,7 +100,7 @@ def next_check_seconds(wanted: Wanted) -> float | None:
 
 def stuck_pods(pods: Sequence[PodObservation], view: InjectionView | None) -> list[PodObservation]:
     """These pods cannot start because of the injection. A StatefulSet would never replace them."""
-    failing = (pod for pod in pods if pod.injection_problem and pod.is_at_hand)
+    failing = (pod for pod in pods if pod.injection_problem and pod.is_live)
     return [pod for pod in failing if view and pod.uid in view.stuck]
 
 
@@ -138,7 +138,7 @@ def _needed_pods(seen: Observation) -> int:
     replicas = len(seen.pods) if workload.replicas is None else workload.replicas
     rules = RolloutRules.of(seen.spec.workload_ref.kind, workload.spec, replicas)
     rolls = workload.rolling or not seen.is_labelled or not all(pod.injected for pod in seen.pods)
-    return replicas + (rolls and not rules.unavailable)
+    return replicas + 1 if rolls and not rules.unavailable else replicas
 
 
 def _is_trial_due(

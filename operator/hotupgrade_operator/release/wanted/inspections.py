@@ -52,7 +52,7 @@ def _with_results(
         known[each.ref, each.digest] = msgspec.structs.replace(each, tried_for=tried_for)
     for key in ((each.ref, each.digest) for each in asked if each.digest):
         if key in known:
-            known[key] = known.pop(key)
+            known[key] = known.pop(key)  # it moves to the end, where the newest is
     view = replace(view, configs=tuple(known.values()))
     used = [view.find(each.ref, each.digest) for each in asked]
     oldest = [each for each in view.configs if each not in used][:-MOST_UNUSED]
@@ -85,12 +85,13 @@ def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime
     create, delete = list[tuple[Question, Program | None]](), list[str]()
     groups = _by_image(pods)
     for ref, group in groups.items():
-        found, is_needed = outcome(group[-1], now), waiting.pop(ref, None) is not None
-        if isinstance(found, ImageConfig) or not is_needed:
+        found = outcome(group[-1], now)
+        if isinstance(found, ImageConfig) or ref not in waiting:
             delete += [pod.metadata.name for pod in group]
         elif found is not None:
             create.append((group[0].question, found))
-    create += [(each, None) for each in waiting.values()][: max(MOST_AT_ONCE - len(groups), 0)]
+    unbegun = [each for ref, each in waiting.items() if ref not in groups]
+    create += [(each, None) for each in unbegun[: max(MOST_AT_ONCE - len(groups), 0)]]
     return replace(view, to_create=tuple(create), to_delete=tuple(delete))
 
 

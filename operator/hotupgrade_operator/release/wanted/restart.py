@@ -30,6 +30,7 @@ from hotupgrade_api.revision import program_of, restart_of, revision_of, with_re
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
 from hotupgrade_operator.release.model.condition import DECIDED
+from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import (
@@ -65,17 +66,17 @@ def next_status(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memor
     """The stored status, with the restart as it must be now."""
     program, hold = revision_of(spec.artifact), seen.workload.hold
     restart = _for_program(seen, program)
-    has_held_values = restart.template and state_of(restart, seen.memory) is RestartState.STABLE
-    is_undone = has_held_values and hold.state.is_held and not hold.new_settings
+    has_values_of_hold = restart.template and state_of(restart, seen.memory) is RestartState.STABLE
+    is_undone = has_values_of_hold and hold.state.is_held and not hold.new_settings
     memory = replace(seen.memory, restart=_after_hold(seen, program, restart))
     if cause := "an undo of the pod template" if is_undone else _cause(seen, spec, memory, now):
-        return _without_rejection(_begin(seen, program, memory, cause, now))
+        return without_rejection(_begin(seen, program, memory, cause, now))
     if state_of(memory.restart, memory) is not RestartState.REJECTED:
         return memory
     if _verb(seen) is Verb.RETRY or memory.rejected_generation != seen.generation:
         # Pods that were created since its rejection have other values than today's.
         return _begin(seen, program, memory, memory.restart.cause, now)
-    return _without_rejection(memory) if _has_only_newer_pods(seen, memory) else memory
+    return without_rejection(memory) if _has_only_newer_pods(seen, memory) else memory
 
 
 def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
@@ -108,23 +109,19 @@ def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetim
 
 
 def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: datetime) -> Memory:
-    last, held = memory.restart, seen.workload.hold.new_settings
-    settings = held or TemplateSettings()
+    last, of_hold = memory.restart, seen.workload.hold.new_settings
+    settings = of_hold or TemplateSettings()
     used = (restart_of(each.revision) for each in memory.history)
     restart = Restart(
         number=max(int(now.timestamp()), last.number + 1, max(used, default=0) + 1),
         program=program,
         cause=cause,
-        template=held.digest if held else "",
+        template=of_hold.digest if of_hold else "",
         held_variables=sorted(settings.env),
         held_annotations=sorted(settings.annotations),
         variables=sorted({*last.variables, *settings.env}),
     )
     return replace(memory, restart=restart)
-
-
-def _without_rejection(memory: Memory) -> Memory:
-    return replace(memory, rejected_revision="", rejected_generation=0)
 
 
 def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:

@@ -5,6 +5,7 @@ to its rollback, and to new pods.
 """
 
 import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import AutoscalingMode, HotUpgradeSpec
@@ -24,7 +25,7 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
     if analysis.template_problem:
         return spec, Invalid(analysis.template_problem, unwatched=True)
     if analysis.expanded:
-        spec = msgspec.structs.replace(spec, analysis=analysis.expanded)
+        spec = replace(spec, analysis=analysis.expanded)
     if why := spec_problem(spec) or analysis.problem or workload_problem(spec, seen.workload):
         return spec, Invalid(why)
     if spec.autoscaling.mode is AutoscalingMode.HOLD and not seen.can_hold_autoscalers:

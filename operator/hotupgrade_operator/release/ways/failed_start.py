@@ -18,6 +18,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
+from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import entry
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
@@ -40,7 +41,7 @@ def is_undecided(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     if not wanted.delivery.keeps_data:
         return False
     is_next = _clients_wait(wanted, pod) and _can_replace(wanted, memory, pod)
-    return is_next or not _keeps_failing(wanted, pod) or _is_due(wanted, memory, pod)
+    return is_next or not _keeps_failing(wanted, pod) or _needs_fresh_pod(wanted, memory, pod)
 
 
 def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> str:
@@ -50,11 +51,8 @@ def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datet
         return ""
     since = max(pod.created, pod.unready_since, memory.upgrade_started_at)
     is_late = seconds_since(since, now) >= PATIENCE_SECONDS
-    return (
-        pod.start_problem
-        if is_late and pod.keeps_crashing and not _can_replace(wanted, memory, pod)
-        else ""
-    )
+    is_lasting = is_late and pod.keeps_crashing and not _can_replace(wanted, memory, pod)
+    return pod.start_problem if is_lasting else ""
 
 
 def replacements(
@@ -64,15 +62,15 @@ def replacements(
     record = wanted.seen.workload.hold.record
     if wanted.delivery.may_overlap or not (record and may_roll(wanted.spec)):
         return []
-    pods = [pod for pod in wanted.pods if pod.is_at_hand and not pod.ready]
+    pods = [pod for pod in wanted.pods if pod.is_live and not pod.ready]
     if rolls:  # a StatefulSet replaces no pod while one is not ready
         started = wanted.seen.memory.started
         touched = (p for p in pods if p.is_down or p.is_stopping_first or started.includes(p.name))
         pods = [p for p in touched if wanted.delivery.rules.is_ordered and not _is_fresh(wanted, p)]
     elif goes_back:
-        pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_end(wanted, pod)]
+        pods = [pod for pod in pods if _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)]
     else:
-        pods = [pod for pod in pods if _is_due(wanted, memory, pod)]
+        pods = [pod for pod in pods if _needs_fresh_pod(wanted, memory, pod)]
     return [ReplacePods(tuple(pods))] if pods else []
 
 
@@ -89,7 +87,7 @@ def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     is_healthy = are_ready and any(_has_recovered(pod, failed, now) for pod in pods)
     if failed.reason in DECIDED or not (is_healthy or _is_edited(wanted, memory)):
         return memory
-    return replace(memory, rejected_revision="", rejected_generation=0, update_revision="")
+    return replace(without_rejection(memory), update_revision="")
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:
@@ -111,11 +109,11 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
     )
 
 
-def _is_due(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
+def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """Its successor must get a launcher, which needs the image's command."""
-    if any(each.of_command for each in wanted.images.open) or not _can_replace(wanted, memory, pod):
+    if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
-    return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_end(wanted, pod))
+    return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod))
 
 
 def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
@@ -137,7 +135,7 @@ def _has_started(memory: Memory, pod: AssessedPod) -> bool:
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
     """Whether it was created with the template."""
     hold = wanted.seen.workload.hold
-    if hold.is_edited or not wanted.held_image or pod.origin != wanted.held_image:
+    if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False
     has_settings = not hold.new_settings or pod.restart >= wanted.memory.restart.number
     return has_settings and program_of(pod.committed_revision) in ("", IMAGE_REVISION)
@@ -152,7 +150,7 @@ def _keeps_failing(wanted: Wanted, pod: AssessedPod) -> bool:
     return again.failures >= MOST_FAILURES or (pod.is_down and is_over)
 
 
-def _may_end(wanted: Wanted, pod: AssessedPod) -> bool:
+def _may_be_deleted(wanted: Wanted, pod: AssessedPod) -> bool:
     """A ReplicaSet starts the successor at once, so no process may have the data open."""
     backs_off = pod.recovery is not None and pod.recovery.state in BACKS_OFF
     return backs_off or wanted.spec.workload_ref.kind != "Deployment"

@@ -27,7 +27,6 @@ from hotupgrade_operator.release.model.image_source import (
     with_image_digest,
 )
 from hotupgrade_operator.release.model.memory import Memory
-from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
 from hotupgrade_operator.release.model.revisions import Target, from_history
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -69,11 +68,10 @@ def one_pod_first(wanted: Wanted, standings: Standings, commands: list[Action]) 
             early.append(each)
     if not early:
         return commands
-    begun = [pod for pod, where in standings if where in (Standing.RUNNING, Standing.HELD)]
+    begun = [pod for pod, where in standings if where in (Standing.RUNNING, Standing.PROCESS_HELD)]
     is_done = any(where is Standing.DONE for _, where in standings)
-    if is_done or any(
-        pod.progress and pod.progress.state is not PodState.FETCHING for pod in begun
-    ):
+    has_passed = any(pod.progress and pod.progress.state is not PodState.FETCHING for pod in begun)
+    if is_done or has_passed:
         return commands
     waiting = {each.pod.name for each in (early if begun else early[1:])}
     return [c for c in commands if not (isinstance(c, StartUpgrade) and c.pod.name in waiting)]
@@ -91,7 +89,7 @@ def actions(wanted: Wanted, so_far: PlanSoFar) -> list[Action]:
     reruns = wanted.delivery.reruns
     if not (reruns.containers and wanted.seen.can_change_images):
         return []
-    by_tag, found = digests_are_of_one_platform(wanted.seen), list[Action]()
+    by_tag, found = wanted.seen.digests_are_of_one_platform, list[Action]()
     for pod, standing in so_far.standings:
         if standing is not Standing.ABSENT and pod.agent is not None:
             found += _add_containers(reruns, so_far, pod, by_tag)
@@ -108,8 +106,8 @@ def _add_containers(
         return []
     target = so_far.target
     if progress.revision != target.revision:
-        target = from_history(so_far.memory, progress.revision, "")
-    serving = from_history(so_far.memory, progress.previous_revision, "")
+        target = from_history(so_far.memory, progress.revision)
+    serving = from_history(so_far.memory, progress.previous_revision)
     copies = [
         InitCopy(container_name(progress.id, name, back), name, image)
         for back, version in ((False, target), (True, serving))
@@ -128,7 +126,7 @@ def _change_images(
     keeper = pod.twin if pod.record.stop_first else None
     if keeper and any(image == keeper.app.image for _, image in pod.init_images):
         return []  # see `with_app_image`
-    version = from_history(memory, pod.committed_revision, "")
+    version = from_history(memory, pod.committed_revision)
     is_own = program_of(version.revision) == IMAGE_REVISION
     ref, image = pod.first_image if is_own else version.image, _image(pod, version, by_tag)
     if not image or not (wanted.release.holds_rollout or ref == wanted.app.image):

@@ -34,7 +34,6 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.image_source import with_image_digest
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.resolution import digests_are_of_one_platform
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
@@ -61,7 +60,7 @@ def actions(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAct
             found.append(ChangeImage(pod, change))
         progress = _needs_image(pod)
         if progress and progress.revision in (target.revision, stable_target(memory, pod).revision):
-            by_tag = digests_are_of_one_platform(seen)
+            by_tag = seen.digests_are_of_one_platform
             image = image_of(pod, progress.revision, memory, target, by_tag)
             found += _forward(pod, progress, image, now) if image else []
     return found
@@ -81,7 +80,7 @@ def after_check(wanted: Wanted, command: StartUpgrade) -> list[TwinAction | Star
         return [command]
     if check := check_for(pod, command.id):
         return [command] if check.finished_at or check.problem else []
-    by_tag = digests_are_of_one_platform(wanted.seen)
+    by_tag = wanted.seen.digests_are_of_one_platform
     if image := image_of(pod, target.revision, wanted.memory, target, by_tag):
         return [*add_check(pod, check_name(image.ref, command.id), image.to_pull)]
     return [command]

@@ -56,10 +56,10 @@ def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
     """The pods that lack something that a new pod gets, each with what that is."""
     is_alone = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
     found = (
-        (pod, wrong_image.problem(wanted, pod) or _lack(wanted, pod, is_alone))
+        (pod, wrong_image.problem(wanted, pod) or _what_is_missing(wanted, pod, is_alone))
         for pod in wanted.pods
     )
-    return [(pod, why) for pod, why in found if why and pod.is_at_hand]
+    return [(pod, why) for pod, why in found if why and pod.is_live]
 
 
 def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
@@ -85,16 +85,18 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
     what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
     cause, message = Cause.NOT_INJECTED.value, f"{pod.name}: {why}"
     later = Fallback(Replacement.BACKING_OFF, cause, message, what=what)
-    if _waits(wanted, memory, pod, now):
+    if _is_too_early(wanted, memory, pod, now):
         return later
     if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         token = last.token if last.token.startswith(TOKEN) else token
         return Fallback(Replacement.DUE, cause, message, token)
-    step = next_pods(wanted, pods, _available(wanted, now), is_first=not _has_begun(last))
+    step = next_pods(wanted, pods, _available(wanted, now), is_first=not _is_of_single_pods(last))
     if isinstance(step, str):
         return later if _is_changing(wanted, last, now) else None
-    newest = _newest_before(last) if _has_begun(last) else max(p.created for p in wanted.pods)
+    newest = (
+        _newest_before(last) if _is_of_single_pods(last) else max(p.created for p in wanted.pods)
+    )
     token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
     return Fallback(Replacement.DUE, cause, message, token, single=step, what=what)
 
@@ -102,7 +104,7 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
 def why_kept(wanted: Wanted) -> str:
     """Why pods of `missed` stay although the spec asks for new ones; empty if it does not."""
     last, pods = wanted.memory.rollout, [pod for pod, _ in missed(wanted)]
-    is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _has_begun(last)
+    is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _is_of_single_pods(last)
     if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
         return ""
     return _why_given_up(wanted, last, None) or _why_none_is_next(wanted, pods)
@@ -117,7 +119,7 @@ def why_wrong_image_stays(wanted: Wanted) -> str:
 
 
 def _why_none_is_next(wanted: Wanted, pods: Sequence[AssessedPod]) -> str:
-    ready = {pod.uid for pod in wanted.pods if pod.ready and pod.is_at_hand}
+    ready = {pod.uid for pod in wanted.pods if pod.ready and pod.is_live}
     step = next_pods(wanted, pods, ready, is_first=True)
     return step if isinstance(step, str) else ""
 
@@ -132,11 +134,15 @@ def attachments(wanted: Wanted, memory: Memory, now: datetime) -> list[AttachPod
     others = [pod.uid for pod in wanted.pods if not (is_detached(pod.labels) or pod.terminating)]
     is_done = len(others) >= (workload.replicas or 0) and available.issuperset(others)
     is_late = seconds_since(last.time, now) >= wanted.spec.progress_deadline_seconds
-    if is_late and _has_begun(last):  # the ReplicaSet would delete an unready peer
+    if is_late and _is_of_single_pods(last):  # the ReplicaSet would delete an unready peer
         peers = (pod for pod in wanted.pods if pod.uid in others and not pod.ready)
         is_late = all(pod.created > _newest_before(last) for pod in peers)
     is_released = wanted.release.holds_rollout or wanted.is_under_way(memory)
-    return [AttachPods(pods)] if is_done or is_late or is_released or not _has_begun(last) else []
+    return (
+        [AttachPods(pods)]
+        if is_done or is_late or is_released or not _is_of_single_pods(last)
+        else []
+    )
 
 
 def started(last: Rollout, token: str, now: datetime) -> Rollout:
@@ -148,7 +154,7 @@ def started(last: Rollout, token: str, now: datetime) -> Rollout:
 def may_stay(seen: Observation, last: Rollout) -> bool:
     """Whether the operator does what it can for pods without a launcher, so that nobody has to wait
     for them. They may miss the webhook again, and a budget may keep them for good."""
-    return _has_rolled(seen.workload, last) or _has_begun(last) or bool(seen.budgets)
+    return _has_rolled(seen.workload, last) or _is_of_single_pods(last) or bool(seen.budgets)
 
 
 def has_helped(wanted: Wanted) -> bool:
@@ -156,7 +162,7 @@ def has_helped(wanted: Wanted) -> bool:
     is_ours = wanted.memory.rollout.token.startswith((TOKEN, SINGLE_PODS))
     if not is_ours or wanted.seen.workload.rolling:
         return False
-    pods = [pod for pod in wanted.pods if pod.is_at_hand]
+    pods = [pod for pod in wanted.pods if pod.is_live]
     has_all = len(pods) >= (wanted.seen.workload.replicas or 1)
     return has_all and all(pod.injected and pod.ready for pod in pods) and not missed(wanted)
 
@@ -165,7 +171,7 @@ def _has_rolled(workload: Workload, last: Rollout) -> bool:
     return last.token.startswith(TOKEN) and not had_no_effect(workload, last)
 
 
-def _has_begun(last: Rollout) -> bool:
+def _is_of_single_pods(last: Rollout) -> bool:
     return last.token.startswith(SINGLE_PODS)
 
 
@@ -181,7 +187,7 @@ def _is_under_way(wanted: Wanted, last: Rollout) -> bool:
     pods = [pod.labels for pod in wanted.pods if not pod.terminating]
     has_surplus = len(pods) > (workload.replicas or 0) and any(map(is_attached_again, pods))
     is_awaited = any(map(is_outdated, pods)) and not workload.unrollable
-    return _has_begun(last) and (has_surplus or is_awaited or any(map(is_detached, pods)))
+    return _is_of_single_pods(last) and (has_surplus or is_awaited or any(map(is_detached, pods)))
 
 
 def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
@@ -189,33 +195,33 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
     pods = [pod for pod, _ in missed(wanted)]
     if all(is_attached_again(pod.labels) for pod in pods):
         return "it was detached once, and had to return before a successor was available"
-    is_new = _has_begun(last) and any(pod.created > _newest_before(last) for pod in pods)
+    is_new = _is_of_single_pods(last) and any(pod.created > _newest_before(last) for pod in pods)
     if is_new or _has_rolled(wanted.seen.workload, last):
         return "pods were replaced once, and that did not help"
-    is_left = _has_begun(last) and any(last.token.endswith(f"/{pod.uid}") for pod in pods)
+    is_left = _is_of_single_pods(last) and any(last.token.endswith(f"/{pod.uid}") for pod in pods)
     is_over = now is None or seconds_since(last.time, now) >= RETRY_SECONDS
     if is_left and is_over and last.count >= MOST_TRIES:
         return "the API server did not accept the replacement: see the operator's log"
     return ""
 
 
-def _waits(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
+def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
     """Whether it is too early: a successor might lack something, too."""
     workload, last = wanted.seen.workload, memory.rollout
     return (
         workload.rolling
         or (last.token.startswith(TOKEN) and pauses(workload, last, now))
-        or (_has_begun(last) and seconds_since(last.time, now) < RETRY_SECONDS)
+        or (_is_of_single_pods(last) and seconds_since(last.time, now) < RETRY_SECONDS)
         or bool(wanted.memory.injection.checking)
         or any(each.is_being_restored for each in wanted.pods)
-        or any(each.of_command for each in wanted.images.open)
+        or wanted.images.awaits_command
         or not (pod.injected or pod.refused or _webhook_had_time(memory, now))
     )
 
 
 def _available(wanted: Wanted, now: datetime) -> set[str]:
     """The UIDs of those pods."""
-    rules, ready = rules_of(wanted), (pod for pod in wanted.pods if pod.ready and pod.is_at_hand)
+    rules, ready = rules_of(wanted), (pod for pod in wanted.pods if pod.ready and pod.is_live)
     return {pod.uid for pod in ready if rules.is_available(pod.ready_since, now)}
 
 
@@ -228,13 +234,13 @@ def _is_changing(wanted: Wanted, last: Rollout, now: datetime) -> bool:
         return any(time and seconds_since(time, now) < seconds for time in times)
 
     down = [max(pod.created, pod.unready_since) for pod in pods if not pod.ready]
-    if _has_begun(last) and sum(pod.is_at_hand for pod in pods) < rules_of(wanted).replicas:
+    if _is_of_single_pods(last) and sum(pod.is_live for pod in pods) < rules_of(wanted).replicas:
         down.append(last.time)
     settled = SETTLE_SECONDS + wanted.seen.workload.min_ready_seconds
     return is_recent(down, deadline) or is_recent([pod.ready_since for pod in pods], settled)
 
 
-def _lack(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
+def _what_is_missing(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
     if not pod.injected:
         if not pod.refused:
             return pod.lacks or "it was created while the operator's webhook did not respond"
@@ -261,7 +267,7 @@ def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:
         return True
     is_first = pod.record.without_spec and wanted.seen.generation == 1
     last = wanted.memory.rollout
-    if _has_begun(last):  # one pod after the other may take longer than the limit
+    if _is_of_single_pods(last):  # one pod after the other may take longer than the limit
         now -= timedelta(seconds=seconds_since(_newest_before(last), now))
     return is_first and seconds_since(pod.created, now) < INSTALL_SECONDS
 

@@ -110,6 +110,7 @@ def _within_limits(
             why = budgets[spent[0]].refusal
             continue
         used.update(counting)
-        room -= pod.ready
+        if pod.ready:
+            room -= 1
         chosen.append(pod)
     return tuple(chosen) or why

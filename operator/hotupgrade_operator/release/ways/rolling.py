@@ -13,7 +13,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.resource import ANNOTATION_ROLLED, HotUpgradeSpec, OciSource
 from hotupgrade_api.resource_status import ResolvedImage, Rollout
@@ -141,7 +141,7 @@ def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:
     if recorded.token != token:
         return Rollout(token=token)
     ended = recorded.ended or (workload.token == token and not workload.rolling)
-    return msgspec.structs.replace(recorded, ended=ended)
+    return replace(recorded, ended=ended)
 
 
 def started(workload: Workload, recorded: Rollout, token: str, now: datetime) -> Rollout:
@@ -149,7 +149,7 @@ def started(workload: Workload, recorded: Rollout, token: str, now: datetime) ->
     before = current(workload, recorded, token)
     return Rollout(
         token=token,
-        count=before.count + (not had_no_effect(workload, before)),
+        count=before.count if had_no_effect(workload, before) else before.count + 1,
         time=format_time(now),
         workload_generation=workload.generation,
     )
@@ -164,7 +164,7 @@ def _remaining_obstacle(
     now: datetime,
 ) -> Obstacle | None:
     """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
-    if not rollback and memory.current_step_index < len(wanted.spec.strategy.steps):
+    if not rollback and wanted.step(memory) is not None:
         return None
     if wanted.delivery.obstacles:
         left = tuple((p, Standing.WAITING if _waits_in_vain(p, at) else at) for p, at in left)
@@ -274,10 +274,8 @@ def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
 
 def _is_undone(workload: Workload, rollout: Rollout) -> bool:
     """Whether the annotation was removed before every pod was replaced."""
-    under_way = workload.token == rollout.token
-    return bool(rollout.count) and not (
-        under_way or rollout.ended or had_no_effect(workload, rollout)
-    )
+    has_started = rollout.count > 0 and not had_no_effect(workload, rollout)
+    return has_started and not rollout.ended and workload.token != rollout.token
 
 
 def _undone_message(wanted: Wanted, rollout: Rollout) -> str:

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings) -> bool:
     """Whether no pod can get the held image hot. Once pods are replaced, that stays so."""
-    if not (wanted.is_held_image(target) and wanted.delivery.can_roll_in_steps):
+    if not (wanted.is_image_of_hold(target) and wanted.delivery.can_roll_in_steps):
         return False
     if memory.going_back or target.revision == memory.stable_revision:
         return False
@@ -33,7 +33,7 @@ def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings
 
 def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
     """Of each old pod. Empty if one has none, or if a new pod would have it too."""
-    new = {pod.name for pod in _with_image(wanted, wanted.held_image)}
+    new = {pod.name for pod in _with_image(wanted, wanted.image_of_hold)}
     old = tuple(e for e in standings if e[1] not in NOT_COUNTED and e[0].name not in new)
     found = [each for each in pod_obstacles(wanted, old).values() if not each.lasting]
     return found if len(found) == len(old) else []
@@ -80,14 +80,11 @@ def find_fallback(
 def actions(wanted: Wanted, target: Target, now: datetime) -> list[ReplacePods]:
     """By the number that the hold has already: the webhook must know it before a pod is created."""
     hold, back = wanted.seen.workload.hold, strays(wanted, target)
-    new = _with_image(wanted, target.image) if target.image == wanted.held_image else []
+    new = _with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
     if wanted.spec.workload_ref.kind == "Deployment":
         present = sum(not pod.is_ending for pod in wanted.pods)
-        is_done = not back and (len(new), present) == (
-            hold.replaced,
-            wanted.delivery.rules.replicas,
-        )
-        return [] if is_done else [ReplacePods()]
+        is_scaled = len(new) == hold.replaced and present == wanted.delivery.rules.replicas
+        return [] if is_scaled and not back else [ReplacePods()]
     pods = _next_pods(wanted, {pod.name for pod in new}, back)
     chosen = _within_limit(wanted, pods, now)
     return [ReplacePods(tuple(chosen))] if chosen else []
@@ -123,7 +120,9 @@ def _within_limit(wanted: Wanted, pods: Sequence[AssessedPod], now: datetime) ->
     ready = (pod for pod in wanted.pods if pod.ready and not pod.is_ending)
     room = rules.spare(sum(rules.is_available(pod.ready_since, now) for pod in ready))
     for pod in pods[: rules.unavailable]:
-        if pod.ready and (room := room - 1) < 0:
-            break
+        if pod.ready:
+            if room <= 0:
+                break
+            room -= 1
         chosen.append(pod)
     return chosen

@@ -5,9 +5,7 @@ that image, and the agent waits for the copy.
 """
 
 from collections.abc import Sequence
-from dataclasses import dataclass
 from datetime import UTC, datetime
-from functools import cached_property
 
 from hotupgrade_api.agent_messages import FailureReason, PodState, Progress
 from hotupgrade_api.image_copy import copy_name
@@ -33,7 +31,6 @@ from hotupgrade_operator.release.model.resolution import (
     Resolution,
     Resolved,
     Unresolved,
-    digests_are_of_one_platform,
     pinned_spec,
 )
 from hotupgrade_operator.release.model.revisions import Target, entry
@@ -65,19 +62,18 @@ def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Acti
     source = copied_source(target.artifact)
     if source is None or not target.image or source.ref != wanted.image.image:
         return commands
-    copiers, actions = _Copiers(wanted), list[Action]()
+    actions = list[Action]()
     for action in commands:
         if (
             isinstance(action, StartUpgrade)
             and action.target == target
             and not needs_no_copy(action.pod, target.revision, target.image)
         ):
-            if not (
-                action.pod.first_image_key in wanted.image.compared or is_uncompared(wanted.image)
-            ):
+            pod = action.pod
+            if not (pod.first_image_key in wanted.image.compared or is_uncompared(wanted.image)):
                 continue
-            if not (action.pod.copiers(source) or action.pod.image_container_error):
-                actions.append(copiers.copier(action.pod, source, target.image))
+            if not (pod.copiers(source) or pod.image_container_error):
+                actions.append(_copier(wanted, pod, source, target.image))
         actions.append(action)
     return actions
 
@@ -95,7 +91,7 @@ def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureRea
 def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
     """Whether a pod that reports only a stop signal starts after the copies. It would delay them on
     its node, and its result is needed later."""
-    if not wanted.images.open or any(each.of_command for each in wanted.images.open):
+    if not wanted.images.open or wanted.images.awaits_command:
         return False
     starts = any(isinstance(each, StartUpgrade) for each in planned)
     return starts or any(_fetching(pod) and pod.responds for pod in wanted.pods)
@@ -107,7 +103,7 @@ def _check_image(wanted: Wanted) -> list[AddImageContainer]:
     check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None or check.whole:
         return []
-    pods = [pod for pod in wanted.pods if pod.injected and pod.started and pod.is_at_hand]
+    pods = [pod for pod in wanted.pods if pod.injected and pod.started and pod.is_live]
     if any(each.name == check.container for pod in pods for each in pod.image_containers):
         return []
     able = [pod for pod in pods if not pod.image_container_error]
@@ -120,7 +116,7 @@ def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
     listing from an earlier upgrade."""
     actions = []
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
-        pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_at_hand]
+        pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_live]
         if any(pod.image_container(each.container) for pod in pods):
             continue
         able = [pod for pod in pods if pod.injected and pod.started]
@@ -135,7 +131,7 @@ def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
 
 def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
     """In each pod whose agent waits for a copy that no container makes yet."""
-    copiers, actions, memory, target = _Copiers(wanted), [], so_far.memory, so_far.target
+    actions, memory, target = [], so_far.memory, so_far.target
     for pod, standing in so_far.standings:
         progress = _fetching(pod)
         if progress is None or standing is Standing.ABSENT or pod.image_container_error:
@@ -145,29 +141,22 @@ def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
         if known and needs_no_copy(pod, known.revision, known.image):
             continue
         if known and source and all(_is_older(each, progress) for each in pod.copiers(source)):
-            actions.append(copiers.copier(pod, source, known.image))
+            actions.append(_copier(wanted, pod, source, known.image))
     return actions
 
 
-@dataclass(frozen=True)
-class _Copiers:
-    wanted: Wanted
-
-    def copier(self, pod: AssessedPod, source: OciSource, followed: str) -> AddImageContainer:
-        """followed: the image as the workload names it; empty if the spec names it."""
-        wanted, name = self.wanted, copy_name(source)
-        tag = followed or (wanted.image.ref if wanted.image.image == source.ref else source.ref)
-        ref = tag if self._digests_are_of_one_platform else name_to_pull(source.ref, tag)
-        # The comparison of a followed image includes the program that runs a folder.
-        is_earlier = source.ref == wanted.image.image and is_uncompared(wanted.image)
-        compared = bool(followed) and not is_earlier
-        program = "" if compared else runner(wanted.spec, wanted.seen.workload)
-        container = f"{PREFIX}{name}-{len(pod.copiers(source)) + 1}"
-        return AddImageContainer(pod, container, ref, source.path, name, program, compared)
-
-    @cached_property
-    def _digests_are_of_one_platform(self) -> bool:
-        return digests_are_of_one_platform(self.wanted.seen)
+def _copier(
+    wanted: Wanted, pod: AssessedPod, source: OciSource, followed: str
+) -> AddImageContainer:
+    """`followed` is the image as the workload names it, or empty if the spec names it."""
+    name, is_wanted = copy_name(source), source.ref == wanted.image.image
+    tag = followed or (wanted.image.ref if is_wanted else source.ref)
+    ref = tag if wanted.seen.digests_are_of_one_platform else name_to_pull(source.ref, tag)
+    # The comparison of a followed image includes the program that runs a folder.
+    compared = bool(followed) and not (is_wanted and is_uncompared(wanted.image))
+    program = "" if compared else runner(wanted.spec, wanted.seen.workload)
+    container = f"{PREFIX}{name}-{len(pod.copiers(source)) + 1}"
+    return AddImageContainer(pod, container, ref, source.path, name, program, compared)
 
 
 def _copy_problem(pod: AssessedPod, now: datetime) -> str:

@@ -19,7 +19,7 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import RememberedStatus
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.stop_first import GapStatus, Permit, StartedVersion, StopFirst
-from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
+from hotupgrade_operator.objects.kube.timestamps import format_time, is_before, seconds_since
 from hotupgrade_operator.objects.records import running_version
 from hotupgrade_operator.release.delivery.table import pod_obstacles
 from hotupgrade_operator.release.model.actions import (
@@ -55,9 +55,8 @@ def options(wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target) ->
 
 
 def stop_together(wanted: Wanted) -> bool:
-    return (
-        not wanted.delivery.may_overlap and wanted.delivery.rules.recreates and len(wanted.pods) > 1
-    )
+    delivery = wanted.delivery
+    return not delivery.may_overlap and delivery.rules.recreates and len(wanted.pods) > 1
 
 
 def in_order(wanted: Wanted, standings: Standings) -> Standings:
@@ -90,10 +89,11 @@ def stored_first(
     is_changed = after != hold.started
     if not (hold.record and (wanted.delivery.keeps_data or is_changed)):
         return actions
-    names = _leaving(actions)
+    names = _pods_that_stop(actions)
     before, is_news = wanted.seen.memory, any(isinstance(each, ReportHold) for each in actions)
     is_late = before.started.revision and (is_news or before.lacks_stored_version)
-    names |= {*before.started.pods} if is_late else set()
+    if is_late:
+        names |= {*before.started.pods}
     if not (names or is_late or is_changed or (goes_back and is_news)):
         return actions
     return [StoreVersion(tuple(sorted(names)), goes_back, after), *actions]
@@ -110,9 +110,8 @@ def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
 def misses_pods(wanted: Wanted, memory: RememberedStatus) -> bool:
     """Whether a pod that may have started the version is still being replaced."""
     present = sum(pod.started and not pod.is_ending for pod in wanted.pods)
-    return memory.started.revision not in ("", memory.stable_revision) and present < (
-        wanted.seen.workload.replicas or 0
-    )
+    has_started = memory.started.revision not in ("", memory.stable_revision)
+    return has_started and present < (wanted.seen.workload.replicas or 0)
 
 
 def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
@@ -121,12 +120,10 @@ def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
         return False
     if not {pod.name for pod in wanted.pods}.issuperset(memory.started.pods):
         return True  # its claim outlasts a scale-down
-    untouched = sum(
-        standing is Standing.DONE for _, standing in find_rollback_standings(wanted, memory)
-    )
-    return untouched < (wanted.seen.workload.replicas or 1) or bool(
-        created_with(wanted, memory.started)
-    )
+    standings = find_rollback_standings(wanted, memory)
+    untouched = sum(standing is Standing.DONE for _, standing in standings)
+    is_touched = untouched < (wanted.seen.workload.replicas or 1)
+    return is_touched or bool(created_with(wanted, memory.started))
 
 
 def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
@@ -151,10 +148,10 @@ def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
         before = StartedVersion()
     if is_stable:
         return before if wanted.release.holds_rollout else StartedVersion()
-    names = _leaving(
+    names = _pods_that_stop(
         a for a in so_far.actions if not isinstance(a, SetPermit) or a.revision == target.revision
     )
-    return _with_pods(wanted, before, target, names | _having(wanted, memory, target))
+    return _with_pods(wanted, before, target, names | _pods_that_start(wanted, memory, target))
 
 
 def with_unnoted_start(wanted: Wanted, memory: Memory) -> Memory:
@@ -165,16 +162,16 @@ def with_unnoted_start(wanted: Wanted, memory: Memory) -> Memory:
         return memory
     if not target.image and wanted.is_rejected(memory):
         return memory  # a user may have allowed these pods to go back
-    found = _with_pods(wanted, memory.started, target, _having(wanted, memory, target))
+    found = _with_pods(wanted, memory.started, target, _pods_that_start(wanted, memory, target))
     return replace(memory, started=found) if found.revision else memory
 
 
-def _having(wanted: Wanted, memory: Memory, target: Target) -> set[str]:
+def _pods_that_start(wanted: Wanted, memory: Memory, target: Target) -> set[str]:
     """The names of the pods that start this version by themselves."""
     pods = wanted.pods
     if not wanted.delivery.keeps_data:
         return set()
-    if wanted.is_held_image(target):
+    if wanted.is_image_of_hold(target):
         without_agent = {p.name for p in pods if not p.injected and p.origin == target.image}
         return without_agent | {pod.name for pod in pods if runs_its_image(pod, target.image)}
     is_restart = program_of(target.revision) == program_of(memory.stable_revision)
@@ -206,7 +203,7 @@ def data_revision(wanted: Wanted, memory: RememberedStatus) -> str:
         return ""
     newest_first = memory.fallback_revision, memory.started.revision, memory.stable_revision
     named = (each for each in newest_first if program_of(each) not in ("", IMAGE_REVISION))
-    known = (from_history(memory, each, "") for each in named)
+    known = (from_history(memory, each) for each in named)
     return next((e.revision for e in known if not (e.image or _is_superseded(wanted, e))), "")
 
 
@@ -246,7 +243,7 @@ def version_to_publish(wanted: Wanted, pod: AssessedPod, revision: str) -> str |
 
 def _known(wanted: Wanted, revision: str) -> Target:
     is_target = revision == wanted.target.revision
-    return wanted.target if is_target else from_history(wanted.memory, revision, "")
+    return wanted.target if is_target else from_history(wanted.memory, revision)
 
 
 def _boot_config(known: Target) -> BootConfig | None:
@@ -270,36 +267,39 @@ def gap(pods: Iterable[AssessedPod]) -> GapStatus:
 
 
 def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
+    """Lets pods stop in their order while maxUnavailable and the wave have room. In a StatefulSet,
+    a pod that cannot stop yet makes all later ones wait."""
     rules, memory = wanted.delivery.rules, so_far.memory
     available = {pod.name for pod in wanted.pods if _is_available(wanted, memory, pod, now)}
-    stopping = {pod.name for pod in wanted.pods if pod.is_stopping_first and _has(pod, Permit.STOP)}
+    stopping = {p.name for p in wanted.pods if p.is_stopping_first and _has_permit(p, Permit.STOP)}
     obstacles = pod_obstacles(wanted, so_far.standings)
-    chosen, is_next = dict[str, Permit](), True
+    chosen, later_pods_wait = dict[str, Permit](), False
     for pod, standing in in_order(wanted, so_far.standings):
         if not _is_staged(so_far, pod):
             is_late = standing in NOT_BEGUN or (pod.is_stopping_first and pod.name not in stopping)
-            is_next &= not (is_late and rules.is_ordered) or pod.name in obstacles
+            if rules.is_ordered and is_late and pod.name not in obstacles:
+                later_pods_wait = True
             continue
-        if _has(pod, Permit.STOP) or (wave and pod.is_down):
+        if _has_permit(pod, Permit.STOP) or (wave and pod.is_down):
             chosen[pod.name] = Permit.START
             continue
         others = available - {pod.name}
-        is_lost = not pod.ready and _has_nothing_to_lose(wanted, memory, pod)
-        fits = is_next and len(stopping) < wave and rules.spare(len(others)) >= 0
-        if not (fits or (wave and is_lost)):
-            chosen[pod.name], is_next = Permit.STAGE, is_next and not rules.is_ordered
-            continue
-        available = others
-        stopping.add(pod.name)
-        chosen[pod.name] = Permit.WITHDRAW if _must_withdraw(pod, others) else Permit.START
-        is_next &= chosen[pod.name] is Permit.START or not rules.is_ordered
+        fits = not later_pods_wait and len(stopping) < wave and rules.spare(len(others)) >= 0
+        if fits or (wave and _may_stop_out_of_turn(wanted, memory, pod)):
+            available = others
+            stopping.add(pod.name)
+            chosen[pod.name] = Permit.WITHDRAW if _must_withdraw(pod, others) else Permit.START
+        else:
+            chosen[pod.name] = Permit.STAGE
+        if rules.is_ordered and chosen[pod.name] is not Permit.START:
+            later_pods_wait = True
     return chosen
 
 
 def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
     """Recreate: no process of the version starts while one of another version runs."""
     staged = [pod for pod, _ in so_far.standings if _is_staged(so_far, pod)]
-    has_begun = any(_has(pod, Permit.STOP) for pod in staged)
+    has_begun = any(_has_permit(pod, Permit.STOP) for pod in staged)
     late = [
         pod
         for pod, standing in so_far.standings
@@ -310,7 +310,7 @@ def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> di
     have_stopped = all(pod.progress and pod.progress.state is PodState.STOPPED for pod in staged)
     is_blocked = any(pod.started for pod in late)  # one that only starts cannot end the gap
     permit = Permit.START if have_stopped and not is_blocked else Permit.STOP
-    return {pod.name: permit for pod in staged if not _has(pod, permit)}
+    return {pod.name: permit for pod in staged if not _has_permit(pod, permit)}
 
 
 def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime) -> bool:
@@ -326,12 +326,12 @@ def _is_staged(so_far: PlanSoFar, pod: AssessedPod) -> bool:
     progress = pod.progress
     if progress is None or pod.stop is None or pod.is_ending or progress.state not in BEFORE_START:
         return False
-    if not (_has(pod, Permit.STOP) or keeper.is_checked(pod, so_far)):
+    if not (_has_permit(pod, Permit.STOP) or keeper.is_checked(pod, so_far)):
         return False
     return progress.revision in (so_far.target.revision, stable_target(so_far.memory, pod).revision)
 
 
-def _has(pod: AssessedPod, permit: Permit) -> bool:
+def _has_permit(pod: AssessedPod, permit: Permit) -> bool:
     return pod.stop is not None and pod.stop.permit.includes(permit)
 
 
@@ -341,7 +341,7 @@ def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     is_lost = may_be_down and pod.injected and not pod.responds
     if not pod.ready or pod.is_ending or is_lost:
         return False
-    if pod.is_stopping_first and _has(pod, Permit.WITHDRAW):
+    if pod.is_stopping_first and _has_permit(pod, Permit.WITHDRAW):
         return False
     since, rules = pod.ready_since, wanted.delivery.rules
     if (progress := pod.progress) and pod.stop and pod.stop.started:
@@ -352,12 +352,13 @@ def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     return rules.is_available(since, now)
 
 
-def _has_nothing_to_lose(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Of an unready pod. That of a StatefulSet may be needed for a quorum, unless it was unready
-    before this attempt, with a version that never became stable."""
+def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
+    """An unready pod serves nobody, but a StatefulSet's may still vote. That one may stop only if
+    it was unready before this attempt, with a version that never became stable."""
     is_unproven = pod.committed_revision != stable_target(memory, pod).revision
-    was_unready = "" < pod.unready_since < memory.upgrade_started_at
-    return not wanted.delivery.rules.is_ordered or (is_unproven and was_unready)
+    was_unready = is_before(pod.unready_since, memory.upgrade_started_at)
+    may_vote = wanted.delivery.rules.is_ordered and not (is_unproven and was_unready)
+    return not (pod.ready or may_vote)
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
@@ -365,12 +366,12 @@ def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
     if not pod.has_readiness_gate:
         return False
     if not pod.ready:
-        return not _has(pod, Permit.WITHDRAW)
+        return not _has_permit(pod, Permit.WITHDRAW)
     listens = pod.launcher is not None and any(each.sockets for each in pod.launcher.generations)
     return bool(available) and listens
 
 
-def _leaving(actions: Iterable[Action]) -> set[str]:
+def _pods_that_stop(actions: Iterable[Action]) -> set[str]:
     """The names of the pods whose process these actions end."""
     names = set[str]()
     for each in actions:

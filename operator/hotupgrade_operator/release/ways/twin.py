@@ -40,7 +40,6 @@ from hotupgrade_operator.release.model.resolution import (
     Resolution,
     Resolved,
     Unresolved,
-    digests_are_of_one_platform,
     pulling,
     unavailable,
 )
@@ -131,7 +130,7 @@ def _check_image(wanted: Wanted) -> list[CheckImage]:
     check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None or not check.whole:
         return []
-    pods = [pod for pod in wanted.pods if pod.twin and pod.started and pod.is_at_hand]
+    pods = [pod for pod in wanted.pods if pod.twin and pod.started and pod.is_live]
     able = [p for p in pods if not (p.image_container(check.container) or p.image_container_error)]
     if wanted.spec.strategy.early_start is None:
         is_begun = any(pod.image_container(check.container) for pod in pods)
@@ -147,7 +146,7 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
     if not waiting:
         return []
     actions, free = list[TwinAction](), _free_changes(pods, now)
-    by_tag = digests_are_of_one_platform(seen)
+    by_tag = seen.digests_are_of_one_platform
     for pod, progress in waiting:
         if progress.awaits is Role.APP:
             actions += _to_app(pod, progress, now)
@@ -156,9 +155,11 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
         image = image_of(pod, progress.revision, memory, target, by_tag)
         if image and (is_stable or progress.revision == target.revision):  # else it is stopped
             planned = _to_twin(pod, progress, image, now)
-            changes = any(isinstance(each, ChangeImage) for each in planned)
-            actions += planned if free > 0 or not changes else []
-            free -= changes
+            if not any(isinstance(each, ChangeImage) for each in planned):
+                actions += planned
+            elif free > 0:
+                actions += planned
+                free -= 1
     return actions
 
 
@@ -274,11 +275,7 @@ def _restored(pod: PodObservation, now: datetime) -> list[TwinAction]:
 def _is_at_rest(agent: AgentStatus) -> bool:
     """Whether the app runs in its own container, and the twin is idle or down."""
     both, progress = agent.launchers, agent.progress
-    if (
-        both is None
-        or both.app is None
-        or agent.recovery
-        or (progress and progress.state not in FINAL)
-    ):
+    is_upgrading = agent.recovery or (progress and progress.state not in FINAL)
+    if both is None or both.app is None or is_upgrading:
         return False
     return both.app.part is Part.ALONE and (both.twin is None or both.twin.part is Part.IDLE)

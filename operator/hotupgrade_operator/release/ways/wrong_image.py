@@ -24,7 +24,7 @@ def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
     """Empty also if a hot upgrade or the workload brings the image, or a user keeps the pod."""
     workload = wanted.seen.workload
-    if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_at_hand:
+    if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_live:
         return ""
     if workload.rolling or workload.unrollable or not _runs_first_image(pod):
         return ""

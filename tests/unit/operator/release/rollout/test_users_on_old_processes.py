@@ -134,7 +134,9 @@ def test_proof_in_one_healthy_pod_is_sent_to_all(ready, ports):
     w.run(3 * INTERVAL)
     report(w, proven_ports=[80])
     pods = w.world.seen.pods
-    assessed = [(replace(AssessedPod(*astuple(p)), ready=ready), Standing.HELD) for p in pods]
+    assessed = [
+        (replace(AssessedPod(*astuple(p)), ready=ready), Standing.PROCESS_HELD) for p in pods
+    ]
     assert proven_ports(Target(pods[0].progress.revision), tuple(assessed)) == ports
     w.run(2 * WINDOW)
     assert [a.proven_ports for a in w.actions if isinstance(a, Promote)] == [(80,)] * 4
