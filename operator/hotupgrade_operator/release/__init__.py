@@ -1,10 +1,10 @@
 """The core: pure functions that decide a release. Each package imports only those above it.
 
-model       the types: Observation, Wanted, standings and actions
+model       the types: Observation, Memory, Wanted, standings and actions
 delivery    which way a release takes, and why
 validation  what is wrong with a spec
 ways        what each way does: side by side, twin, stop first, rolling
 wanted      Observation -> Wanted: the spec in force, its image, its restart
 rollout     Wanted -> Plan
-status      Plan -> conditions, preflight checks, Events
+status      Plan -> the next status. Only this package reads its report for people
 """

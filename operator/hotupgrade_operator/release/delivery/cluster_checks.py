@@ -1,4 +1,7 @@
-"""Checks what the cluster does to a workload: other webhooks, policies, owners and nodes."""
+"""Checks what the cluster does to a workload: other webhooks, policies, owners and nodes.
+
+What these give only to a new pod, a hot upgrade would leave out.
+"""
 
 from collections.abc import Iterator
 
@@ -18,7 +21,7 @@ def suspended_injection(facts: Facts) -> Iterator[Finding]:
 
 
 def added_at_start(facts: Facts) -> Iterator[Finding]:
-    """What these fetch for a new pod, such as a secret, may have changed since."""
+    """What another webhook adds to a new pod may fetch a secret that has changed since."""
     for pod in facts.admission.pods:
         spec = pod.as_workload.spec
         if pod.is_wrapped:

@@ -1,4 +1,4 @@
-"""What the checks get. No fact has a default, so a caller cannot forget one."""
+"""Collects what the checks get. No fact has a default, so a caller cannot forget one."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -45,14 +45,14 @@ class Facts:
     begun: frozenset[Way]  # how pods have begun this release: side by side, or stop first
 
     def __hash__(self) -> int:
-        """For the cache of `delivery`. Several facts contain a dict or a list, which has none."""
+        """The cache of `delivery` needs a hash, and a fact with a dict or a list has none."""
         return hash((self.spec.workload_ref.name, self.workload.generation))
 
     @classmethod
     def of_manifest(
         cls, spec: HotUpgradeSpec, workload: Workload, *, can_change_images: bool, no_twin: str
     ) -> Self:
-        """For a prediction. Each reconcile also checks the image and the running pods."""
+        """These facts give a prediction. Each reconcile also checks the image and the pods."""
         return cls(
             spec=spec,
             workload=workload,
@@ -81,7 +81,7 @@ class Facts:
         *,
         can_change_images: bool,
     ) -> Self:
-        """changed: empty for a new pod. A claim that was not read is for one pod."""
+        """`changed` is empty for a new pod. A claim that was not read counts as one for one pod."""
         workload = replace(workload, claims=workload.claims or {})
         known = cls.of_manifest(spec, workload, can_change_images=can_change_images, no_twin="")
         has_image = not changed or "Container.image" in changed
@@ -96,7 +96,7 @@ class Facts:
         refused_image: str,
         unknown_stop_signal: str,
     ) -> Self:
-        """followed: the scope, if the release is the workload's image."""
+        """`followed` is the scope if the release is the workload's image, and else None."""
         workload, present = seen.workload, sum(not pod.is_ending for pod in seen.pods)
         if (kernel := seen.memory.injection.kernel) and not any(p.injected for p in seen.pods):
             workload = replace(workload, kernels=frozenset({kernel}))  # a launcher knows better
@@ -120,7 +120,7 @@ class Facts:
         )
 
     def as_admitted(self) -> Self | None:
-        """With a fresh pod in place of the template, or else a running one. None if neither is
+        """Puts a fresh pod, or else a running one, in place of the template; None if neither is
         known. The template's images stay: they show which containers share one."""
         if not self.admission.pods:
             return None
@@ -143,7 +143,7 @@ class Facts:
 
     @cached_property
     def app(self) -> Container:
-        """Without a name if it is not known."""
+        """The container has no name if it is not known."""
         return self.workload.spec.app(self.spec.container)
 
     @cached_property
@@ -157,7 +157,7 @@ class Facts:
 
     @cached_property
     def reruns(self) -> Reruns:
-        """Before a release, it is assumed to change all that have the app's image."""
+        """Before a release, all init containers with the app's image are assumed to change."""
         hold = self.workload.hold.record
         names = hold.init_containers if hold else None
         return Reruns.of(self.workload.spec, self.app, names if self.changes_image else ())
@@ -177,7 +177,7 @@ def _begun(seen: Observation) -> Iterator[Way]:
 
 
 def _why_alone(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
-    """What only running pods show: why their processes must stop first; empty if nothing does."""
+    """Says why the processes must stop first, where only running pods show that."""
     is_worker, listens = False, False
     for pod in observed:
         launcher, progress = pod.launcher, pod.progress

@@ -1,4 +1,4 @@
-"""Every field of a workload and of an image's configuration, and what a hot upgrade makes of it.
+"""Says what a hot upgrade makes of every field of a workload and an image, so none is forgotten.
 
 The rows are about a field that is present. A release that changes more of the pod template than the
 app's image, also in init containers, is never held (admission/holds/changed_workload.py). A
@@ -21,7 +21,7 @@ class NoConcern:
 
 @dataclass(frozen=True)
 class Checked:
-    """An obstacle, for some values or for all. test: shows that the other values are honoured."""
+    """Some values or all are an obstacle. `test` shows that the other values are honoured."""
 
     check: str  # in table.py
     test: str = ""

@@ -39,7 +39,7 @@ def cannot_run(facts: Facts) -> Iterator[Finding]:
 
 
 def memory(facts: Facts) -> Iterator[Finding]:
-    """Beside the old process, it has what that leaves of the pod's limit, or the twin's share."""
+    """An init container gets the rest of the pod's limit, or the twin's share."""
     spec = facts.pod
     limits = {each.name: _limit(each) for each in (*spec.containers, *spec.init_containers)}
     if not all(limits.values()):
@@ -92,7 +92,7 @@ def _volumes(reruns: Reruns, init: InitContainer) -> Iterator[Finding]:
 
 
 def _limit(container: Container) -> int:
-    """0 if it has none."""
+    """Returns the memory limit in bytes, or 0 if the container has none."""
     try:
         return int(parse_quantity(container.resources.limits.get("memory", 0)))
     except ValueError:

@@ -107,7 +107,7 @@ def termination(facts: Facts, is_alone: bool = False) -> Iterator[Finding]:
 
 
 def unhonoured_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    """The same for a running pod: a webhook may have changed it, or an earlier release made it."""
+    """Checks the probes and hooks of a running pod, which may differ from the template's."""
     is_alone = not pod.may_overlap
     by_kubelet = is_alone and pod.twin is not None and not pod.restarts_in_place
     if not by_kubelet and (found := pod.termination.obstacle(spec.handoff, is_alone)):
@@ -136,7 +136,7 @@ def _probes_of(app: Container) -> tuple[tuple[str, Probe], ...]:
 
 
 def _unknown_to_agent(spec: HotUpgradeSpec, pod: PodObservation, notes: dict[str, str]) -> str:
-    """The field of a probe that the pod's agent would leave out."""
+    """Names the field of a probe that the pod's agent would leave out."""
     agent = pod.agent
     if agent is None or agent.launcher is None or agent.all_probes:
         return ""

@@ -74,7 +74,7 @@ def devices(facts: Facts) -> Iterator[Finding]:
 
 
 def allocated_devices(app: Container) -> Iterator[str]:
-    """The fields that ask for a device or huge pages."""
+    """Names the fields that ask for a device or huge pages."""
     resources = app.resources
     for name in {**resources.limits, **resources.requests}:
         if name.startswith("hugepages-") or "/" in name:
@@ -84,7 +84,7 @@ def allocated_devices(app: Container) -> Iterator[str]:
 
 
 def lasting_mounts(facts: Facts) -> list[tuple[Mount, VolumeSource]]:
-    """Those where the app can write data that outlasts the pod."""
+    """Returns the mounts where the app can write data that outlasts the pod."""
     return [
         (mount, source)
         for mount, source in facts.workload.spec.writable_mounts(facts.app)
@@ -109,7 +109,7 @@ def lasting_volumes(facts: Facts) -> Iterator[Finding]:
 
 
 def scratch_volumes(facts: Facts) -> Iterator[Finding]:
-    """No obstacles, because most are only scratch space. The agent looks for locks in them."""
+    """These only warn, because most are only scratch space. The agent looks for locks in them."""
     if not facts.spec.handoff.checks_overlap:
         return
     for mount, source in facts.workload.spec.writable_mounts(facts.app):

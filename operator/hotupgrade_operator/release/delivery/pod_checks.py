@@ -1,4 +1,7 @@
-"""Checks running pods. Each check returns why a pod cannot go hot, or an empty text."""
+"""Checks running pods, so that no release waits for a pod that cannot go hot.
+
+Each check returns why a pod cannot, or an empty text.
+"""
 
 from collections.abc import Collection, Iterable, Mapping
 
@@ -48,13 +51,13 @@ def no_memory(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 
 def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    """With HotOnly, the release would never arrive."""
+    """A throttled start is no obstacle with HotOnly, because the release would never arrive."""
     why = second_process.why_throttled(pod, spec.handoff)
     return f"{pod.name}: {why}" if why and spec.strategy.type is not StrategyType.HOT_ONLY else ""
 
 
 def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
-    """An upgrade that failed because of the pod or its old process. The version may be good."""
+    """Finds a failure that the pod or its old process has caused. The version may be good."""
     failed = failed_hand_over(pod) or found_other_libraries(pod)
     if failed is None and image_source(spec.artifact) is not None:
         failed = fetch_failed(pod)
@@ -76,7 +79,7 @@ def no_copy(spec: HotUpgradeSpec, pod: PodObservation) -> str:
 
 
 def no_init_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
-    """While its agent waits for one."""
+    """Finds an init container that cannot run again, while the pod's agent waits for it."""
     found = map(pod.image_container, pod.progress.awaits_init if pod.progress else ())
     why = next((each.problem for each in found if each and each.cannot_start), "")
     return f"{pod.name} cannot run an init container again: {why}" if why else ""
@@ -88,7 +91,7 @@ def abandoned_container(_: HotUpgradeSpec, pod: PodObservation) -> str:
 
 
 def no_init_run(pod: PodObservation, names: Collection[str]) -> str:
-    """names: of the init containers that must run again."""
+    """Says why the pod cannot run the init containers with these names again."""
     for name in names:
         if name not in pod.record.init_containers or (pod.agent and not pod.agent.stops_first):
             why = "its agent is of an earlier release, or a webhook has changed an image"
@@ -103,7 +106,7 @@ def no_image_change(spec: HotUpgradeSpec, pod: PodObservation) -> str:
 
 
 def too_many_images(pod: PodObservation, digest: str) -> str:
-    """digest: of the next image."""
+    """Counts the images that the pod keeps on its node. `digest` is that of the next image."""
     kept = {pod.first_image_key, *(image_digest(each.image) for each in pod.image_containers)}
     if (count := len(kept - {"", digest})) < MOST_IMAGES:
         return ""
@@ -120,7 +123,8 @@ def missing_twin(pod: PodObservation) -> str:
 def no_restart(
     pod: PodObservation, revision: str, kinds: set[str], others: Mapping[str, str]
 ) -> str:
-    """kinds: of the app's objects that its agent must watch. others: Workload.objects_of_others."""
+    """Says why the pod cannot restart hot. Its agent must watch objects of these `kinds`. `others`
+    is Workload.objects_of_others."""
     for name, container in others.items():
         if name not in pod.record.objects_of_others:  # else its agent sees whether it has changed
             return f"container {container} uses {name}, and would not start again"

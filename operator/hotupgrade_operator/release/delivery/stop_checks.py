@@ -1,4 +1,7 @@
-"""Checks whether the old process can stop first, and what follows if the new one fails."""
+"""Checks whether the old process can stop first, and what follows if the new one fails.
+
+A stop must take no more pods down than the workload allows, and leave no old version on new data.
+"""
 
 from collections.abc import Iterator
 
@@ -91,7 +94,7 @@ def named_version(facts: Facts) -> Iterator[Finding]:
 
 
 def no_version_starts(_: HotUpgradeSpec, pod: PodObservation) -> str:
-    """Then the pod is the cause, for example with a file that the old process has left."""
+    """If the previous version fails too, the pod is the cause, as with a leftover file."""
     back, failed = pod.recovery, pod.progress
     if back and failed and back.revision != failed.revision and back.failures:
         return f"{pod.name}: the previous version does not start in it either: {back.message}"

@@ -185,7 +185,7 @@ def delivery(facts: Facts) -> Delivery:
 def forecast(
     seen: Observation, spec: HotUpgradeSpec, scope: OciScope, refused: str = "", no_signal: str = ""
 ) -> CheckResults:
-    """What would keep a new image of the workload from coming hot, before any pod has pulled it."""
+    """Finds what would keep a new image from coming hot, before any pod has pulled it."""
     return delivery(Facts.of_reconcile(seen, spec, scope, refused, no_signal))
 
 
@@ -213,7 +213,7 @@ def _with_reason(obstacle: Obstacle, reasons: tuple[Obstacle, ...]) -> Obstacle:
 
 
 def _found(facts: Facts, checks: Iterable[Check]) -> list[Obstacle]:
-    """Without repetitions: the webhook refuses a twin for some of the same reasons."""
+    """Runs the checks. It drops repetitions, because two checks may find the same."""
     found = dict[tuple[str, bool], Obstacle]()
     for check in checks:
         for finding in check.find(facts):
@@ -262,7 +262,7 @@ def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> 
 
 
 def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
-    """Of the pods that have not begun, and cannot go hot."""
+    """Returns the first obstacle of each pod that has not begun, and cannot go hot."""
     left = [(pod, standing) for pod, standing in standings if standing in POD_CHECKS]
     if left and (of_all := wanted.delivery.obstacles):
         return {pod.name: of_all[0] for pod, _ in left}

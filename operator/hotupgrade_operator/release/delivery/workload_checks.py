@@ -51,7 +51,7 @@ def changed_unknown_fields(facts: Facts) -> Iterator[Finding]:
 
 
 def present_unknown_fields(facts: Facts) -> Iterator[Finding]:
-    """No obstacles: a later Kubernetes may give every workload such a field."""
+    """These only warn, because a later Kubernetes may give every workload such a field."""
     for name in sorted(facts.workload.fields.difference(FIELDS)):
         why = "is not known to this release of hotupgrade, so a hot upgrade may not honour it"
         yield Finding(name, why, "check its spelling, or upgrade hotupgrade", warning=True)
@@ -75,7 +75,7 @@ def fetched_volumes(facts: Facts) -> Iterator[Finding]:
 
 
 def prepared_files(facts: Facts) -> Iterator[Finding]:
-    """An init container that writes the app's files from configuration, which may have changed."""
+    """Finds an init container that writes the app's files from configuration that may change."""
     read = {each.name for each in facts.app.volume_mounts if each.mount_path not in TEMPORARY}
     used = facts.workload.objects
     for init in facts.pod.init_containers:
@@ -100,7 +100,7 @@ def ports(facts: Facts) -> Iterator[Finding]:
 
 
 def twin(facts: Facts) -> Iterator[Finding]:
-    """What a restart of the app's container would break."""
+    """Finds what a restart of the app's container would break."""
     app = facts.app
     if facts.spec.handoff.signal is not None:
         why = "in mode Signal the app starts its successor itself, in its own container"
@@ -111,7 +111,7 @@ def twin(facts: Facts) -> Iterator[Finding]:
 
 
 def second_container(facts: Facts) -> Iterator[Finding]:
-    """What keeps the app from running in the twin. A keeper does not run it."""
+    """Finds what keeps the app from running in the twin. A keeper does not run it."""
     app = facts.app
     for field in allocated_devices(app):
         remedy = "use scope Path, or let the app stop first"

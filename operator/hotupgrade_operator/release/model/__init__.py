@@ -1,1 +1,1 @@
-"""The types of a reconcile: Observation, Wanted, revisions, standings and actions. No IO."""
+"""Defines the types of a reconcile. Start with observation.py, memory.py and wanted.py."""

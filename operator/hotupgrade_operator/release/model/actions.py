@@ -1,4 +1,4 @@
-"""The actions of a plan. release/rollout/action_stages.py decides their order.
+"""Defines the actions of a plan. release/rollout/action_stages.py decides their order.
 
 `command` is the value of the label `command` in the metric hotupgrade_operator_commands_total.
 Dashboards and alerts of users contain these values, so they stay when a class is renamed.
@@ -52,7 +52,7 @@ class SetPermit:
 
 @dataclass(frozen=True)
 class SetWeight:
-    """PUT the weight of the current step to a held pod."""
+    """PUT the weight of the current step to a pod whose new process is held."""
 
     command: ClassVar[str] = "SetWeight"
     pod: PodObservation
@@ -221,8 +221,8 @@ class StartRollingUpdate:
 
 @dataclass(frozen=True)
 class ReplacePods:
-    """DELETE these pods of a held workload. Without any, scale the ReplicaSets of a Deployment
-    towards the hold's number of new pods."""
+    """DELETE these pods while the rollout is held. Without any, scale the ReplicaSets of a
+    Deployment towards the hold's number of new pods."""
 
     command: ClassVar[str] = "ReplacePods"
     pods: tuple[PodObservation, ...] = ()
@@ -371,7 +371,7 @@ Action = PodAction | WorkloadAction | ShortLivedPodAction
 
 @dataclass(frozen=True)
 class PlanSoFar:
-    """What a way of delivery adds its actions to."""
+    """A way of delivery gets this, and adds its actions."""
 
     memory: Memory
     target: Target  # the stable one during a rollback

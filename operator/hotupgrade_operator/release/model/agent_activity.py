@@ -1,4 +1,7 @@
-"""What the status of an agent says about its next changes, and which changes matter."""
+"""Decides which changes of an agent's status need a reconcile.
+
+A change that is missed delays a release. One that is reported in vain costs a plan for all pods.
+"""
 
 from msgspec.structs import replace
 
@@ -22,7 +25,7 @@ PASSING = (
 
 
 def is_idle(status: AgentStatus) -> bool:
-    """Whether it changes only by a command, or with its pod."""
+    """Whether the agent's status changes only by a command, or with its pod."""
     twin = status.launchers.twin if status.launchers else None
     twin_is_busy = twin is not None and twin.part is not Part.IDLE
     return _launcher_runs(status) and not reports_two_processes(status) and not twin_is_busy
@@ -43,8 +46,8 @@ def acts_on_fetches(wanted: Wanted) -> bool:
 
 
 def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodState, ...]:
-    """The states that a watch need not report after this status. reports_fetch: it has to report
-    the end of a fetch."""
+    """Returns the states that a watch need not report after this status. With `reports_fetch`, it
+    has to report the end of a fetch."""
     fetching = status.progress is not None and status.progress.state is PodState.FETCHING
     stops_first = status.progress is not None and status.progress.stop_first is not None
     return () if stops_first or (fetching and reports_fetch) else PASSING
@@ -68,7 +71,7 @@ def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
 
 
 def differs(before: AgentStatus, now: AgentStatus) -> bool:
-    """Without what changes all the time. Of the memory, it matters whether there is enough."""
+    """Compares two statuses, but not what changes all the time, such as the bytes in use."""
     if before.progress != now.progress:  # the usual case, and the quicker comparison
         return True
     return _content(before) != _content(now)

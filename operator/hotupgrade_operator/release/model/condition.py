@@ -1,4 +1,4 @@
-"""The conditions of a HotUpgrade, their reasons, and the preflight checks. Released names stay."""
+"""Names the conditions, their reasons, and the preflight checks. Released names must stay."""
 
 from dataclasses import dataclass
 from enum import StrEnum

@@ -1,4 +1,4 @@
-"""How a release reaches the pods, and the obstacles to that. delivery/table.py decides it."""
+"""Defines the ways in which a release reaches the pods. delivery/table.py chooses one."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ OVERLAPPING = HOT - STOPPING
 
 
 class Cause(Enum):
-    """The reason of the condition Fallback."""
+    """Each value is a reason of the condition Fallback."""
 
     ROLLING_UPDATE = "RollingUpdate"  # strategy.type
     REQUIRES_RESTART = "RequiresRestart"  # artifact.requires, the image, or a field of the workload
@@ -39,7 +39,7 @@ class Cause(Enum):
 
 @dataclass(frozen=True)
 class Finding:
-    """What a check has found. field: its path; empty if the message names the place."""
+    """A check has found this in `field`, which is empty if the message names the place."""
 
     field: str
     message: str
@@ -77,7 +77,7 @@ Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
 
 @dataclass(frozen=True)
 class CheckResults:
-    """What the checks find in a release. A forecast has only this, and no way to act on."""
+    """The checks have found this in a release. A forecast has only this, and no way to act on."""
 
     obstacles: tuple[Obstacle, ...]  # to the spec's hot way
     warnings: tuple[Obstacle, ...]  # they include what could not be checked
@@ -90,7 +90,7 @@ class CheckResults:
 
     @property
     def why_not_hot(self) -> str:
-        """The first obstacle; empty if the release goes hot."""
+        """Names the first obstacle. It is empty if the release goes hot."""
         return self.obstacles[0].message if self.obstacles else ""
 
 

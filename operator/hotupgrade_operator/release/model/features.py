@@ -1,4 +1,4 @@
-"""What the core and the package `features` tell each other. The defaults mean "not in use"."""
+"""Defines what the core and `features` tell each other. A default means "not in use"."""
 
 from dataclasses import dataclass
 
@@ -42,7 +42,7 @@ class AutoscalerReport:
 
 @dataclass(frozen=True)
 class DesiredTraffic:
-    """What the current step asks of the route."""
+    """The current step asks this of the route."""
 
     stable: str  # revision
     canary: str  # revision
@@ -54,7 +54,7 @@ class DesiredTraffic:
 
 @dataclass(frozen=True)
 class NetworkCondition:
-    """blocking: pods wait for the network before their upgrade starts."""
+    """If it is `blocking`, pods wait for the network before their upgrade starts."""
 
     status: str
     reason: Reason

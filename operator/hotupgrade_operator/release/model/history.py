@@ -1,6 +1,6 @@
-"""status.history: the revisions that were tried. New pods and rollbacks find their artifact there.
+"""Records the revisions that were tried, so that new pods and rollbacks find their artifacts.
 
-Each function returns the changed status. limit: spec.revisionHistoryLimit; time: RFC 3339.
+Each function returns a changed copy. `limit` is spec.revisionHistoryLimit, and `time` is RFC 3339.
 """
 
 from typing import TypeVar
@@ -23,7 +23,7 @@ Remembered = TypeVar("Remembered", bound=RememberedStatus)  # a Memory, or the n
 
 
 def tried(memory: Remembered, target: Target, time: str, limit: int) -> Remembered:
-    """Added when the upgrade begins: new pods and rollbacks need artifact and base from then on."""
+    """Adds the target when its upgrade begins: new pods and rollbacks need it from then on."""
     known = entry(memory, target.revision)
     if known is not None and known.base == target.base and known.result != REJECTED:
         return memory
@@ -62,8 +62,8 @@ def became_stable(memory: Remembered, target: Target, time: str, limit: int) -> 
 
 
 def rejected(memory: Remembered, revision: str, generation: int, why: HistoryEntry) -> Remembered:
-    """The revision is not tried again for this generation of the spec. why: its reason, message,
-    pod and time."""
+    """Keeps the revision from being tried again for this generation of the spec. `why` has the
+    reason, the message, the pod and the time."""
     known = entry(memory, revision) or HistoryEntry(revision=revision)
     changed = replace(
         known, result=REJECTED, reason=why.reason, message=why.message, pod=why.pod, time=why.time

@@ -1,4 +1,4 @@
-"""Signs that an app has one identity for each pod, which two processes would share.
+"""Finds signs that an app has one identity for each pod, which two processes would share.
 
 The ports are the defaults of the products. A database, a cache or another HTTP service is no sign.
 """
@@ -22,7 +22,7 @@ KUBERNETES = "the Kubernetes API"
 
 
 def sign_of(seen: Observation) -> str:
-    """Where the app connects; empty without a sign. It is kept until the spec is edited."""
+    """Says where the app connects, if that is such a sign. It is kept until the spec is edited."""
     if not seen.spec.handoff.checks_overlap:
         return ""
     if found := next((s for pod in seen.pods if pod.launcher for s in signs(pod.launcher)), ""):

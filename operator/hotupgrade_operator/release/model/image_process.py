@@ -1,4 +1,4 @@
-"""The command and the stop signal that the app gets from its image, and what follows from them.
+"""Decides whether running pods would start and stop an image's app as a new pod does.
 
 Both are fixed when a container is created, so an image that changes one needs new pods.
 """
@@ -41,7 +41,7 @@ class ImageFacts:
 
 
 def questions(facts: ImageFacts, image: ResolvedImage) -> list[Question]:
-    """All that must be known. Of two images with one tag, the newer comes last."""
+    """Returns what must be known about images. Of two with one tag, the newer comes last."""
     app = facts.app
     of_command = bool(app.name) and not app.command
     if not facts.images.enabled or not (of_command or uses_signal_of_image(facts)):
@@ -69,7 +69,7 @@ def questions(facts: ImageFacts, image: ResolvedImage) -> list[Question]:
 
 
 def image_command(facts: ImageFacts) -> list[str]:
-    """For the status: spec.command, if it is or was the command of the pods' image."""
+    """Returns spec.command if that is or was the command of the pods' image."""
     app, view = facts.app, facts.images
     if app.command or not view.own_command(facts.spec):
         return view.image_command if app.command else facts.spec.command
@@ -89,7 +89,7 @@ def uses_signal_of_image(facts: ImageFacts) -> bool:
 
 
 def stop_signal(facts: ImageFacts, pod: PodObservation) -> str:
-    """For the pod's processes. Empty if it is not known."""
+    """Returns the stop signal of the pod's processes, or an empty text if it is not known."""
     config = facts.images.find(*_first_image(pod))
     return SIGNALS.get(_chosen_signal(facts) or (config.stop_signal if config else ""), "")
 
@@ -128,8 +128,8 @@ def process_change(facts: ImageFacts, ref: str, image: ResolvedImage) -> str:
 
 
 def moved_tag(facts: ImageFacts) -> str:
-    """A token for a rolling update, if pods got the command of an image that their tag no longer
-    named. It stays the same while nodes have different images with that tag."""
+    """Returns a token for a rolling update, if pods got the command of an image that their tag no
+    longer named. It stays the same while nodes have different images with that tag."""
     config = facts.images.find(facts.app.image) if uses_command_of_image(facts) else None
     if config is None or (command := _command(facts, config)) is None:
         return ""

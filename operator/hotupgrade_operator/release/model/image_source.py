@@ -1,4 +1,4 @@
-"""Artifacts that come from a container image, and the image's digest."""
+"""Pins an artifact's image to a digest, so that a tag that moves gives no pod another version."""
 
 import re
 
@@ -18,7 +18,7 @@ def image_source(artifact: Artifact | None) -> OciSource | None:
 
 
 def copied_source(artifact: Artifact | None) -> OciSource | None:
-    """None also for a whole image, of which nothing is copied."""
+    """Returns the image from which files are copied. Nothing is copied from a whole image."""
     return None if is_whole_image(artifact) else image_source(artifact)
 
 
@@ -28,9 +28,8 @@ def follows_workload(artifact: Artifact | None) -> bool:
 
 
 def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | None:
-    """The artifact with the image's digest in place of its tag, which becomes the version's name if
-    it has none. Unchanged if it does not come from an image, or if this is the digest of another
-    ref or path."""
+    """Puts the image's digest in place of its tag, which names the version if nothing else does. An
+    artifact that comes from no image, or from another ref or path, stays as it is."""
     source = image_source(artifact)
     if artifact is None or artifact.source is None or source is None:
         return artifact
@@ -43,13 +42,13 @@ def with_digest(artifact: Artifact | None, image: ResolvedImage) -> Artifact | N
 
 
 def version_of(artifact: Artifact | None) -> str:
-    """Its version, or else the tag of its image; empty if it has neither."""
+    """Returns the artifact's version, or else the tag of its image. It may have neither."""
     source = image_source(artifact)
     return (artifact.version if artifact else "") or (tag_of(source.ref) if source else "")
 
 
 def tag_of(ref: str) -> str:
-    """Empty if the image's name has none."""
+    """Returns an empty text if the image's name has no tag."""
     tag = TAG.search(ref.partition("@")[0])
     return tag.group()[1:] if tag else ""
 
@@ -74,23 +73,23 @@ def name_with_digest(ref: str, image_id: str) -> str:
 
 
 def is_of_repository(image_id: str, ref: str) -> bool:
-    """image_id: as a node reports it."""
+    """Whether the image ID that a node reports names the repository of `ref`."""
     return _repository(image_id.rpartition("://")[2]) == _repository(ref)
 
 
 def with_image_digest(ref: str, digest: str) -> str:
-    """NAME:TAG@DIGEST. The tag stays, for people."""
+    """Returns NAME:TAG@DIGEST. The tag stays, for people."""
     return f"{ref.partition('@')[0]}@{digest}"
 
 
 def name_to_pull(pinned: str, ref: str) -> str:
-    """pinned: the result of `name_with_digest` for ref. A pod may not be allowed to pull from
-    another repository, so then it uses the tag."""
+    """Returns `pinned`, the result of `name_with_digest` for `ref`, unless it names another
+    repository. A pod may not be allowed to pull from there, so then it uses the tag."""
     return pinned if _repository(pinned) == _repository(ref) else ref
 
 
 def exact_name(ref: str, image_id: str) -> str:
-    """The name that gets the image which a node reports for ref, as far as one does."""
+    """Returns the name that gets the image which a node reports for `ref`, as far as one does."""
     return name_to_pull(name_with_digest(ref, image_id) or ref, ref)
 
 
@@ -101,7 +100,7 @@ def _repository(ref: str) -> str:
 
 
 def followed_scope(artifact: Artifact | None) -> OciScope | None:
-    """None if the artifact does not follow the workload's image."""
+    """Returns None if the artifact does not follow the workload's image."""
     source = image_source(artifact)
     return source.scope if source and not source.ref else None
 

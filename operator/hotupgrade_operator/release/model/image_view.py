@@ -1,4 +1,4 @@
-"""What a reconcile or the webhook knows about the commands and stop signals of images."""
+"""Keeps what a reconcile or the webhook knows about the commands and stop signals of images."""
 
 from dataclasses import dataclass, field
 from typing import Self
@@ -44,19 +44,19 @@ class ImageView:
         return any(each.of_command for each in self.open)
 
     def find(self, ref: str, digest: str = "") -> ImageConfig | None:
-        """Without a digest: the image that the tag named last."""
+        """Without a digest, it returns the image that the tag named last."""
         named = (each for each in reversed(self.configs) if ref in (each.ref, each.alias or None))
         return next((each for each in named if digest in ("", each.digest)), None)
 
     def own_command(self, spec: HotUpgradeSpec) -> list[str]:
-        """spec.command, unless it only repeats the command of an image."""
+        """Returns spec.command, unless that only repeats the command of an image."""
         of_images: list[list[str] | None] = [self.image_command]
         if self.of_enable is not None:
             of_images += [self.of_enable.command(has_arguments) for has_arguments in (False, True)]
         return [] if self.enabled and spec.command in of_images else spec.command
 
     def own_stop_signal(self, spec: HotUpgradeSpec) -> str:
-        """Empty if the spec leaves it to the container. In mode Signal, the profile has one."""
+        """It is empty if the spec leaves it to the container, which mode Signal never does."""
         signal = spec.handoff.stop_signal
         is_set = self.names_stop_signal or signal != "SIGTERM" or spec.handoff.signal is not None
         return signal if is_set else ""

@@ -1,4 +1,4 @@
-"""What a reconcile observes about the injection of new pods."""
+"""Keeps what a reconcile observes about the injection of new pods, for wanted/injection.py."""
 
 from dataclasses import dataclass
 

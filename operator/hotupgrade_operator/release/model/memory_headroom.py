@@ -1,4 +1,4 @@
-"""Whether a container's memory limit leaves room for a second process.
+"""Decides whether a container's memory limit leaves room for a second process.
 
 The estimate for the new process is the peak of the old one. Both must leave a margin below the
 limit, or the launcher kills the new one. With `resources: Resize`, the container is enlarged until
@@ -15,8 +15,8 @@ START_MARGIN = 32 * MEBIBYTE  # or an eighth of the limit, if that is less
 
 
 class Headroom(msgspec.Struct, frozen=True, gc=False):
-    """In bytes. used: by the whole container; process, peak: by the one that serves. A struct,
-    because a plan makes one for each pod."""
+    """All figures are bytes. `used` is of the whole container; `process` and `peak` are of the
+    process that serves. It is a struct, because a plan makes one for each pod."""
 
     limit: int
     used: int
@@ -33,7 +33,7 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def fits_twice(self) -> bool:
-        """If nothing else used memory, such as a probe or a process that has just ended."""
+        """Whether both would fit if no probe, and no process that has just ended, used memory."""
         return self.process + self.peak <= self._usable
 
     @property
@@ -43,8 +43,8 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def enough(self) -> int:
-        """The limit with room for a process that uses 50 % more, in whole MiB; the present one if
-        it has that."""
+        """Returns a limit with room for a process that uses 50 % more, in whole MiB. The present
+        one stays if it has that."""
         if self.room >= self._wanted:
             return self.limit
         both = self.used + self._wanted
@@ -68,8 +68,8 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
 
 def headroom_of(launcher: LauncherStatus, declared_limit: int = 0) -> Headroom | None:
-    """None: there is no limit, or no estimate, as while two processes run. declared_limit: in the
-    pod's spec, for a launcher that cannot read its cgroup."""
+    """Returns None without a limit or an estimate, as while two processes run. The limit in the
+    pod's spec stands in if the launcher cannot read its cgroup."""
     limit = launcher.memory_limit_bytes or declared_limit
     if limit <= 0 or len(alive := live_processes(launcher)) != 1:
         return None

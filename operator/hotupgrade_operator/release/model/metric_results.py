@@ -1,4 +1,4 @@
-"""What status.analysis means for the upgrade, and what a person's request does to it.
+"""Decides what the measurements mean for the upgrade, and what a person's request does to them.
 
 features/analysis makes the measurements, and counts them there.
 """
@@ -31,7 +31,7 @@ NO_PROVIDER = AnalysisProvider()
 
 @dataclass(frozen=True)
 class Result:
-    """Of the whole analysis."""
+    """This is the result of all metrics together."""
 
     phase: MetricPhase
     message: str = ""
@@ -41,7 +41,7 @@ NOTHING_MEASURED = Result(MetricPhase.SUCCESSFUL)
 
 
 def started(name: str, at: str) -> MetricStatus:
-    """A metric without measurements."""
+    """Returns a metric without measurements."""
     return MetricStatus(name=name, started_at=at)
 
 
@@ -56,12 +56,12 @@ def restarted(statuses: Sequence[MetricStatus], now: datetime) -> list[MetricSta
 
 
 def pausing(statuses: Sequence[MetricStatus]) -> set[str]:
-    """The names of the metrics that pause the upgrade."""
+    """Returns the names of the metrics that pause the upgrade."""
     return {each.name for each in statuses if each.phase in PAUSING}
 
 
 def result(statuses: Sequence[MetricStatus]) -> Result:
-    """The worst phase of all metrics; Successful where there are none."""
+    """Returns the worst phase of all metrics, or Successful if there are none."""
     worst = min(statuses, key=lambda each: WORST_FIRST.index(each.phase), default=None)
     if worst is None or worst.phase is MetricPhase.WAIVED:
         return NOTHING_MEASURED
@@ -81,8 +81,7 @@ def step_succeeded(names: Sequence[str], memory: Memory) -> bool:
 
 
 def result_of_upgrade(memory: Memory, wanted: Wanted) -> Result:
-    """Of the upgrade to the wanted revision. Before it begins, the status has the measurements of
-    the one before."""
+    """Until the upgrade begins, it ignores the stored measurements: they are of the one before."""
     if not has_begun(memory, wanted):
         return NOTHING_MEASURED
     return result(memory.analysis)
@@ -97,7 +96,7 @@ def provider_of(analysis: Analysis, metric: Metric) -> AnalysisProvider:
 
 
 def gates(spec: HotUpgradeSpec) -> set[str]:
-    """The names of the webhooks that steps name. Each is called only in such a step."""
+    """Returns the names of the webhooks that steps name. Each is called only in such a step."""
     if (analysis := spec.analysis) is None:
         return set()
     named = {n for step in spec.strategy.steps if step.analysis for n in step.analysis.metrics}
@@ -105,8 +104,8 @@ def gates(spec: HotUpgradeSpec) -> set[str]:
 
 
 def scraped(spec: HotUpgradeSpec) -> set[str]:
-    """The names of the metrics whose values may come from the old process of a pod, as long as that
-    has clients. A webhook that is no gate may read a monitoring system."""
+    """Names the metrics whose values may come from the old process of a pod, as long as that has
+    clients. A webhook that is no gate may read a monitoring system."""
     if (analysis := spec.analysis) is None:
         return set()
     names = {m.name for m in analysis.metrics if provider_of(analysis, m).process is None}

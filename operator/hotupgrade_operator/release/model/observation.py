@@ -1,4 +1,4 @@
-"""What a reconcile observes of one HotUpgrade. Once the observer returns it, it never changes.
+"""Defines what a reconcile observes of one HotUpgrade. An observation never changes.
 
 What follows from it is in wanted.py.
 """
@@ -25,7 +25,7 @@ from hotupgrade_api.resource import (
     WorkloadRef,
 )
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_api.stop_first import StopProgress
+from hotupgrade_api.stop_first import Permit, StopProgress
 from hotupgrade_operator.objects.admitted_pod import NOT_ASKED, Admission
 from hotupgrade_operator.objects.kube import managed_fields
 from hotupgrade_operator.objects.kube.disruption_budget import Budget
@@ -136,17 +136,17 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def progress(self) -> Progress | None:
-        """Of its last upgrade."""
+        """Returns the state of the pod's last upgrade."""
         return self.agent.progress if self.agent else None
 
     @property
     def recovery(self) -> Progress | None:
-        """The agent's own upgrade, which brings a process back after a failure."""
+        """Returns the agent's own upgrade, which brings a process back after a failure."""
         return self.agent.recovery if self.agent else None
 
     @property
     def stop(self) -> StopProgress | None:
-        """Of its last upgrade, if that stops first."""
+        """Returns the state of the stop, if the pod's last upgrade stops first."""
         return self.agent.progress.stop_first if self.agent and self.agent.progress else None
 
     @property
@@ -169,9 +169,13 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_stopping_first(self) -> bool:
-        """Whether it has such an upgrade, whose new process has not got the clients yet."""
+        """Whether its upgrade stops first, and the new process has not got the clients yet."""
         progress = self.progress
         return progress is not None and self.stop is not None and progress.state in BEFORE_RELEASE
+
+    @property
+    def awaits_permit(self) -> bool:
+        return self.is_stopping_first and self.stop is not None and self.stop.permit is Permit.STAGE
 
     @property
     def launcher(self) -> LauncherStatus | None:
@@ -185,7 +189,7 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def responds(self) -> bool:
-        """Both the agent and the launcher."""
+        """Whether both the agent and the launcher respond."""
         return self.agent is not None and self.agent.launcher is not None
 
     @property
@@ -206,14 +210,14 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_ending(self) -> bool:
-        """Deleted, or its launcher is stopping: a node that shuts down or evicts the pod stops the
-        containers while the API server still shows them running."""
+        """Whether it is deleted, or its launcher is stopping. A node that shuts down or evicts the
+        pod stops the containers while the API server still shows them running."""
         launcher = self.launcher
         return self.terminating or (launcher is not None and launcher.stopping)
 
     @property
     def is_live(self) -> bool:
-        """Whether a container that is added to it can report a result."""
+        """Whether it neither ends nor is on a lost node, so that a change of it can take effect."""
         return not (self.is_ending or self.node_is_lost)
 
 

@@ -1,4 +1,4 @@
-"""Which of the workload's images a pod was created with, and which one it certainly was not.
+"""Decides which of the workload's images a pod was created with, and which it certainly was not.
 
 Other webhooks may change the name in a pod: they choose a mirror, add a digest, or replace the tag
 with one. So the name alone does not always tell. But two releases may also differ only in their
@@ -19,8 +19,8 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 
 
 def origin(seen: Observation, pod: PodObservation, own: str) -> str:
-    """The image as the pod template named it. own: as the pod names it; that is also the result if
-    nothing else is known."""
+    """Returns the pod's image as the pod template named it. `own` is the name in the pod, and also
+    the result if nothing else is known."""
     hold = seen.workload.hold.record
     got_one_hot = pod.running_image or program_of(pod.revision_label) not in ("", IMAGE_REVISION)
     if hold is None or got_one_hot:
@@ -40,9 +40,9 @@ def origin(seen: Observation, pod: PodObservation, own: str) -> str:
 
 
 def other_images(seen: Observation, pods: Iterable[PodObservation], name: str) -> frozenset[str]:
-    """The first images of these pods that are certainly not the one that a template with this name
-    gives. A webhook may change the name, so that a new pod would get the same image again. Without
-    a dry run, only a pod with the template's image shows that none does."""
+    """Returns the first images of these pods that a template with this name certainly does not
+    give. A webhook may change the name, so that a new pod would get the same image again. Without a
+    dry run, only a pod with the template's image shows that none does."""
     digests = {pod.first_image: pod.image_digest for pod in pods if pod.first_image}
     if digests.keys() <= {name}:
         return frozenset()
@@ -69,14 +69,14 @@ def _is_other(name: str, own: str, digests: Mapping[str, str], releases: Collect
 
 
 def is_other_release(name: str, own: str) -> bool:
-    """Whether the digests or the tags prove it. A mirror may have any repository."""
+    """Whether digests or tags prove that the images differ. A mirror may have any repository."""
     if image_digest(name) and image_digest(own):
         return image_digest(name) != image_digest(own)
     return bool(tag_of(name) and tag_of(own)) and tag_of(name) != tag_of(own)
 
 
 def _may_become(name: str, own: str) -> bool:
-    """Whether a webhook can have made `own` from it. own: empty if the pod has no record."""
+    """Whether a webhook can have made `own` from the name. A pod without a record has no `own`."""
     if not own:
         return True
     has_tag = tag_of(own) == tag_of(name) or (not tag_of(own) and "@" in own)
@@ -85,7 +85,7 @@ def _may_become(name: str, own: str) -> bool:
 
 
 def _likeness(name: str, own: str) -> tuple[bool, int]:
-    """To name the digest counts more than any part of the repository."""
+    """The same digest counts more than any part of the repository."""
     return _name_same_digest(name, own), _equal_parts(name, own)
 
 
@@ -94,7 +94,7 @@ def _name_same_digest(name: str, own: str) -> bool:
 
 
 def _equal_parts(name: str, own: str) -> int:
-    """At the end of the two repositories."""
+    """Counts the equal parts at the end of the two repositories."""
     pairs = zip(reversed(_path(name)), reversed(_path(own)), strict=False)
     return len(list(takewhile(lambda pair: pair[0] == pair[1], pairs)))
 

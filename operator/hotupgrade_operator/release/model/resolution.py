@@ -1,4 +1,4 @@
-"""Whether the present spec is accepted, with the digest of its image, or what it waits for.
+"""Defines whether the present spec is accepted, with its image's digest, or what it waits for.
 
 Only a `Resolved` spec is carried out. With any other result, the last accepted spec stays in force,
 so that a typing error or a registry that is down changes nothing that runs.
@@ -101,9 +101,9 @@ def unavailable(ref: str, why: str) -> Unavailable:
 
 
 def pinned_spec(spec: HotUpgradeSpec, image: ResolvedImage) -> HotUpgradeSpec:
-    """The spec with the image's digest. Revision IDs, status.history and status.acceptedSpec are
-    made from it, so it must stay the same in every release. They store an image that only new pods
-    can get with `requires: Restart`."""
+    """Returns the spec with the image's digest. Revision IDs, status.history and
+    status.acceptedSpec are made from it, so it must stay the same in every release. They store an
+    image that only new pods can get with `requires: Restart`."""
     artifact = with_digest(spec.artifact, image)
     if artifact is not None and image.refused:
         artifact = replace(artifact, requires=ArtifactRequires.RESTART)

@@ -1,4 +1,4 @@
-"""Revisions: which one the spec asks for, which one is stable, and which were tried."""
+"""Finds the revision that the spec asks for, the stable one, and those that were tried."""
 
 from dataclasses import dataclass
 from datetime import UTC, datetime
@@ -35,7 +35,7 @@ IMAGE = Target(IMAGE_REVISION)
 
 
 def last_accepted(memory: RememberedStatus) -> Target:
-    """What the last accepted spec asks for, also where it was rejected since."""
+    """Returns what the last accepted spec asks for, also if that was rejected since."""
     if memory.rejected_revision and memory.rejected_generation == memory.accepted_generation:
         return from_history(memory, memory.rejected_revision)
     if not memory.update_revision:
@@ -44,28 +44,27 @@ def last_accepted(memory: RememberedStatus) -> Target:
 
 
 def wanted_artifact(artifact: Artifact | None, memory: RememberedStatus) -> Artifact | None:
-    """What the operator has resolved the spec's artifact to, as far as its status tells."""
+    """Returns what the operator has resolved the spec's artifact to, as far as it remembers."""
     if follows_workload(artifact):
         return last_accepted(memory).artifact
     return with_digest(artifact, memory.image)
 
 
 def wanted_revision(artifact: Artifact | None, memory: RememberedStatus) -> str:
-    """The artifact's revision, with the restart that it has had or is to have."""
+    """Returns the artifact's revision, with the restart that it has had or is to have."""
     program, restart = revision_of(artifact), memory.restart
     return with_restart(program, restart.number) if restart.program == program else program
 
 
 def stable(memory: RememberedStatus) -> Target:
-    """What a rollback goes back to."""
+    """Returns what a rollback goes back to."""
     # Pods may have different images, so their own program gets no version.
     is_own = program_of(memory.stable_revision) == IMAGE_REVISION
     return from_history(memory, memory.stable_revision, "" if is_own else memory.stable_version)
 
 
 def previous_stable(memory: RememberedStatus) -> HistoryEntry:
-    """The stable revision before the present one and its restarts; the image's own where there is
-    no other."""
+    """Returns the stable revision before the present one and its restarts, or the image's own."""
     present = program_of(memory.stable_revision)
     for known in reversed(memory.history):
         if known.result == STABLE and program_of(known.revision) != present:
@@ -83,7 +82,7 @@ def is_rejected(memory: RememberedStatus, revision: str, generation: int) -> boo
 
 
 def current_base(seen: Observation) -> Base | None:
-    """The image of the newest pod."""
+    """Returns the image of the newest pod."""
     known = [pod for pod in seen.pods if pod.agent and pod.agent.base.image and not pod.terminating]
     newest = max(known, key=lambda pod: pod.created, default=None)
     return Base(image=newest.agent.base.image) if newest and newest.agent else None
@@ -97,11 +96,11 @@ def from_history(memory: RememberedStatus, revision: str, version: str = "") -> 
 
 
 def version_name(revision: str, version: str, memory: RememberedStatus) -> str:
-    """The version, and the revision with it where two revisions have the same version. Without a
-    version it is the revision. A restart adds its time.
+    """Names a revision for people: by its version, or by both if two revisions share a version.
 
-    That of the image's own program is the image's tag. version: may be
-    empty if the status has it."""
+    A restart adds its time. The version of the image's own program is the image's tag. `version`
+    may be empty if the status has it.
+    """
     known = [(entry.revision, entry.version) for entry in memory.history]
     known.append((memory.stable_revision, memory.stable_version))
     known.append((memory.update_revision, memory.update_version))

@@ -1,4 +1,4 @@
-"""What the observed route means for steps and pods: no track with weight may be without pods.
+"""Decides what the observed route means for steps and pods: no track with weight may lack pods.
 
 The label hotupgrade.io/revision of a pod says which track it belongs to.
 """
@@ -10,7 +10,7 @@ from hotupgrade_operator.release.model.observation import Observation, PodObserv
 
 
 def canary_weight(seen: Observation) -> int | None:
-    """The canary's current weight; None while the operator does not control the route."""
+    """Returns the canary's weight, or None while the operator does not control the route."""
     return max(seen.route.canary_weights, default=None) if seen.route.is_controlled else None
 
 
@@ -54,8 +54,8 @@ def has_left_stable_track(seen: Observation, desired: DesiredTraffic, pod: PodOb
 def pods_that_keep_their_label(
     seen: Observation, desired: DesiredTraffic | None, labels: Mapping[str, str]
 ) -> frozenset[str]:
-    """Names of pods whose revision label must not change yet: a track that has weight, or gets it,
-    would be without pods. labels: that the pods are to have, by their names."""
+    """Names the pods whose revision label must not change yet: a track that has weight, or gets it,
+    would be without pods. `labels` has the label that each pod is to get, by its name."""
     route, weights = seen.route, seen.route.canary_weights
     if not weights:
         return frozenset()

@@ -1,4 +1,7 @@
-"""The second process of the app in a pod: whether it runs, and whether the limits allow it."""
+"""Decides whether a second process runs in a pod, and whether the pod's limits allow one.
+
+A start without enough memory or CPU would harm the process that serves.
+"""
 
 from hotupgrade_api.agent_messages import FINAL, AgentStatus
 from hotupgrade_api.handoff import Handoff, HandoffResources
@@ -13,12 +16,12 @@ CHEAP_SECONDS_AT_LIMIT = 3.0
 
 
 def has_two_processes(pod: PodObservation) -> bool:
-    """False if the agent does not respond: it ends upgrades by itself, so nothing waits for it."""
+    """A silent agent counts as False: it ends upgrades by itself, so nothing waits for it."""
     return pod.agent is not None and reports_two_processes(pod.agent)
 
 
 def reports_two_processes(agent: AgentStatus) -> bool:
-    """Or will soon, because its upgrade has begun. The old process counts until it is drained."""
+    """Whether two processes run, or soon will. The old process counts until it is drained."""
     if agent.recovery or (agent.progress is not None and agent.progress.state not in FINAL):
         return True
     return agent.launcher is not None and len(live_processes(agent.launcher)) > 1
@@ -38,14 +41,14 @@ def can_enlarge(pod: AssessedPod, handoff: Handoff) -> bool:
 
 
 def why_not_enlarged(pod: AssessedPod, handoff: Handoff) -> str:
-    """Empty if it can be, or need not."""
+    """Says why the container cannot be enlarged. It is empty if it can be, or need not be."""
     if handoff.resources is not HandoffResources.RESIZE or not pod.not_enlarged:
         return ""
     return f"the container cannot be enlarged: {pod.not_enlarged}"
 
 
 def shared_cpus(pod: AssessedPod, handoff: Handoff) -> float:
-    """The CPU limit of both processes together. 0: there is none, or the user accepts that."""
+    """Returns the CPU limit that both processes share, or 0 if there is none to check."""
     if not (pod.limits.cpus and pod.may_overlap and handoff.checks_overlap):
         return 0.0
     if handoff.resources is HandoffResources.IGNORE:
@@ -54,7 +57,7 @@ def shared_cpus(pod: AssessedPod, handoff: Handoff) -> float:
 
 
 def start_costs(launcher: LauncherStatus | None) -> list[float | None]:
-    """The CPU seconds that each serving process needed to start; None if that is unknown."""
+    """Returns the CPU seconds that each serving process needed to start; None where unknown."""
     processes = launcher.generations if launcher else ()
     return [each.start_cpu_seconds for each in processes if each.state is ProcessState.SERVING]
 

@@ -1,4 +1,4 @@
-"""When a revision becomes the stable one, with which new pods start.
+"""Decides when a revision becomes the stable one, with which new pods start.
 
 A large fleet always has a young pod that still runs the previous revision. If every pod had to run
 the new revision at the same moment, it would never become stable.
@@ -40,8 +40,8 @@ def none_is_ready(standings: Standings) -> bool:
 
 
 def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
-    """A pod that has turned unready since the revision got its users. One that was unready before
-    does not count: the revision may be the cure.
+    """Returns a pod that has turned unready since the revision got its users. One that was unready
+    before does not count: the revision may be the cure.
 
     The kubelet may need longer than a short window. So a pod also counts after its window, while
     no pod that has committed the revision is ready.

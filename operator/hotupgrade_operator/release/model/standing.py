@@ -1,4 +1,8 @@
-"""Where one pod is on its way to a revision."""
+"""Decides where one pod is on its way to a revision, and whether a failure counts against that.
+
+A pod is done only when it has proven the revision. A failure that lies in the pod, such as a lack
+of memory, must not reject a good version.
+"""
 
 from collections.abc import Sequence
 from enum import Enum
@@ -18,7 +22,7 @@ SHORTAGES = (FailureReason.MEMORY_HEADROOM, FailureReason.RESOURCE_SHORTAGE)
 
 
 class Standing(Enum):
-    """Where a pod is on its way to a revision."""
+    """The values are reasons and labels of metrics, so they stay when a member is renamed."""
 
     ABSENT = "Absent"  # it starts, ends or is left out, so there is nothing to do
     NOT_INJECTED = "NotInjected"
@@ -62,9 +66,9 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return command_id(self.revision, self.owner, self.number, tries)
 
     def has_failed(self, pod: AssessedPod, progress: Progress) -> bool:
-        """Also where an earlier attempt started the upgrade, and it failed only now. An upgrade
-        that we stopped, or that lacked resources, has not failed. After a restart of its container,
-        it gets one more try: the node or a person may have caused that."""
+        """Whether the pod's upgrade has failed in this attempt, even if an earlier one started it.
+        An upgrade that we stopped, or that lacked resources, has not failed. After a restart of its
+        container, it gets one more try: the node or a person may have caused that."""
         if progress.state is not PodState.FAILED or lacked_resources(pod) or must_stop_first(pod):
             return False
         if (
@@ -166,7 +170,7 @@ def holds_process(pod: AssessedPod) -> bool:
 
 
 def reported(pod: AssessedPod, standing: Standing) -> Standing:
-    """For status and metrics: a pod that is done but does not respond is reported unreachable."""
+    """Status and metrics call a pod unreachable if it is done but does not respond."""
     if standing is Standing.REPLACED:
         return Standing.BOOTED
     unresponsive = not pod.responds and (standing is Standing.DONE or pod.is_left_out)
@@ -176,13 +180,13 @@ def reported(pod: AssessedPod, standing: Standing) -> Standing:
 
 
 def failed_hand_over(pod: AssessedPod) -> Progress | None:
-    """The pod's last upgrade, where the old process could not hand over. That says nothing about
-    the new version."""
+    """Returns the pod's last upgrade if the old process could not hand over. That says nothing
+    about the new version."""
     return _failed_with(pod, FailureReason.NOT_HOT_CAPABLE) or killed_for_memory(pod)
 
 
 def killed_for_memory(pod: AssessedPod) -> Progress | None:
-    """The pod's last upgrade, where the kernel ended the container with both processes."""
+    """Returns the pod's last upgrade if the kernel ended the container with both processes."""
     last = pod.progress if pod.was_oom_killed and pod.stop is None else None
     if last is None or last.state is not PodState.FAILED or last.retired or not last.interrupted:
         return None
@@ -204,17 +208,17 @@ def _keeps_failed(pod: AssessedPod, revision: str) -> bool:
 
 
 def found_other_libraries(pod: AssessedPod) -> Progress | None:
-    """The pod's last upgrade, where the program needs libraries that only its own image has."""
+    """Returns the pod's last upgrade if the program needs libraries that only its image has."""
     return _failed_with(pod, FailureReason.OTHER_LIBRARIES)
 
 
 def fetch_failed(pod: AssessedPod) -> Progress | None:
-    """The pod's last upgrade, where it did not get the program."""
+    """Returns the pod's last upgrade if it did not get the program."""
     return _failed_with(pod, FailureReason.FETCH_FAILED, FailureReason.STORE_FULL)
 
 
 def lacked_resources(pod: AssessedPod) -> Progress | None:
-    """The pod's last upgrade, where the launcher had no memory or kernel resources for a second
+    """Returns the pod's last upgrade if the launcher had no memory or kernel resources for a second
     process. That says nothing about the new version."""
     return None if pod.stop and pod.stop.started else _failed_with(pod, *SHORTAGES)
 
@@ -225,7 +229,7 @@ def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
 
 
 def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
-    """The same, also if the pod runs a copy of it already."""
+    """Whether a restart finds its program in the pod: as its own, or as a copy that runs."""
     running = pod.committed_revision
     is_restart = running != revision and program_of(running) == program_of(revision)
     return is_restart or uses_own_program(pod, revision, image)

@@ -1,4 +1,7 @@
-"""Where all pods of a HotUpgrade are on their way to a revision."""
+"""Decides where all pods are on their way to a revision, or back to the stable one.
+
+A revision is made for one image, so a pod with another image goes back to its own program.
+"""
 
 from collections.abc import Collection, Iterable
 
@@ -15,12 +18,9 @@ NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
 
 
 def find_standings(
-    wanted: Wanted,
-    memory: Memory,
-    target: Target,
-    only: Iterable[AssessedPod] | None = None,
+    wanted: Wanted, memory: Memory, target: Target, only: Iterable[AssessedPod] | None = None
 ) -> Standings:
-    """The way forward: every pod goes to the same target."""
+    """On the way forward, every pod goes to the same target."""
     this = attempt(wanted.seen, memory, target)
     pods = wanted.pods if only is None else only
     found = tuple((pod, _standing(pod, target, this)) for pod in pods)
@@ -35,7 +35,7 @@ def find_standings(
 def find_rollback_standings(
     wanted: Wanted, memory: Memory, replaced: Collection[str] = ()
 ) -> Standings:
-    """The way back: each pod goes to the stable target for its image. replaced: the names of those
+    """On the way back, each pod goes to the stable target for its image. `replaced` names the pods
     that were created with the rejected one."""
     attempts = {t.revision: attempt(wanted.seen, memory, t) for t in (IMAGE, stable(memory))}
     targets = ((pod, stable_target(memory, pod)) for pod in wanted.pods)
@@ -49,7 +49,7 @@ def find_rollback_standings(
 
 
 def stable_target(memory: Memory, pod: AssessedPod) -> Target:
-    """The stable revision, or the image's own where the stable one was made for another image."""
+    """Returns the stable revision, or the image's own if that one was made for another image."""
     target = stable(memory)
     image = pod.agent.base.image if pod.agent else ""
     # With a twin, the app's container may no longer have its first image.
@@ -62,7 +62,7 @@ def stable_target(memory: Memory, pod: AssessedPod) -> Target:
 
 
 def attempt(seen: Observation, memory: Memory, target: Target) -> Attempt:
-    """The present attempt at the target."""
+    """Returns the present attempt at the target."""
     # The revision `image` fits any image.
     image = target.base_image if target.artifact else ""
     is_stable = target.revision == memory.stable_revision

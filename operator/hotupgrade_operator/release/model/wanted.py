@@ -1,4 +1,4 @@
-"""What follows from an observation, before any action is planned. The package `wanted` finds it."""
+"""Defines what follows from an observation, before any action. The package `wanted` finds it."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -79,7 +79,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def revision(self) -> str:
-        """What serves; empty if the agent does not respond."""
+        """Returns the revision that serves. It is empty if the agent does not respond."""
         return self.restarted.get(self.agent.revision, self.agent.revision) if self.agent else ""
 
     @property
@@ -88,15 +88,14 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def committed_revision(self) -> str:
-        """What its container runs after a restart: the last known one if the agent does not
-        respond."""
+        """Returns what its container runs after a restart, as far as that is known."""
         if self.agent is None:
             return self.revision_label or self.first_revision
         return self.restarted.get(self.agent.committed_revision, self.agent.committed_revision)
 
     @cached_property  # a plan needs it several times
     def headroom(self) -> Headroom | None:
-        """None: there is no limit, or no estimate, as while two processes run."""
+        """It is None without a limit or an estimate, as while two processes run."""
         if not self.may_overlap:
             return None
         if self.twin is not None and not (self.twin.shares_memory or self.restarts_in_place):
@@ -123,7 +122,7 @@ class Wanted:
     target: Target  # the revision that the spec asks for
     resolution: Resolution
     delivery: Delivery  # of the target
-    forecast: CheckResults  # for the next image; the delivery's, unless pods run their own image
+    forecast: CheckResults  # how the next image would arrive. Differs only if pods run their own
     pods: tuple[AssessedPod, ...] = ()
     images: ImageView = NO_IMAGES
     scope: OciScope | None = None  # None: no valid spec follows the workload's image
@@ -155,7 +154,7 @@ class Wanted:
 
     @property
     def image_of_hold(self) -> str:
-        """The image that the rollout is held for, or else the followed one."""
+        """Returns the image that the rollout is held for, or else the followed one."""
         record = self.seen.workload.hold.record
         return record.image if record else self.followed_image
 
@@ -175,7 +174,7 @@ class Wanted:
 
     @property
     def window_seconds(self) -> int:
-        """The rollback window."""
+        """The rollback window lasts at least the workload's minReadySeconds."""
         return max(self.spec.handoff.rollback_window_seconds, self.seen.workload.min_ready_seconds)
 
     @property
@@ -185,8 +184,8 @@ class Wanted:
         return max(early.first_wave_seconds, self.seen.workload.min_ready_seconds) if early else 0
 
     def image_to_publish(self, pod: PodObservation, revision: str) -> str | None:
-        """The pod's running image with this revision; empty for that of its spec. None: the
-        annotation has it already, or it is not known."""
+        """Returns the pod's running image with this revision, or an empty text for that of its
+        spec. It returns None if the annotation has it already, or if it is not known."""
         if program_of(revision) == IMAGE_REVISION:
             image = pod.first_image if pod.twin and pod.running_image else ""
         else:

@@ -2,7 +2,7 @@
 
 Start with plan.py. Its phases, in order:
 
-    1 status_recovery what the status has missed
+    1 status_recovery what the memory has missed
     2 requests        promote, pause, resume, abort, retry, restart, undo (stable_versions)
     3 plan            where each pod stands. features/plan.py then adds the measurements
     4 decision        upgrade, wait or roll back (rejection)

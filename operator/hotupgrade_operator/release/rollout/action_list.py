@@ -101,7 +101,7 @@ def list_actions(
 
 
 def started_version(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> StartedVersion:
-    """For the status, and for the hold."""
+    """Returns the version that may have changed data. The status and the hold both store it."""
     if goal in (Goal.HALT, Goal.KEEP):
         return so_far.memory.started
     return StartedVersion() if goal is Goal.ROLL_BACK else stop_first.started(wanted, so_far)
@@ -127,6 +127,7 @@ def _for_stop_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> list[Actio
 def _upgrade(
     wanted: Wanted, decision: Decision, state: UpgradeState, now: datetime
 ) -> list[Action]:
+    """Pods with a third revision go back to the stable one first: no route selects them."""
     memory, target, standings = state.memory, decision.target, state.standings
     if tracks.has_third_revision(wanted, memory, target, standings):
         target = stable(memory)
@@ -141,7 +142,7 @@ def _replaced_pods(
     traffic: DesiredTraffic | None,
     now: datetime,
 ) -> int:
-    """How many pods are to be created with the held image."""
+    """Returns how many pods are to be created with the image of the hold."""
     before, memory, standings = wanted.seen.workload.hold.replaced, state.memory, state.standings
     if decision.goal in (Goal.WAIT, Goal.KEEP):
         return before
@@ -172,7 +173,7 @@ def _permits(
 
 
 def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:
-    """Must come before other commands: an agent obeys only its owner."""
+    """These commands must come before others, because an agent obeys only its owner."""
     actions: list[PodAction] = []
     for pod, standing in standings:
         if pod.agent is None or standing is Standing.ABSENT:
@@ -187,7 +188,7 @@ def _connect_agents(seen: Observation, standings: Standings) -> list[PodAction]:
 def _publish_revisions(
     wanted: Wanted, standings: Standings, labels: Mapping[str, str], keep: Set[str]
 ) -> list[PodAction]:
-    """keep: names of pods whose label must not change yet, because a route selects by it."""
+    """Labels each pod with what it runs, except those in `keep`: a route selects by their label."""
     actions: list[PodAction] = []
     for pod, standing in standings:
         agent = pod.agent

@@ -1,5 +1,8 @@
-"""Phase 7 of a plan: keeps the annotation of objects/records/data_version.py equal to the
-status."""
+"""Phase 7 of a plan: decides the workload's annotation of objects/records/data_version.py.
+
+A backup has no status. Without the annotation, a restored pod would start an old version on new
+data.
+"""
 
 from msgspec.structs import replace
 
@@ -22,7 +25,7 @@ from hotupgrade_operator.release.ways.stop_first import data_revision, version_t
 
 
 def stored_first(wanted: Wanted, goal: Goal, so_far: PlanSoFar) -> tuple[Action, ...]:
-    """The plan's actions. No pod gets a permit to stop if the first one fails."""
+    """Puts the annotation before the plan's actions. No pod gets a permit to stop if that fails."""
     workload, ref = wanted.seen.workload, wanted.seen.spec.workload_ref
     if not (workload.found and ref.api_version == APPS and ref.kind in HOLD_FIELDS):
         return so_far.actions

@@ -1,4 +1,7 @@
-"""Phases 4 and 5 of a plan: the goal and its revision, and then the step towards it."""
+"""Phases 4 and 5 of a plan: decides the goal and its revision, and then the step towards it.
+
+A rejection comes before every other goal, so that no pause and no invalid spec delays a rollback.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -48,7 +51,7 @@ class Decision:
 
 
 def decide(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) -> Decision:
-    """standings: of the pods on their way to the wanted revision."""
+    """Chooses the goal. `standings` are those on the way to the wanted revision."""
     rejection = None
     waits = _waits_for_rollout(wanted, memory, wanted.target)
     # A pod says nothing about a revision that is stable, or whose upgrade has not begun.
@@ -80,7 +83,7 @@ class UpgradeState:
 
     @property
     def in_steps(self) -> bool:
-        """Whether the operator replaces them."""
+        """Whether the operator replaces the pods, step by step."""
         return self.fallback is not None and self.fallback.state is Replacement.IN_STEPS
 
 

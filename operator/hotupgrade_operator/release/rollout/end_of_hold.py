@@ -39,7 +39,7 @@ START_SECONDS = 120.0  # a pod that takes longer may never find a node; it is up
 def actions(
     wanted: Wanted, decision: Decision, state: UpgradeState, replaced: int, now: datetime
 ) -> list[ReleaseWorkload | ReportHold]:
-    """replaced: how many pods are to be created with the held image."""
+    """Ends or reports the hold. `replaced` pods are to be created with its image."""
     hold = wanted.seen.workload.hold
     if hold.state is HoldState.FREE:
         return []
@@ -105,7 +105,7 @@ def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
 
 @dataclass(frozen=True)
 class _HeldRollout:
-    """The conditions of the rules, in the order of the table."""
+    """These are the conditions of the rules, in the order of the table."""
 
     wanted: Wanted
     hold: Hold
@@ -115,7 +115,7 @@ class _HeldRollout:
     now: datetime
 
     def progress(self) -> HoldEvent:
-        """What a hold that stays reports."""
+        """Returns what a hold reports while it stays."""
         wanted, goal, memory = self.wanted, self.decision.goal, self.state.memory
         overdue = is_overdue(wanted, memory, self.state.standings, self.now)
         if not wanted.is_accepted or (overdue and goal is not Goal.WAIT):

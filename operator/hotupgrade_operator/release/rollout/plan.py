@@ -1,4 +1,4 @@
-"""Wanted -> Plan: what one reconcile does, and the status that it writes first.
+"""Wanted -> Plan: decides what one reconcile does, and what it remembers before it acts.
 
 A plan depends only on what is observed and on the time. An operator that restarts in the middle of
 a plan makes the rest of it again.
@@ -33,7 +33,7 @@ from hotupgrade_operator.release.rollout.decision import (
     decide,
 )
 from hotupgrade_operator.release.rollout.rejection import Rejection, is_overdue
-from hotupgrade_operator.release.rollout.status_recovery import current_status
+from hotupgrade_operator.release.rollout.status_recovery import current_memory
 from hotupgrade_operator.release.rollout.tracks import desired_traffic
 from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
@@ -42,7 +42,7 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 class Plan:
     goal: Goal
     target: Target  # the revision that the pods go to
-    memory: Memory  # the observed one, as the phases changed it
+    memory: Memory  # the stored one, as the phases changed it
     standings: Standings = ()  # of the pods on their way to the target
     stages: ActionStages = field(default_factory=ActionStages)
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
@@ -79,7 +79,7 @@ class Plan:
 
 @dataclass(frozen=True)
 class Begun:
-    """A plan before its decision. The analysis adds its measurements to the status here."""
+    """This is a plan before its decision. The analysis adds its measurements to the memory here."""
 
     request: requests.Handled
     memory: Memory
@@ -87,9 +87,9 @@ class Begun:
 
 
 def begin(wanted: Wanted, now: datetime) -> Begun:
-    """Runs the first three phases. Each phase gets the status from the one before."""
-    # 1. What the status has missed.
-    memory = current_status(wanted, now)
+    """Runs the first three phases. Each phase gets the memory from the one before."""
+    # 1. What the memory has missed.
+    memory = current_memory(wanted, now)
     # 2. A request: promote, pause, resume, abort, retry or undo.
     request = requests.handle(wanted, memory, now)
     # 3. Where the pods are on their way to the target.

@@ -1,4 +1,7 @@
-"""The commands to the agents that upgrade pods, or roll them back."""
+"""Decides which agents get a command to upgrade, to change a weight, to promote or to roll back.
+
+No more pods get the version than the step allows, so that a bad one reaches few users.
+"""
 
 from datetime import datetime
 from itertools import takewhile
@@ -36,7 +39,7 @@ STARTED = (Standing.RUNNING, Standing.PROCESS_HELD, Standing.BOOTED, Standing.DO
 def upgrade(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings, now: datetime
 ) -> list[PodAction]:
-    """As many pods as the current step asks for. maxConcurrent limits how many start at a time, or
+    """Upgrades as many pods as the step asks for. maxConcurrent limits how many start at a time, or
     with earlyStart how many flip. Going back has no limit. A pod that must stop before others keeps
     its place until it can start, because they could not go on without it."""
     share = current_share(wanted, memory, target, standings)
@@ -74,8 +77,8 @@ def upgrade(
 def without_displaced_pods(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Standings:
-    """Without the pods whose turn has come, but whose place a later pod has taken. That happens if
-    they were created after it had started. It must not wait for them, because they wait for it."""
+    """Leaves out pods whose turn has come, but whose place a later pod took before they were
+    created. That pod must not wait for them, because they wait for it."""
     if not _stop_in_order(wanted):
         return standings
     share = current_share(wanted, memory, target, standings)
@@ -89,9 +92,9 @@ def without_displaced_pods(
 def roll_back(
     wanted: Wanted, memory: Memory, standings: Standings, now: datetime
 ) -> list[PodAction]:
-    """All pods at once; those that stop first then wait for a permit. A blocked pod that is not
-    ready is rolled back hot all the same: it has nothing to lose, and a StatefulSet would wait for
-    it before it replaces others. That does not apply where a second process could damage data."""
+    """Rolls all pods back at once; those that stop first then wait for a permit. A blocked pod that
+    is not ready goes back hot all the same: it serves nobody, and a StatefulSet would wait for it
+    before it replaces others. That does not apply where a second process could damage data."""
     obstacles = pod_obstacles(wanted, standings)
     alone = not wanted.delivery.may_overlap
     if wanted.release.holds_rollout and not alone:  # no rolling update removes the rejected image

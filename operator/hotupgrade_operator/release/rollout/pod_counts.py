@@ -1,4 +1,4 @@
-"""Counts pods by their standing."""
+"""Counts pods by their standing, so that the steps and the status agree on each number."""
 
 from hotupgrade_api.agent_messages import PodState
 from hotupgrade_operator.release.delivery.table import pod_obstacles
@@ -31,7 +31,7 @@ def updated(standings: Standings) -> int:
 
 
 def flipped(standings: Standings) -> int:
-    """The same, with the pods that are in a rollback window of their own, or commit."""
+    """How many pods serve the revision, are in a rollback window of their own, or commit."""
     return sum(1 for pod, standing in standings if has_flipped(pod, standing))
 
 
@@ -44,18 +44,18 @@ def has_flipped(pod: AssessedPod, standing: Standing) -> bool:
 
 
 def weight_of(pod: AssessedPod) -> int:
-    """The share of new connections that a held pod gives to the new process."""
+    """Returns the share of new connections that the pod gives to its new process."""
     return pod.progress.weight if pod.progress else 0
 
 
 def has_weight(pod: AssessedPod, weight: int) -> bool:
-    """Whether a held pod has this weight, or can no longer go back to it."""
+    """Whether the pod's new process has this weight, or can no longer go back to it."""
     progress = pod.progress
     return weight_of(pod) == weight or (progress is not None and progress.retired)
 
 
 def pods_in_flight(memory: Memory, standings: Standings) -> list[str]:
-    """UIDs of the pods whose upgrade was started and has not ended yet."""
+    """Returns the UIDs of the pods whose upgrade was started and has not ended yet."""
     return sorted(
         pod.uid
         for pod, standing in standings

@@ -1,4 +1,8 @@
-"""Whether a revision has failed: then every pod rolls back."""
+"""Decides whether a revision has failed, so that every pod rolls back or the release halts.
+
+One failed pod is enough to keep a bad version from the others. But a failure that a new pod would
+not have must not reject a good version.
+"""
 
 from dataclasses import dataclass
 from datetime import datetime
@@ -37,7 +41,7 @@ class Rejection:
 def find_rejection(
     wanted: Wanted, memory: Memory, standings: Standings, now: datetime
 ) -> Rejection | None:
-    """The first failed pod, then the analysis, then the deadline."""
+    """Looks for a failed pod first, then at the analysis, and then at the deadline."""
     revision = wanted.target.revision
     for pod, standing in standings:
         if failure := _failure_in_pod(wanted, memory, pod, standing, now):
@@ -81,13 +85,10 @@ def _failure_in_pod(
 
 
 def is_overdue(
-    wanted: Wanted,
-    memory: Memory,
-    standings: Standings,
-    now: datetime,
-    rollback: bool = False,
+    wanted: Wanted, memory: Memory, standings: Standings, now: datetime, rollback: bool = False
 ) -> bool:
-    """A pause, an analysis, the window and a probation take their time, but not in a rollback."""
+    """Whether progressDeadlineSeconds have passed without progress. A pause, an analysis, the
+    window and a probation do not count, except in a rollback."""
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
     if flipped(standings) != memory.updated_pods or wanted.generation != memory.accepted_generation:
         return False
@@ -109,8 +110,8 @@ def is_overdue(
 
 
 def _ends_at_deadline(wanted: Wanted, memory: Memory, standings: Standings) -> str:
-    """What is rolled back at the deadline; empty if that is only reported. Pods that started with
-    the revision and are not ready do not serve, unlike those of a hot upgrade without progress."""
+    """Names what is rolled back at the deadline, unless that is only reported. Pods that started
+    with the revision and are not ready do not serve, unlike those of a stuck hot upgrade."""
     token = wanted.seen.workload.token
     # The deadline of a rolling update starts when the operator has seen it begin.
     rolled = (

@@ -1,4 +1,4 @@
-"""Phase 2 of a plan: what a user requests with the annotation hotupgrade.io/request.
+"""Phase 2 of a plan: carries out or refuses the request in the annotation hotupgrade.io/request.
 
 Each request is handled once: status.handledRequest keeps it, also where it was refused.
 """
@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import became_stable, rejected, without_rejection
@@ -88,9 +88,9 @@ def _promote(wanted: Wanted, memory: Memory, full: bool, now: datetime) -> Memor
     index, count = memory.current_step_index, len(spec.strategy.steps)
     if index >= count:
         if memory.window_started_at:
-            return steps.end_window(memory)
+            return replace(memory, window_started_at=EPOCH)  # so it has ended
         if waves.first_wave_left(wanted, memory, now):
-            return waves.end_first_wave(memory)
+            return replace(memory, first_wave_at=EPOCH)
         if pausing:
             return memory
         raise CannotDo("cannot promote: no step is left, and not every pod serves it yet")
@@ -119,13 +119,6 @@ def _retry(memory: Memory, wanted: Wanted) -> Memory:
         name = version_name(wanted.target.revision, wanted.target.version, memory)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
     return replace(without_rejection(memory), update_revision="")
-
-
-def _restart(wanted: Wanted, memory: Memory) -> Memory:
-    """wanted/restart.py has begun it, because it changes the revision that the spec asks for."""
-    if why := why_no_restart(wanted.seen, wanted.spec, wanted.memory):
-        raise CannotDo(f"cannot restart: {why}")
-    return memory
 
 
 def _undo(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
@@ -189,14 +182,15 @@ def _change(request: Request, wanted: Wanted, memory: Memory, now: datetime) -> 
         case Verb.RESUME:
             return _resume(memory, wanted, now)
         case Verb.PROMOTE | Verb.PROMOTE_FULL:
-            full = request.verb is Verb.PROMOTE_FULL
-            return _promote(wanted, memory, full, now)
+            return _promote(wanted, memory, request.verb is Verb.PROMOTE_FULL, now)
         case Verb.ABORT:
             return _abort(wanted, memory, now)
         case Verb.RETRY:
             return _retry(memory, wanted)
-        case Verb.RESTART:
-            return _restart(wanted, memory)
+        case Verb.RESTART:  # wanted/restart.py has begun it, because it changes the target
+            if why := why_no_restart(wanted.seen, wanted.spec, wanted.memory):
+                raise CannotDo(f"cannot restart: {why}")
+            return memory
         case Verb.UNDO:
             return _undo(wanted, memory, now)
         case Verb.UNDO_TO:
@@ -224,7 +218,7 @@ def _no_undo(wanted: Wanted, memory: Memory) -> str:
 
 
 def _rolled_back(memory: Memory, target: Target) -> str:
-    """What is the case already, and what can be done next."""
+    """Says that the version was rolled back already, and what can be done next."""
     rejected_name = version_name(target.revision, target.version, memory)
     stable_name = version_name(memory.stable_revision, memory.stable_version, memory)
     return (

@@ -1,5 +1,5 @@
-"""spec.handoff.resources Resize: a container gets memory for the second process before its upgrade
-starts, and loses it again when one process is left.
+"""Decides spec.handoff.resources Resize: a container gets memory for the second process before its
+upgrade starts, and loses it again when one process is left.
 
 If the container cannot be enlarged, the upgrade goes on as with Check: it starts only if there is
 room.
@@ -19,7 +19,7 @@ from hotupgrade_operator.release.rollout.start_upgrade import start
 def start_with_room(
     wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target, holds_process: bool
 ) -> list[StartUpgrade | Enlarge]:
-    """Starts the upgrade of a pod, or enlarges its container first. Empty: it waits."""
+    """Starts the upgrade of a pod, or enlarges its container first, or lets it wait."""
     upgrade = start(wanted, memory, pod, target, holds_process)
     if not can_enlarge(pod, wanted.spec.handoff):
         return [upgrade]
@@ -35,8 +35,7 @@ def start_with_room(
 
 
 def give_back(actions: Iterable[Action], standings: Standings) -> list[GiveBack]:
-    """For each enlarged container with one process that gets no second one now. actions: of this
-    plan."""
+    """Shrinks each enlarged container that has one process, and gets no second one in this plan."""
     begins = {each.pod.name for each in actions if isinstance(each, StartUpgrade | Enlarge)}
     return [
         GiveBack(pod, pod.not_enlarged if standing is Standing.WAITING else "")

@@ -1,4 +1,4 @@
-"""The versions that were stable. Going back to one of them skips steps, analysis and waves."""
+"""Decides which versions were stable. A return to one is urgent, so it skips steps and analysis."""
 
 from dataclasses import dataclass
 
@@ -19,7 +19,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 
 @dataclass(frozen=True)
 class StableVersion:
-    """key: its revision, or the followed image. names: what a user may call it, the best first."""
+    """`key` is its revision or followed image. A user may call it by `names`, the best first."""
 
     key: str
     names: tuple[str, ...]
@@ -50,7 +50,8 @@ def was_stable(wanted: Wanted, memory: Memory, target: Target) -> bool:
 
 
 def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
-    """To the image from before the hold. It is not recorded if one of its pods was never ready."""
+    """Whether the target is the image from before the hold. That one is not recorded if one of its
+    pods was never ready."""
     if not wanted.release.has_good_image or restart_of(target.revision):
         return False
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)
@@ -80,7 +81,7 @@ def with_stable_image(wanted: Wanted, memory: Remembered, upgraded: bool) -> Rem
 
 
 def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
-    """The newest first. The last one is the program in the container's image."""
+    """Returns them with the newest first. The last one is the program in the container's image."""
     newest = {program_of(e.revision): e for e in memory.history if e.result == STABLE}
     found = [e for e in memory.history if newest.get(program_of(e.revision)) is e]
     found = [e for e in found if program_of(e.revision) != IMAGE_REVISION]
@@ -92,7 +93,7 @@ def stable_revisions(memory: RememberedStatus) -> list[StableVersion]:
 
 
 def stable_images(memory: RememberedStatus) -> list[StableVersion]:
-    """The followed images, the newest first. Earlier releases recorded them only in the history."""
+    """Returns the followed images, the newest first. Earlier releases wrote only the history."""
     hot = {e.image: e.revision for e in memory.history if e.result == STABLE and e.image}
     refs = dict.fromkeys(reversed([*hot, *(each.ref for each in memory.stable_images)]))
     return [StableVersion(ref, (tag_of(ref) or ref, ref, hot.get(ref, ref))) for ref in refs]
@@ -112,8 +113,8 @@ def named(versions: list[StableVersion], name: str) -> StableVersion:
 
 
 def _own_image(wanted: Wanted) -> tuple[str, list[str]]:
-    """The image that every pod was created with and is ready with, and its digests. Empty while
-    the workload replaces pods."""
+    """Returns the image that every pod was created with and is ready with, and its digests. Both
+    are empty while the workload replaces pods."""
     pods = [pod for pod in wanted.pods if not pod.is_ending]
     refs = {pod.agent.base.image if pod.agent and pod.ready else "" for pod in pods}
     if wanted.seen.workload.rolling or len(refs) != 1 or "" in refs:

@@ -1,4 +1,7 @@
-"""Starts the upgrade of one pod with its configuration, and tries it again after a pause."""
+"""Decides the command that starts one pod's upgrade, and when it is tried again.
+
+The pauses grow, so that a pod does not start a process that fails without end.
+"""
 
 import hashlib
 from datetime import datetime
@@ -56,7 +59,7 @@ def may_start(
 def configuration(
     wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target
 ) -> Configuration | None:
-    """For the command that upgrades the pod. None before the first restart."""
+    """Returns the configuration for an upgrade's command, or None before the first restart."""
     restart, revision = memory.restart, target.revision
     if not restart.number or not pod.is_configurable:
         return None

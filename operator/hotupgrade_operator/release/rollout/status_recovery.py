@@ -1,4 +1,5 @@
-"""Phase 1 of a plan: brings the status up to date with the spec, and with what has happened since.
+"""Phase 1 of a plan: brings the memory up to date with the spec, and with what has happened since.
+Otherwise the plan would repeat a command, or go back to a version that is no longer stable.
 
 wanted/lost_status.py has already added the versions that a lost status knew.
 """
@@ -23,7 +24,7 @@ from hotupgrade_operator.release.ways.rolling_in_steps import unproven
 from hotupgrade_operator.release.ways.stop_first import misses_pods, with_unnoted_start
 
 
-def current_status(wanted: Wanted, now: datetime) -> Memory:
+def current_memory(wanted: Wanted, now: datetime) -> Memory:
     memory = wanted.memory
     if not wanted.is_accepted:
         return memory

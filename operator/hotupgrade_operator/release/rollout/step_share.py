@@ -1,4 +1,7 @@
-"""What the steps of spec.strategy ask for, up to the current one."""
+"""Decides how many pods, connections and requests the steps up to the current one give a version.
+
+Below 100 %, one pod keeps the stable version, so that a route's stable track is never empty.
+"""
 
 import math
 from collections.abc import Sequence
@@ -58,7 +61,7 @@ def is_stepwise(spec: HotUpgradeSpec, memory: Memory, target: Target, standings:
         return False
     if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
         return True
-    # Pods may be held although the steps were removed from the spec since.
+    # New processes may be held although the steps were removed from the spec since.
     return Standing.PROCESS_HELD in (standing for _, standing in standings)
 
 
@@ -71,14 +74,14 @@ def changes_routes(spec: HotUpgradeSpec) -> bool:
 
 
 def share_of(value: IntOrPercent, pods: int) -> int:
-    """A count, or a percentage of the pods, rounded up."""
+    """Returns a count, or a percentage of the pods rounded up."""
     if isinstance(value, int):
         return min(value, pods)
     return math.ceil(int(value.rstrip("%")) * pods / 100)
 
 
 def wave_size(spec: HotUpgradeSpec, pods: int) -> int:
-    """pods: how many can be upgraded hot."""
+    """Applies maxConcurrent to the number of pods that can be upgraded hot."""
     return max(1, share_of(spec.strategy.max_concurrent, pods))
 
 
@@ -93,8 +96,8 @@ def _routed(counts: list[IntOrPercent], weight: int, pods: int) -> StepShare:
 
 
 def _set_so_far(steps: Sequence[Step], index: int) -> tuple[list[IntOrPercent], list[int]]:
-    """The values of setPods and setWeight up to this step. A setWeight right after a setPods counts
-    with it: the pods start with that weight."""
+    """Returns the values of setPods and setWeight up to this step. A setWeight right after a
+    setPods counts with it: the pods start with that weight."""
     end = index + 1
     if steps[index].set_pods is not None and end < len(steps) and steps[end].set_weight is not None:
         end += 1

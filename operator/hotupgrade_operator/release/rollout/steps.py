@@ -1,7 +1,6 @@
-"""The steps of an upgrade. The status holds the current step and when it started, so a restarted
-operator goes on from there.
+"""Decides when a step is done. The step and its start are stored, so a restarted operator goes on.
 
-With steps, an analysis or earlyStart, upgraded pods are held: the old process stays, and the new
+With steps, an analysis or earlyStart, each new process is held: the old process stays, and the new
 one serves with the weight of the current step. After the last step and the rollback window all pods
 are promoted. The way to a revision that is or was stable skips the steps.
 """
@@ -92,17 +91,12 @@ def go_to_step(memory: Memory, index: int, now: datetime) -> Memory:
 
 
 def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
-    """Whether the held pods can be promoted: time is up, and the analysis is Successful."""
+    """Whether the new processes can be promoted: time is up, and the analysis is Successful."""
     if memory.window_started_at in ("", EPOCH):
-        return memory.window_started_at == EPOCH
+        return memory.window_started_at == EPOCH  # a user has promoted during the window
     window = wanted.window_seconds
     successful = metric_results.result(memory.analysis).phase is MetricPhase.SUCCESSFUL
     return successful and seconds_since(memory.window_started_at, now) >= window
-
-
-def end_window(memory: Memory) -> Memory:
-    """A user promoted during the rollback window."""
-    return replace(memory, window_started_at=EPOCH)
 
 
 def _digest(steps: Sequence[Step]) -> str:

@@ -1,4 +1,5 @@
-"""With overlap Auto: how many pods may start a second process now.
+"""Decides how many pods may start a second process now, with overlap Auto. Too many at once could
+use up the connections of a database.
 
 If the app keeps connections to other services, the workload's maxSurge limits that. An old process
 is then drained at its flip, unless no pod waits for its place. Like a terminating pod, one that
@@ -26,8 +27,8 @@ SLOW_START_MS = 1000
 def limited(
     wanted: Wanted, standings: Standings, commands: list[Action], weight: int = 100
 ) -> list[Action]:
-    """Leaves out the starts that must wait. Their images are still pulled and copied. weight: of
-    the present step; a split one needs two processes in each of its pods."""
+    """Leaves out the starts that must wait. Their images are still pulled and copied. A step with a
+    `weight` below 100 needs two processes in each of its pods."""
     if not (commands and wanted.delivery.may_overlap and wanted.spec.handoff.checks_overlap):
         return commands
     busy = [pod for pod, where in standings if where in IN_FLIGHT]
@@ -63,7 +64,7 @@ def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def _surge(wanted: Wanted) -> int:
-    """0: there is no limit."""
+    """Returns how many pods may run two processes, or 0 if there is no limit."""
     has_pool = any(keeps_connections(pod.launcher) for pod in wanted.pods)
     return wanted.delivery.rules.surge if has_pool else 0
 
@@ -78,7 +79,7 @@ def _free_places(surge: int, busy: list[AssessedPod]) -> int:
 
 
 def _retire_warm(standings: Standings, commands: list[Action]) -> list[SetWeight]:
-    """No pod was waiting when these began, as before a later step."""
+    """Drains the old processes that were kept because no pod waited, as before a later step."""
     commanded = {each.pod.name for each in commands if isinstance(each, SetWeight | Promote)}
     return [
         SetWeight(pod, progress.id, progress.revision, 100, retire=True)

@@ -1,4 +1,4 @@
-"""Which track of a route each pod belongs to, and what the current step asks of the route.
+"""Decides which track of a route each pod belongs to, and what the current step asks of the route.
 
 A pod leaves the stable track before its new process gets users, and returns after it has none.
 Otherwise the new version would get the pod's share of the stable track, beside its own weight.
@@ -35,7 +35,7 @@ from hotupgrade_operator.release.ways.stop_first import stop_together
 def desired_traffic(
     wanted: Wanted, decision: Decision, state: UpgradeState
 ) -> DesiredTraffic | None:
-    """None: the routes get back the weights that they had before the upgrade."""
+    """Returns None if the routes get back the weights that they had before the upgrade."""
     if wanted.spec.traffic_routing is None or state.is_rolling_update:
         return None
     memory, target, standings = state.memory, decision.target, state.standings
@@ -76,8 +76,8 @@ def has_third_revision(
 def too_early(
     wanted: Wanted, traffic: DesiredTraffic | None, actions: Sequence[Action]
 ) -> list[SetWeight | SetPermit | StartUpgrade]:
-    """The commands that would bring users of the stable track to the new version, or stop the last
-    pod of that track."""
+    """Returns the commands that would bring users of the stable track to the new version, or stop
+    the last pod of that track."""
     if traffic is None:
         return []
     if traffic.weight == 100:
@@ -101,7 +101,7 @@ def labels(
     traffic: DesiredTraffic | None,
     waiting: Sequence[SetWeight | SetPermit | StartUpgrade],
 ) -> Mapping[str, str]:
-    """The revision label that each pod with an agent is to have. waiting: from `too_early`."""
+    """Returns the revision label that each pod with an agent is to have. See `too_early`."""
     pods = [pod for pod in wanted.pods if pod.agent]
     if wanted.spec.traffic_routing is None:
         return {pod.name: pod.revision for pod in pods}
@@ -129,7 +129,7 @@ def _last_stop(
         pod.name
         for pod in serving
         if _served(pod, (stable(wanted.memory),)) == traffic.stable
-        if not (pod.is_stopping_first and pod.stop and pod.stop.permit is not Permit.STAGE)
+        if pod.awaits_permit or not pod.is_stopping_first
     }
     last = [each for each in stops if each.pod.name in left]
     return last[:1] if len(last) == len(left) else []

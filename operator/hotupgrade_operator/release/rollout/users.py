@@ -1,4 +1,7 @@
-"""Whether users reach the new version in the held pods. Kept connections may prevent that."""
+"""Decides whether users reach the new processes that are held. Kept connections may prevent that.
+
+A step that no user has reached proves nothing, so it must not end by itself.
+"""
 
 from hotupgrade_api.agent_messages import MOST_PROVEN_PORTS
 from hotupgrade_api.handoff import KeptConnections
@@ -21,7 +24,7 @@ def is_unreached(standings: Standings) -> bool:
 
 
 def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
-    """Where the revision has had users with kept connections, in a pod that is still healthy."""
+    """Returns the ports where the revision has had kept connections, in a healthy pod."""
     ports = {
         port
         for pod, standing in standings

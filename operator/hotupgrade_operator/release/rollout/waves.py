@@ -1,4 +1,4 @@
-"""spec.strategy.earlyStart: which of the pods whose new process is healthy flip now.
+"""Decides which pods with a healthy new process flip now, with spec.strategy.earlyStart.
 
 A wave follows as soon as the one before has flipped. Only the first wave serves alone for a while.
 """
@@ -8,7 +8,7 @@ from datetime import datetime
 from msgspec.structs import replace
 
 from hotupgrade_api.resource_status import RememberedStatus
-from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_exact_time, seconds_since
+from hotupgrade_operator.objects.kube.timestamps import format_exact_time, seconds_since
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
@@ -17,14 +17,10 @@ from hotupgrade_operator.release.rollout.step_share import wave_size
 
 
 def next_flips(
-    wanted: Wanted,
-    memory: Memory,
-    standings: Standings,
-    waiting: list[AssessedPod],
-    now: datetime,
+    wanted: Wanted, memory: Memory, standings: Standings, waiting: list[AssessedPod], now: datetime
 ) -> list[AssessedPod]:
-    """waiting: for their wave. Those that already have the command come first, because it may
-    still take effect."""
+    """Chooses among the pods that wait for their wave. Those that already have the command come
+    first, because it may still take effect."""
     if not waiting:
         return []
     places = wave_size(wanted.spec, upgradable(wanted, standings))
@@ -48,8 +44,3 @@ def first_wave_left(wanted: Wanted, memory: RememberedStatus, now: datetime) -> 
     if not memory.first_wave_at or memory.window_started_at:
         return 0.0
     return max(0.0, wanted.first_wave_seconds - seconds_since(memory.first_wave_at, now))
-
-
-def end_first_wave(memory: Memory) -> Memory:
-    """A user promoted while the first wave served alone."""
-    return replace(memory, first_wave_at=EPOCH)

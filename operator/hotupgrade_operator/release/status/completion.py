@@ -1,4 +1,7 @@
-"""When an upgrade is complete, and when it cannot complete without help."""
+"""Decides when an upgrade is complete, and when it cannot complete without help.
+
+A pipeline trusts both answers: it must neither succeed early nor wait forever.
+"""
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll, pod_obstacles
@@ -133,8 +136,8 @@ def _left_behind(wanted: Wanted) -> int:
 
 
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
-    """Whether the held image is being resolved, pods are being replaced, or one is new and its
-    agent has not answered yet."""
+    """Whether the image of the hold is being resolved, pods are being replaced, or one is new and
+    its agent has not answered yet."""
     if wanted.release.holds_rollout and wanted.is_pulling:
         return True
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):

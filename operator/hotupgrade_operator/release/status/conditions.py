@@ -1,4 +1,4 @@
-"""All conditions of a HotUpgrade, its phase and its delivery."""
+"""Decides all conditions of a HotUpgrade, its phase and status.delivery."""
 
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import (
@@ -60,9 +60,9 @@ UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
 def conditions(
     wanted: Wanted, after: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> dict[str, ConditionContent]:
-    """By type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling before Stalled.
-    During a rollback both are True, so these tools wait for its end. Then they report a failure
-    with the message of Stalled."""
+    """Returns them by type. Tools that wait by kstatus (helm, Flux, Argo CD) read Reconciling
+    before Stalled. During a rollback both are True, so these tools wait for its end. Then they
+    report a failure with the message of Stalled."""
     rejected = rejected_entry(wanted, after)
     ready = ready_condition(wanted, after, plan, complete)
     stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
@@ -72,7 +72,7 @@ def conditions(
     moving = (wanted.is_pulling or changes_pods) and not is_scaled_to_zero(wanted)
     ends_rollout = complete and ready.reason in (Reason.WORKLOAD_ROLLING, Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
-    progress = progress_text(wanted, after, plan)
+    progress, other = progress_text(wanted, after, plan), other_image(plan)
     return {
         ConditionType.READY: ready,
         ConditionType.RECONCILING: true(ready.reason, progress)
@@ -92,7 +92,9 @@ def conditions(
         ConditionType.VERIFIED: _verified(plan, rejected),
         ConditionType.HOT_CAPABLE: _hot_capable(plan),
         ConditionType.FALLBACK: _fallback(plan),
-        ConditionType.SUPERSEDED: _superseded(plan),
+        ConditionType.SUPERSEDED: true(Reason.OTHER_IMAGE, other)
+        if other
+        else false(Reason.BASE_MATCHES),
         ConditionType.DEGRADED: _degraded(wanted, plan),
         ConditionType.NETWORK_READY: _network_ready(plan),
         ConditionType.PREFLIGHT: _preflight(plan, after),
@@ -201,11 +203,6 @@ def _fallback(plan: Plan) -> ConditionContent:
     if fallback.state in STUCK:
         return false(Reason.IMPOSSIBLE, fallback.why_stuck)
     return true(fallback.reason, fallback.text)
-
-
-def _superseded(plan: Plan) -> ConditionContent:
-    text = other_image(plan)
-    return true(Reason.OTHER_IMAGE, text) if text else false(Reason.BASE_MATCHES)
 
 
 def _degraded(wanted: Wanted, plan: Plan) -> ConditionContent:

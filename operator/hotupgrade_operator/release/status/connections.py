@@ -1,4 +1,4 @@
-"""status.connections: how many connections each pod has on its old and its new process."""
+"""Reports how many connections each pod has on its old and its new process."""
 
 from hotupgrade_api.launcher_messages import ProcessState
 from hotupgrade_api.pod_connections import PodConnections
@@ -10,13 +10,13 @@ MAX_COUNT = 2**31 - 1  # a pod's numbers are untrusted, and must fit into the st
 
 
 def connections(wanted: Wanted, revision: str) -> list[PodConnections]:
-    """Of the pods whose last upgrade was to the revision, and that have something to report."""
+    """Lists the pods whose last upgrade was to the revision, and that have something to report."""
     found = [entry for pod in wanted.pods if (entry := _of_pod(pod, revision)) is not None]
     return sorted(found, key=lambda e: (not e.cut, not e.probation, not e.old, e.pod))[:MAX_PODS]
 
 
 def cut_message(before: HotUpgradeStatus, after: HotUpgradeStatus) -> str:
-    """For the first drain of an upgrade that cut connections; otherwise empty."""
+    """Returns a warning for the first drain of an upgrade that cut connections."""
     first = next((entry for entry in after.connections if entry.cut), None)
     if first is None or any(entry.cut for entry in before.connections):
         return ""

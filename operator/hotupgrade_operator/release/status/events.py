@@ -1,4 +1,4 @@
-"""The Events for a change of status."""
+"""Decides the Events for a change of the status. What has not changed gets none."""
 
 from dataclasses import replace
 from enum import StrEnum
@@ -14,7 +14,7 @@ REPORTED_IF_TRUE = (ConditionType.SUPERSEDED, ConditionType.DEGRADED, ConditionT
 
 
 class EventReason(StrEnum):
-    """Of the Events that are not about a condition. The others have the condition's reason."""
+    """Events that are not about a condition have these reasons. The others have the condition's."""
 
     REQUEST_REFUSED = "RequestRefused"
     REQUEST_CARRIED_OUT = "RequestCarriedOut"
@@ -28,8 +28,8 @@ def is_true(status: HotUpgradeStatus, kind: str) -> bool:
 
 
 def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event]:
-    """One for a request, one for each step that began, one if drains cut connections, and one for
-    each changed reason of Ready and of the conditions above."""
+    """Returns an Event for a request, for a step that began, for drains that cut connections, and
+    for each changed reason of Ready and of the conditions above."""
     before, found = seen.status, []
     if plan.request is not None and plan.request.refused:
         found.append(Event(EventReason.REQUEST_REFUSED, plan.request.refused, warning=True))

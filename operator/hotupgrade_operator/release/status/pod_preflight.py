@@ -1,4 +1,4 @@
-"""Preflight checks of the pods: what could block a hot upgrade there, or make it fail."""
+"""Reports what could block a hot upgrade in the pods, or make it fail, before one starts."""
 
 from collections.abc import Callable, Iterator, Sequence
 
@@ -67,7 +67,8 @@ def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
         notes = _warnings(pods, lambda pod: pod.startup_note)
         yield from _findings(PreflightCheck.STARTUP_PROBE, "", notes)
     text = "a probe of the new version reaches no server of the old version"
-    yield from _findings(PreflightCheck.OWN_SERVERS, text, _own_servers(pods, handoff))
+    answers = ((p, old_version_may_answer(p.launcher, handoff)) for p in pods if p.launcher)
+    yield from _findings(PreflightCheck.OWN_SERVERS, text, ((p, *a) for p, a in answers if a))
     text = "every launcher has the current values of spec.handoff"
     yield from _findings(
         PreflightCheck.LAUNCHER_SETTINGS, text, _warnings(pods, lambda pod: pod.outdated_settings)
@@ -77,9 +78,9 @@ def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
 def old_version_may_answer(
     launcher: LauncherStatus, handoff: Handoff
 ) -> tuple[PreflightLevel, str] | None:
-    """A warning if the program's listeners suggest such calls. If they are only possible, a note
-    that passes. None if the launcher keeps every call within its version. docs/limits.md has
-    the cases: "Servers that call each other"."""
+    """Warns if the program's listeners suggest that it calls itself. If that is only possible, the
+    note passes. It returns None if the launcher keeps every call within its version. docs/limits.md
+    has the cases: "Servers that call each other"."""
     serving = [each for each in launcher.generations if each.state is ProcessState.SERVING]
     if not serving or launcher.mode is Mode.PLAIN:
         return None
@@ -101,7 +102,7 @@ def old_version_may_answer(
 
 
 def _findings(check: str, passed: str, problems: Iterator[Problem]) -> Iterator[PreflightFinding]:
-    """One finding for each level: it names the first pod, and counts the others."""
+    """Yields one finding for each level. It names the first pod, and counts the others."""
     by_level: dict[PreflightLevel, list[tuple[AssessedPod, str]]] = {}
     for pod, level, why in problems:
         by_level.setdefault(level, []).append((pod, why))
@@ -175,13 +176,6 @@ def _short_of_store_room(pods: Sequence[AssessedPod], limit: int) -> Iterator[Pr
                 f"spec.artifact.sizeLimitBytes is {limit}: must be {room} or less, the room in the "
                 "pod's store; or raise agent.storeLimitBytes of the chart and replace the pod",
             )
-
-
-def _own_servers(pods: Sequence[AssessedPod], handoff: Handoff) -> Iterator[Problem]:
-    for pod in pods:
-        launcher = pod.launcher
-        if launcher is not None and (found := old_version_may_answer(launcher, handoff)):
-            yield pod, *found
 
 
 def _warnings(

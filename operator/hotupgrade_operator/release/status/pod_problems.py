@@ -1,4 +1,4 @@
-"""Which pods have a problem, and what it is."""
+"""Reports which pods have a problem, and what it is."""
 
 from hotupgrade_api.resource_status import FailedPod
 from hotupgrade_operator.release.model.standing import Standing, reported
@@ -15,7 +15,7 @@ PROBLEMS = (
 
 
 def failed_pods(plan: Plan) -> list[FailedPod]:
-    """For status.failedPods."""
+    """Returns the entries of status.failedPods."""
     return [
         FailedPod(name=pod.name, reason=_reason(pod, where), message=problem_of(pod, where))
         for pod, where in with_standing(plan, *PROBLEMS)
@@ -23,7 +23,7 @@ def failed_pods(plan: Plan) -> list[FailedPod]:
 
 
 def with_standing(plan: Plan, *standings: Standing) -> list[tuple[AssessedPod, Standing]]:
-    """The pods with one of these standings, as the status reports them."""
+    """Returns the pods with one of these standings, as the status reports them."""
     return [
         (pod, found)
         for pod, where in plan.standings
@@ -60,7 +60,7 @@ def other_image(plan: Plan) -> str:
 
 
 def first_of(count: int, pod: AssessedPod, message: str) -> str:
-    """The message of the first pod, with the number of pods that have the same problem."""
+    """Returns the first pod's message, with the number of pods that have the same problem."""
     return f"{count} pods, {pod.name}: {message}" if count > 1 else f"{pod.name}: {message}"
 
 

@@ -1,4 +1,4 @@
-"""The preflight checks: what could block a hot upgrade, checked before one starts.
+"""Reports what could block a hot upgrade, before one starts.
 
 They only report. What does keep an upgrade from starting is decided in `delivery` and
 features/network_policies.
@@ -29,13 +29,14 @@ WITHOUT_FINDINGS = {
 
 
 def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
-    """The most serious findings first. While the spec stays, a finding of the same pods keeps its
-    message: the figures in it change all the time, and each change would be a write."""
+    """Puts the most serious findings first. While the spec stays, a finding of the same pods keeps
+    its message: the figures in it change all the time, and each change would be a write."""
     if plan.goal is Goal.KEEP:  # nothing else was observed
         return [finding for finding in _routes(wanted) if finding.level == BLOCK]
     # Misreadings do harm between releases, so the condition quotes them before other warnings.
-    findings = [*_misreadings(plan), *pod_findings(wanted, plan)]
-    findings += [*_network(plan), *_routes(wanted)]
+    misread = (Finding("", text) for text in plan.autoscalers.misread)
+    findings = [_finding(PreflightCheck.AUTOSCALERS, WARN, each) for each in misread]
+    findings += [*pod_findings(wanted, plan), *_network(plan), *_routes(wanted)]
     findings += _autoscalers(wanted, plan)
     app = wanted.seen.workload.spec.app(wanted.spec.container)
     findings += template_findings(app, wanted.forecast)
@@ -49,7 +50,7 @@ def preflight(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
 
 
 def most_serious(findings: Sequence[PreflightFinding]) -> tuple[PreflightLevel, str, str]:
-    """The level and the check of the first finding, and a text that counts those of its level."""
+    """Returns the first finding's level and check, and a text that counts those of its level."""
     if not findings:
         return PASSED, "", ""
     first = findings[0]
@@ -59,7 +60,7 @@ def most_serious(findings: Sequence[PreflightFinding]) -> tuple[PreflightLevel, 
 
 
 def route_finding(problem: str) -> PreflightFinding:
-    """problem: of spec.trafficRouting; empty if there is none."""
+    """Reports the problem of spec.trafficRouting, or that there is none."""
     if problem:
         return PreflightFinding(check=PreflightCheck.ROUTES, level=BLOCK.value, message=problem)
     text = "every route in spec.trafficRouting exists and can be changed"
@@ -97,9 +98,7 @@ def _network(plan: Plan) -> Iterator[PreflightFinding]:
         return
     levels = {"True": PASSED, "False": BLOCK if network.blocking else WARN}
     level = levels.get(network.status, WARN)
-    yield PreflightFinding(
-        check=PreflightCheck.NETWORK_POLICIES, level=level.value, message=network.message
-    )
+    yield _finding(PreflightCheck.NETWORK_POLICIES, level, Finding("", network.message))
 
 
 def _routes(wanted: Wanted) -> Iterator[PreflightFinding]:
@@ -133,23 +132,13 @@ def _unchecked_injection(wanted: Wanted) -> Iterator[PreflightFinding]:
             yield _finding(PreflightCheck.INJECTION, WARN, found)
 
 
-def _misreadings(plan: Plan) -> Iterator[PreflightFinding]:
-    for text in plan.autoscalers.misread:
-        yield PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=text)
-
-
 def _autoscalers(wanted: Wanted, plan: Plan) -> list[PreflightFinding]:
     """Only warns: upgrades do not wait until autoscalers are held."""
     if wanted.spec.autoscaling.mode is not AutoscalingMode.HOLD:
         return []
-    found = [
-        PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=WARN.value, message=problem)
-        for problem in plan.autoscalers.problems
-    ]
-    if found:
-        return found
-    text = "upgrades hold every autoscaler of the workload"
-    return [PreflightFinding(check=PreflightCheck.AUTOSCALERS, level=PASSED.value, message=text)]
+    problems, check = plan.autoscalers.problems, PreflightCheck.AUTOSCALERS
+    passed = _finding(check, PASSED, Finding("", "upgrades hold every autoscaler of the workload"))
+    return [_finding(check, WARN, Finding("", each)) for each in problems] or [passed]
 
 
 def _finding(check: PreflightCheck, level: PreflightLevel, found: Finding) -> PreflightFinding:

@@ -1,4 +1,4 @@
-"""The condition Ready. Many people read only this one, so it names the most important fact."""
+"""Decides the condition Ready. Many people read only this one, so it names the main fact."""
 
 import msgspec
 
@@ -84,11 +84,7 @@ def ready_condition(
         text = "the workload is rolling out another image; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
     if _waits_for_memory(wanted, plan):
-        findings = [
-            finding
-            for finding in after.preflight
-            if finding.check == PreflightCheck.MEMORY_HEADROOM
-        ]
+        findings = [e for e in after.preflight if e.check == PreflightCheck.MEMORY_HEADROOM]
         return false(Reason.PREFLIGHT, f"{progress}; {most_serious(findings)[2]}")
     if plan.overdue:
         deadline = wanted.spec.progress_deadline_seconds
@@ -97,7 +93,7 @@ def ready_condition(
 
 
 def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | None:
-    """The history entry of the plan's revision, if it is rejected."""
+    """Returns the history entry of the plan's revision, if that is rejected."""
     if _waits_for_first_pod(wanted):
         return None  # the spec has changed since, and no pod is left to roll back
     if not is_rejected(after, after.rejected_revision, wanted.generation):
@@ -175,7 +171,7 @@ def _waits_for_workload(
 
 
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
-    """Not Stalled if a pull fails: the node tries again, as it does without hotupgrade."""
+    """A failed pull does not stall it: the node tries again, as it does without hotupgrade."""
     image = wanted.app.image
     failing = (p for p in wanted.pods if p.lacks_image and p.origin == image and not p.is_ending)
     if pod := next(failing, None):
@@ -248,7 +244,7 @@ def _rolled_back(
 
 
 def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
-    """After a restart that was rolled back."""
+    """Says what a restart that was rolled back leaves behind."""
     text = f"; the restart was for {after.restart.cause}" if after.restart.cause else ""
     if wanted.release.holds_rollout:
         text += "; the workload's rollout is held, and new pods get the template from before it"
@@ -262,7 +258,7 @@ def _configuration_stays(wanted: Wanted, after: HotUpgradeStatus) -> str:
 
 
 def _brought(wanted: Wanted, plan: Plan) -> str:
-    """How the followed image came to the pods."""
+    """Says how the followed image came to the pods."""
     image = wanted.image
     if wanted.follows_workload and image.refused:
         return f"; {image.ref} could not come hot: {image.refused}"
@@ -304,7 +300,7 @@ def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:
 def _in_progress(
     wanted: Wanted, after: HotUpgradeStatus, plan: Plan, progress: str
 ) -> ConditionContent:
-    """What an upgrade without problems waits for."""
+    """Says what an upgrade without problems waits for."""
     if plan.goal is Goal.WAIT or step_waits(wanted, after):
         return false(Reason.PAUSED, progress)
     if plan.network is not None and plan.network.blocking:

@@ -162,7 +162,7 @@ def _stable_name(status: HotUpgradeStatus) -> str:
 
 
 def _wanted_name(wanted: Wanted, status: HotUpgradeStatus) -> str:
-    """While the spec is invalid, that of the last accepted one."""
+    """While the spec is invalid, it names the version of the last accepted one."""
     if wanted.is_accepted:
         artifact, own = wanted.spec.artifact, tag_of(wanted.app.image) or status.image_version
         return (artifact.version if artifact else own) or revision_of(artifact)
@@ -194,7 +194,7 @@ def _in_flight(plan: Plan) -> list[str]:
 def _progressed_at(
     before: HotUpgradeStatus, after: HotUpgradeStatus, time: str, moving: bool
 ) -> str:
-    """Empty while nothing has to change: progressDeadlineSeconds does not run then."""
+    """The time is empty while nothing has to change: progressDeadlineSeconds does not run then."""
     if not moving:
         return ""
 
@@ -207,9 +207,9 @@ def _progressed_at(
 
 
 def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
-    """The revision that new pods boot during a rolling update, or while the workload has no pods.
-    Empty if they boot the stable one. It is written before the rolling update starts, so that every
-    new pod finds it."""
+    """Returns the revision that new pods boot during a rolling update, or while the workload has no
+    pods. It is empty if they boot the stable one. It is written before the rolling update starts,
+    so that every new pod finds it."""
     before = wanted.seen.status
     if plan.goal is Goal.KEEP:
         return before.fallback_revision

@@ -1,4 +1,4 @@
-"""The status of a HotUpgrade whose workload belongs to another one. It does nothing else."""
+"""Reports that a HotUpgrade's workload belongs to another one. Two would undo each other's work."""
 
 from datetime import datetime
 

@@ -1,4 +1,4 @@
-"""What users get now, and how long that stays so: status.weights and the present wait."""
+"""Reports what users get now, and how long that stays so: status.weights and the present wait."""
 
 import math
 from datetime import datetime, timedelta
@@ -19,7 +19,7 @@ ROUND_SECONDS = 10  # each other value is one more write of the status
 
 
 def weights(plan: Plan) -> Weights:
-    """The weights of the route, if the operator controls one; otherwise the average of the pods.
+    """Returns the route's weights if the operator controls one, and else the average of the pods.
     During and after a rollback, the new version is the rejected one."""
     if plan.route is not None:
         return Weights(stable=100 - plan.route, update=plan.route)
@@ -45,7 +45,7 @@ def with_wait(
 
 
 def _share(pod: AssessedPod, revision: str) -> int:
-    """The percentage of the pod's new connections that the revision gets."""
+    """Returns the percentage of the pod's new connections that the revision gets."""
     if pod.agent is None:
         return 0
     progress = pod.agent.progress
@@ -59,7 +59,7 @@ def _share(pod: AssessedPod, revision: str) -> int:
 
 
 def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datetime) -> str:
-    """Empty if no timer runs."""
+    """Returns an empty text if no timer runs."""
     before, window = wanted.seen.status, wanted.window_seconds
     running = (pod.progress for pod, found in plan.standings if found is Standing.RUNNING)
     if any(progress and progress.state in AFTER_FLIP for progress in running):
@@ -78,7 +78,7 @@ def _end_of_wait(wanted: Wanted, after: HotUpgradeStatus, plan: Plan, now: datet
 
 
 def _later(time: str, seconds: float) -> str:
-    """Empty if `time` is no timestamp."""
+    """Returns an empty text if `time` is no timestamp."""
     try:
         return format_time(datetime.fromisoformat(time) + timedelta(seconds=seconds))
     except ValueError:

@@ -1,4 +1,4 @@
-"""What one reconcile tells about an upgrade: its version, its author, and whether it is rolled."""
+"""Decides what the record of an upgrade says: its version, its author, and why it has rolled."""
 
 from msgspec.structs import replace
 
@@ -29,8 +29,7 @@ NOT_KEPT = "the pods were upgraded hot, but the workload replaced them when its 
 
 
 def image_version(wanted: Wanted) -> str:
-    """The name of the revision `image`. Empty if the image has no tag, and while pods get another
-    image."""
+    """Names the revision `image` by its tag. It has no name while pods get another image."""
     template = tag_of(wanted.app.image)
     images = {pod.first_image for pod in wanted.pods if pod.first_image and not pod.is_ending}
     tags = set(map(tag_of, images))
@@ -40,7 +39,7 @@ def image_version(wanted: Wanted) -> str:
 
 
 def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | None:
-    """What the pods run without an upgrade. None if that is not known yet."""
+    """Returns what the pods run without an upgrade, or None if that is not known yet."""
     target, workload = stable(status), wanted.seen.workload
     found = UpgradeRecord(
         number=0,
@@ -65,7 +64,7 @@ def stable_version(wanted: Wanted, status: HotUpgradeStatus) -> UpgradeRecord | 
 
 
 def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> UpgradeRecord | None:
-    """What the pods go to. None if they go nowhere."""
+    """Returns what the pods go to, or None if they go nowhere."""
     target = plan.target
     if not wanted.follows_workload:
         if plan.goal is Goal.KEEP or plan.waits_for_rollout:
@@ -88,7 +87,7 @@ def wanted_version(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> Upgr
 
 
 def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryEntry | None:
-    """The entry of the revision that was rolled back, aborted or undone just now."""
+    """Returns the entry of the revision that was rolled back, aborted or undone just now."""
     now, was = (entry(status, after.rejected_revision) for status in (after, before))
     if now is None or now.result != Result.REJECTED:
         return None
@@ -109,7 +108,7 @@ def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: 
 
 
 def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[str, str] | None:
-    """The reason and its message, if the version comes with new pods."""
+    """Returns the reason and its message, if the version comes with new pods."""
     fallback = plan.fallback
     if fallback and (fallback.state in STARTED or status.fallback_revision == plan.target.revision):
         return fallback.reason, fallback.message
@@ -133,7 +132,7 @@ def with_edit(wanted: Wanted, why: str) -> str:
 
 
 def recorded_edit(wanted: Wanted) -> str:
-    """The fields that made the template's image roll. Only the history knows them afterwards."""
+    """Names the fields that made the template's image roll, which only its record knows."""
     last = next(reversed(wanted.seen.status.upgrades), None)
     if last is None or (last.image, last.reason) != (wanted.app.image, Reason.WORKLOAD_ROLLING):
         return ""
@@ -141,7 +140,7 @@ def recorded_edit(wanted: Wanted) -> str:
 
 
 def deleted_pod(plan: Plan) -> str:
-    """The name of one that the plan replaces; empty if there is none."""
+    """Names a pod that the plan replaces, if there is one."""
     deleted = (pod for each in plan.actions if isinstance(each, ReplacePods) for pod in each.pods)
     return next((pod.name for pod in deleted), "")
 
@@ -174,7 +173,7 @@ def _deleted_for_undo(wanted: Wanted, record: UpgradeRecord) -> str:
 
 
 def author(wanted: Wanted, plan: Plan, new: UpgradeRecord, last: UpgradeRecord) -> Author:
-    """Of the upgrade that begins now. last: the record before it."""
+    """Returns the author of the upgrade that begins now. `last` is the record before it."""
     found = _author(wanted, plan, new, last)
     user, manager = (one_line(x)[:MAX_NAME_CHARACTERS] for x in (found.user, found.field_manager))
     # An edit that is older than the last one did not start this upgrade. The removal of a field

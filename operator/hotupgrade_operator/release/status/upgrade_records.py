@@ -1,4 +1,4 @@
-"""Reads status.upgrades."""
+"""Reads status.upgrades for people. Decisions get what they need of it from model/memory.py."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -8,12 +8,12 @@ from hotupgrade_api.upgrade_record import Result, UpgradeRecord
 
 
 def running(records: Sequence[UpgradeRecord]) -> UpgradeRecord | None:
-    """That of the stable version."""
+    """Returns the record of the stable version."""
     return next((each for each in reversed(records) if each.result == Result.STABLE), None)
 
 
 def open_record(records: Sequence[UpgradeRecord]) -> UpgradeRecord | None:
-    """That of the upgrade that is under way."""
+    """Returns the record of the upgrade that is under way."""
     return records[-1] if records and not records[-1].result else None
 
 
@@ -22,7 +22,7 @@ def numbered(status: HotUpgradeStatus, number: int) -> UpgradeRecord | None:
 
 
 def duration_seconds(record: UpgradeRecord) -> int | None:
-    """None while it is under way, and if its start is not known."""
+    """Returns None while the upgrade is under way, and if its start is not known."""
     try:
         took = datetime.fromisoformat(record.ended_at) - datetime.fromisoformat(record.started_at)
     except (ValueError, TypeError):
@@ -31,7 +31,7 @@ def duration_seconds(record: UpgradeRecord) -> int | None:
 
 
 def duration_text(record: UpgradeRecord) -> str:
-    """As Go writes it, such as 2m5s. Empty if it is not known."""
+    """Writes the duration as Go does, such as 2m5s. It is empty if that is not known."""
     if (seconds := duration_seconds(record)) is None:
         return ""
     hours, minutes = seconds // 3600, seconds // 60 % 60

@@ -1,4 +1,4 @@
-"""status.upgrades: a record for each upgrade, from its start to its result."""
+"""Keeps status.upgrades: a record for each upgrade, from its start to its result."""
 
 import msgspec
 from msgspec.structs import replace
@@ -29,7 +29,7 @@ Records = list[UpgradeRecord]
 def with_upgrades(
     wanted: Wanted, plan: Plan, after: HotUpgradeStatus, complete: bool, time: str
 ) -> HotUpgradeStatus:
-    """complete: whether every pod runs the plan's target. time: RFC 3339."""
+    """`complete` says whether every pod runs the plan's target. `time` is RFC 3339."""
     records = _with_image(wanted, after) or _first_records(wanted, after)
     if not records:
         return after
@@ -176,7 +176,7 @@ class _Change:
 
 
 def _first_records(wanted: Wanted, after: HotUpgradeStatus) -> Records:
-    """What an earlier release recorded, and the stable version. Empty until that is known."""
+    """Returns what an earlier release recorded, and the stable version, once that is known."""
     stable = facts.stable_version(wanted, after)
     if stable is None:
         return []

@@ -39,7 +39,7 @@ def artifact_problem(artifact: Artifact | None) -> str:
 
 
 def folder_problem(spec: HotUpgradeSpec) -> str:
-    """What is wrong, where, and what it must be; empty if the spec is valid."""
+    """Says what is wrong with an artifact that is a folder, where, and what it must be."""
     artifact = spec.artifact
     if artifact is None or artifact.format not in ARCHIVES:
         return ""

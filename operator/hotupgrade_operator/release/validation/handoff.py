@@ -44,8 +44,8 @@ def signal_problem(spec: HotUpgradeSpec) -> str:
 
 
 def restart_epoch(spec: HotUpgradeSpec, words: Collection[str]) -> str:
-    """The word of the app's command that sets Envoy's restart epoch; empty if none does. It must
-    not, because the launcher sets it for each process."""
+    """Returns the word of the app's command that sets Envoy's restart epoch, if one does. None may,
+    because the launcher sets it for each process."""
     signal = spec.handoff.signal
     if signal is None or signal.profile is not SignalProfile.ENVOY:
         return ""

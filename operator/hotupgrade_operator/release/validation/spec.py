@@ -28,7 +28,7 @@ from hotupgrade_operator.release.validation.handoff import (
 
 
 def decode_problem(error: msgspec.DecodeError) -> str:
-    """For a spec that the schema accepts but our types do not."""
+    """Says what is wrong with a spec that the schema accepts but our types do not."""
     return f"cannot read spec: {error}".replace("`$", "`spec")
 
 
@@ -74,7 +74,7 @@ def _health_problem(health: Health) -> str:
 
 
 def _strategy_problem(strategy: Strategy, artifact: Artifact | None) -> str:
-    """Fields that contradict each other, so that one would be ignored."""
+    """Finds fields that contradict each other, so that one would be ignored."""
     if strategy.type is StrategyType.ROLLING_UPDATE and strategy.steps:
         return (
             "spec.strategy.steps is set, and spec.strategy.type is RollingUpdate: must be "

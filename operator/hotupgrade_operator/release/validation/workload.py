@@ -54,7 +54,7 @@ def workload_problem(spec: HotUpgradeSpec, workload: Workload) -> str:
 
 
 def replaced_path(spec: HotUpgradeSpec, workload: Workload) -> str:
-    """The word of the command that the artifact replaces; empty if the template does not tell."""
+    """Returns the word of the command that the artifact replaces, if the template tells."""
     if spec.artifact is not None and spec.artifact.replaces:
         return spec.artifact.replaces
     app = workload.app(spec.container)
@@ -63,14 +63,14 @@ def replaced_path(spec: HotUpgradeSpec, workload: Workload) -> str:
 
 
 def runner(spec: HotUpgradeSpec, workload: Workload) -> str:
-    """The program that runs the container's folder, as `runner_in_image` says."""
+    """Returns the program that runs the container's folder, as `runner_in_image` says."""
     app = workload.app(spec.container)
     words = _command(spec, app) if app.name else None
     return runner_in_image(words[0], app.environment.values) if words else ""
 
 
 def _command(spec: HotUpgradeSpec, app: Container) -> list[str] | None:
-    """None if the template does not tell."""
+    """Returns None if the template does not tell the command."""
     command = app.command or tuple(spec.command)
     return app.environment.words([*command, *app.args]) if command else None
 

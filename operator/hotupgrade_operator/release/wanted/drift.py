@@ -1,5 +1,4 @@
-"""Finds pods whose launcher was started by an older spec, or that have none because of an older
-spec.
+"""Finds pods that an older spec has injected. A hot upgrade there would ignore the present one.
 
 Some fields of the spec only take effect when a launcher starts. The specs are compared, not the
 launchers' options: a release with other defaults is no reason to replace a pod.
@@ -30,7 +29,7 @@ LAUNCHER_MODES = {
 
 
 def launcher_settings(handoff: Handoff) -> Handoff:
-    """Only the fields that take effect when a launcher starts; the others have their defaults."""
+    """Keeps only the fields that take effect when a launcher starts. The others get defaults."""
     default, stop = Handoff(), handoff.stop_signal
     return Handoff(
         stop_signal=default.stop_signal if stop in USUAL_STOP_SIGNALS else stop,
@@ -45,8 +44,7 @@ def launcher_settings(handoff: Handoff) -> Handoff:
 
 
 def missing_launcher(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
-    """Why the app's container has no launcher although that of a new pod would have one; else
-    empty."""
+    """Says why the app's container has no launcher, if that of a new pod would have one."""
     if record.suspended:
         return f"it was created while injection was suspended {RESTART}"
     other_container = spec.container not in ("", record.container)
@@ -94,7 +92,7 @@ def other_mode(agent: AgentStatus, handoff: Handoff) -> str:
 
 
 def outdated_settings(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
-    """The changed fields that the launcher does not know, if a hand-over works without them."""
+    """Names the changed fields that the launcher does not know, and a hand-over does not need."""
     if record.handoff is None:
         return ""
     was, now = _beside_handover(record.handoff), _beside_handover(launcher_settings(spec.handoff))
@@ -108,7 +106,7 @@ def outdated_settings(record: InjectionRecord, spec: HotUpgradeSpec) -> str:
 
 
 def _changed_for_handover(record: InjectionRecord, spec: HotUpgradeSpec) -> Iterator[str]:
-    """The names of the fields. A setting that the spec no longer has does no harm."""
+    """Names the changed fields that a hand-over needs. A removed setting is harmless."""
     has_ours = record.command or record.command_of_image
     if has_ours and spec.command and record.command != spec.command:
         yield "spec.command"

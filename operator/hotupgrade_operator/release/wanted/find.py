@@ -68,7 +68,7 @@ def _find(seen: Observation, now: datetime) -> Wanted:
     rolls = _rolls_out_image(seen, is_left=scope is not None and not followed)
     memory = seen.memory
     if is_accepted:
-        memory = _for_new_image(seen, restart.next_status(seen, spec, now), rolls, now)
+        memory = _for_new_image(seen, restart.next_memory(seen, spec, now), rolls, now)
     memory = msgspec.structs.replace(memory, injection=next_injection(seen, now))
     target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
@@ -132,8 +132,8 @@ def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
 
 
 def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
-    """Whether some pods do not have the template's image yet. is_left: a followed image is left to
-    the workload."""
+    """Whether some pods do not have the template's image yet. With `is_left`, a followed image is
+    left to the workload."""
     images = {container.image for container in seen.workload.containers}
     agents = (pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image)
     old = [agent for agent in agents if agent.base.image not in images]

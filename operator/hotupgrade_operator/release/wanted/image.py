@@ -66,7 +66,7 @@ def why_not_followed(seen: Observation, scope: OciScope) -> str:
 
 
 def followed_image(seen: Observation) -> str:
-    """The template's image, if the rollout is held for it or it has come hot. Else it is empty."""
+    """Returns the template's image if the rollout is held for it, or if it has come hot."""
     image, hold = seen.workload.app(seen.spec.container).image, seen.workload.hold
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
     # Pods that a partition or OnDelete leaves behind must not follow the others.
@@ -78,7 +78,7 @@ def followed_image(seen: Observation) -> str:
 
 
 def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
-    """A spec that names the followed image. Without one, it has no artifact."""
+    """Returns a spec that names the followed image. Without an image, it has no artifact."""
     artifact, changed = spec.artifact, msgspec.structs.replace
     if not (image and artifact and artifact.source and artifact.source.oci):
         return changed(spec, artifact=None)
@@ -89,7 +89,7 @@ def spec_with_ref(spec: HotUpgradeSpec, image: str) -> HotUpgradeSpec:
 def resolve(
     seen: Observation, release: Release, spec: HotUpgradeSpec, scope: OciScope | None
 ) -> Resolution:
-    """spec names the image, also a followed one. scope is None unless the image is followed."""
+    """Finds the digest of the image that `spec` names. `scope` is None unless that is followed."""
     source = image_source(spec.artifact)
     if source is None:
         return Resolved(_rolled_out(seen, release, spec, scope)) if scope else Resolved()
@@ -202,8 +202,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
 
 
 def _not_checked_yet(seen: Observation, check: ImageCheck) -> Pulling | Unavailable:
-    """The launcher's file checks the image. The status names the pods without one, or some of them
-    in a large workload."""
+    """The launcher's file checks the image, so that never happens if no pod has a launcher."""
     started = {pod.name for pod in seen.pods if pod.started and not pod.is_ending}
     if started and started <= seen.memory.not_injected_since.keys():
         advice = "replace the pods (kubectl rollout restart)"

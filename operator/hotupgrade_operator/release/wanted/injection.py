@@ -118,8 +118,8 @@ def refusal(
     quotas: Sequence[Quota],
     replaced: Sequence[Object],
 ) -> str:
-    """Why the workload would lack pods with the injection; empty if it would not. Once it is
-    enabled, only that counts which would be better without. replaced: see `shortage`."""
+    """Says why the workload would lack pods with the injection. Once that is enabled, only a
+    problem counts that would be smaller without it. `shortage` explains `replaced`."""
     if injected.refusal:
         if without.passes_policies:
             remedy = "add an exception to that policy (docs/policies.md)"
@@ -156,7 +156,7 @@ def _is_trial_due(
 def _after_trial(
     memory: InjectionStatus, view: InjectionView, now: datetime
 ) -> InjectionStatus | None:
-    """None while it runs."""
+    """Returns None while the trial runs."""
     found = outcome(view.trial, now) if view.trial else None
     why = view.no_trial
     if view.trial and isinstance(found, ImageConfig):
@@ -177,7 +177,7 @@ def _after_trial(
 
 
 def _problem_of_image(trial: InspectionPod, problem: str) -> str:
-    """Empty if the trial has failed for another reason, such as a full node."""
+    """Says why the agent's image cannot run. Another cause, such as a full node, does not count."""
     copier = (each for each in trial.status.init_container_statuses if each.name == COPY)
     for each in (*copier, *trial.statuses):
         state = each.state.terminated or each.state.waiting

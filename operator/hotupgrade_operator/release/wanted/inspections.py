@@ -1,4 +1,8 @@
-"""Decides which pods inspect images, and which of their results the status keeps."""
+"""Decides which pods inspect images, and which of their results the status keeps.
+
+The API does not tell an image's command or stop signal. Without them, a launcher would start or
+stop the app in another way than the kubelet does.
+"""
 
 import hashlib
 from collections.abc import Iterable, Sequence
@@ -28,7 +32,7 @@ USUAL_SECONDS = 5.0  # for a pod whose image needs no long pull
 def inspected(
     seen: Observation, facts: ImageFacts, image: ResolvedImage, now: datetime
 ) -> ImageView:
-    """The stored results with the new ones, the open questions, and the pods that they need."""
+    """Adds the new results to the stored ones, and finds the open questions and their pods."""
     if not facts.images.enabled:
         return facts.images
     text = f"{seen.generation} {facts.app.image} {seen.request} {seen.memory.restart.number}"
@@ -44,7 +48,7 @@ def inspected(
 def _with_results(
     view: ImageView, asked: Sequence[Question], results: Iterable[ImageConfig], occasion: str
 ) -> ImageView:
-    """occasion: a failed inspection is tried again at another one."""
+    """A failed inspection is tried again at another `occasion`."""
     known = {(c.ref, c.digest): c for c in view.configs if c.tried_for in ("", occasion)}
     for each in results:
         tried_for = occasion if each.problem else ""
@@ -80,7 +84,7 @@ def results_of(pods: Sequence[InspectionPod], now: datetime) -> list[ImageConfig
 
 
 def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime) -> ImageView:
-    """view: with the results of the pods. One inspection runs for each name at a time."""
+    """Lets one inspection run for each name at a time. `view` has the pods' results already."""
     waiting = {each.ref: each for each in reversed(view.open)}
     create, delete = list[tuple[Question, Program | None]](), list[str]()
     groups = _by_image(pods)
@@ -102,7 +106,7 @@ def command_is_due(pods: Sequence[InspectionPod], now: datetime) -> bool:
 
 
 def _by_image(pods: Sequence[InspectionPod]) -> dict[str, list[InspectionPod]]:
-    """Each in the order of the steps."""
+    """Groups the pods by their image, each group in the order of its steps."""
     groups: dict[str, list[InspectionPod]] = {}
     for pod in sorted(pods, key=lambda pod: not pod.finds_program):
         if not (pod.metadata.deletion_timestamp or pod.checks_for):

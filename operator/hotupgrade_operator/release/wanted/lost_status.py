@@ -1,4 +1,4 @@
-"""What a lost status knew, as far as other objects tell.
+"""Recovers what a lost status knew, as far as other objects tell.
 
 A restore drops the status, and so does deleting the HotUpgrade and creating it again. Without this
 module, the operator would take each pod's first image for the stable version, and go back to it.
@@ -54,7 +54,7 @@ def _with_stable(memory: Memory, found: HistoryEntry) -> Memory:
 
 
 def with_stable_revision(wanted: Wanted, now: datetime) -> Memory | None:
-    """Takes the stable revision from the pods. None: the status lacks none.
+    """Takes the stable revision from the pods. It returns None if the status lacks none.
 
     Only its ID is known. Each pod can roll back to it from its own store, but no other pod starts
     with a revision only because an agent reports it.
@@ -77,8 +77,8 @@ def with_stable_revision(wanted: Wanted, now: datetime) -> Memory | None:
 
 
 def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:
-    """Those that got the workload's last good image hot. One is enough: the others may be new, or
-    have the next image already. image: of the template.
+    """Returns the pods that got the workload's last good image hot. One is enough: the others may
+    be new, or have the next image already. `image` is that of the template.
 
     Only their annotation tells. A pod that was restored without the webhook has an empty store, and
     so no committed revision.
@@ -91,7 +91,7 @@ def pods_with_good_image(seen: Observation, image: str) -> list[PodObservation]:
 
 
 def _with_stable_program(wanted: Wanted) -> list[AssessedPod]:
-    """The pods with the good image that also know its revision."""
+    """Returns the pods with the good image that also know its revision."""
     if not wanted.follows_workload:
         return []
     names = {pod.name for pod in pods_with_good_image(wanted.seen, wanted.app.image)}
@@ -110,8 +110,8 @@ def _is_settled(pod: AssessedPod) -> bool:
 
 
 def _majority(wanted: Wanted) -> list[AssessedPod]:
-    """The pods of the revision that more than half of the agents report, unless that is the target:
-    it must still prove itself."""
+    """Returns the pods of the revision that more than half of the agents report, unless that is the
+    target: it must still prove itself."""
     pods = [pod for pod in wanted.pods if pod.agent and not pod.terminating]
     if not (wanted.is_accepted and pods):
         return []

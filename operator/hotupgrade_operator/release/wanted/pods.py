@@ -1,4 +1,8 @@
-"""What the spec, the status and the time say about each pod."""
+"""Decides what the spec, the memory and the time say about each pod.
+
+A silent pod must not block a release for good. But a pod that serves must not be replaced only
+because its agent is cut off.
+"""
 
 from datetime import datetime
 from itertools import groupby
@@ -35,8 +39,7 @@ def assess(
     *,
     missed_stay: bool,
 ) -> tuple[AssessedPod, ...]:
-    """missed_stay: the workload's image is followed, and no release waits for pods that missed the
-    webhook."""
+    """With `missed_stay`, no release waits for pods that missed the webhook."""
     waits = spec.new_pods.on_fetch_failure is OnFetchFailure.WAIT
     app, reruns = seen.workload.app(spec.container), delivery.reruns.names
     pods: list[AssessedPod] = []

@@ -1,7 +1,7 @@
-"""When a restart for new configuration begins and ends. Only this module writes status.restart.
+"""Decides when a restart for new configuration begins and ends, and so writes status.restart.
 
 A restart is a revision like every other. `_cause` lists what makes a new one, in any state.
-`next_status` also begins one if the held template is undone after every pod has got its values.
+`next_memory` also begins one if a change of the template is undone after every pod has got its values.
 
           a cause              every pod has it
     NONE ---------> UNDER_WAY ------------------> STABLE
@@ -11,7 +11,7 @@ A restart is a revision like every other. `_cause` lists what makes a new one, i
                      REJECTED
 
 Another version leads back to NONE, unless it has to bring a restart that is not finished. So does
-an undo of the held template.
+an undo of the change that the rollout is held for.
 
 status.restart is written before any pod gets a command. An agent reports a change until its pod has
 got today's values. So an operator that is killed neither loses a restart nor repeats one.
@@ -62,8 +62,8 @@ def state_of(restart: Restart, memory: Memory) -> RestartState:
     return RestartState.STABLE if revision == memory.stable_revision else RestartState.UNDER_WAY
 
 
-def next_status(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memory:
-    """The stored status, with the restart as it must be now."""
+def next_memory(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memory:
+    """Returns the memory with the restart as it must be now."""
     program, hold = revision_of(spec.artifact), seen.workload.hold
     restart = _for_program(seen, program)
     has_values_of_hold = restart.template and state_of(restart, seen.memory) is RestartState.STABLE
@@ -80,7 +80,7 @@ def next_status(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memor
 
 
 def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
-    """Empty if one can begin."""
+    """Says why no restart can begin. It is empty if one can."""
     revision = wanted_revision(spec.artifact, memory)
     rejected, is_stable = _rejected(seen, revision), _is_stable_program(revision, memory)
     if rejected and rejected.reason in DECIDED and not is_stable:
@@ -125,7 +125,7 @@ def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: dat
 
 
 def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
-    """Than the rejected restart. They show that it works now."""
+    """Whether all pods are ready and newer than the rejected restart. Then it works now."""
     if seen.workload.held or seen.workload.rolling or not _rejected(seen, memory.rejected_revision):
         return False
     pods = [pod for pod in seen.pods if not pod.is_ending]
@@ -134,7 +134,7 @@ def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
 
 
 def _verb(seen: Observation) -> Verb | None:
-    """Of the request that is not handled yet."""
+    """Returns the verb of a request that is not handled yet."""
     request = parse(seen.request) if seen.request != seen.memory.handled_request else None
     return request.verb if request else None
 
@@ -152,12 +152,12 @@ def _for_program(seen: Observation, program: str) -> Restart:
     has_ended = known is not None and (known.result == STABLE or known.reason in DECIDED)
     if restart.program and not has_ended and not restart.template:
         return replace(restart, program=program)
-    # That of a held template begins again, if the template still asks for it.
+    # That of a held rollout begins again, if the template still asks for it.
     return _without_restart(memory, program, restart)
 
 
 def _after_hold(seen: Observation, program: str, restart: Restart) -> Restart:
-    """A held change of the template was brought, undone, or is rolled out."""
+    """Ends the restart of a held rollout once its change was brought, undone, or is rolled out."""
     if not restart.template or seen.workload.hold.new_settings:
         return restart
     revision, memory = with_restart(restart.program, restart.number), seen.memory
@@ -167,14 +167,14 @@ def _after_hold(seen: Observation, program: str, restart: Restart) -> Restart:
 
 
 def _without_restart(memory: Memory, program: str, last: Restart) -> Restart:
-    """The program as it was before: with the restart that is stable, if it has one."""
+    """Returns the program as it was before: with the restart that is stable, if it has one."""
     if (number := restart_of(memory.stable_revision)) and _is_stable_program(program, memory):
         return Restart(number=number, program=program, variables=last.variables)
     return Restart(number=last.number, variables=last.variables)
 
 
 def _changed_objects(seen: Observation, revision: str, now: datetime) -> list[str]:
-    """The ConfigMaps and Secrets of spec.restartOn that agents report. revision: of the spec."""
+    """Names the changed objects of spec.restartOn that agents report. `revision` is the spec's."""
     if not seen.spec.restart_on or seen.workload.rolling:
         return []
     kinds = tuple(f"{kind.value} " for kind in seen.spec.restart_on)

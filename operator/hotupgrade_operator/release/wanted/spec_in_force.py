@@ -18,7 +18,7 @@ from hotupgrade_operator.release.validation.workload import missing_workload, wo
 
 
 def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
-    """The present spec with the metrics of its templates, and why it is invalid."""
+    """Returns the present spec with the metrics of its templates, and why it is invalid."""
     spec, analysis = seen.spec, seen.analysis
     if seen.unreadable:
         return spec, Invalid(seen.unreadable)
@@ -39,8 +39,7 @@ def checked_spec(seen: Observation) -> tuple[HotUpgradeSpec, Invalid | None]:
 
 
 def accepted_spec(memory: RememberedStatus) -> HotUpgradeSpec | None:
-    """None if no spec was accepted yet, or if another release wrote one that this release cannot
-    read."""
+    """Returns None if no spec was accepted yet, or if this release cannot read the stored one."""
     try:
         return decode(memory.accepted_spec, HotUpgradeSpec) if memory.accepted_spec else None
     except msgspec.DecodeError:
@@ -48,5 +47,5 @@ def accepted_spec(memory: RememberedStatus) -> HotUpgradeSpec | None:
 
 
 def encode_spec(spec: HotUpgradeSpec) -> str:
-    """The value of status.acceptedSpec."""
+    """Returns the value of status.acceptedSpec."""
     return msgspec.json.encode(spec).decode()

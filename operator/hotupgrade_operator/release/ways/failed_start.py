@@ -1,4 +1,6 @@
-"""What follows if a version fails after the old process has stopped, and the pod keeps it.
+"""Decides what follows if a version fails after the old process has stopped, and the pod keeps it.
+
+The previous version must not return to migrated data, and no further pod may stop meanwhile.
 
     the agent tries again --> it keeps failing: a fresh pod --> that fails too: the release halts
 
@@ -58,7 +60,8 @@ def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datet
 def replacements(
     wanted: Wanted, memory: Memory, *, goes_back: bool, rolls: bool
 ) -> list[ReplacePods]:
-    """goes_back: new pods get the good version. rolls: this plan ends the hold."""
+    """Chooses the failed pods to delete. With `goes_back`, new pods get the good version. With
+    `rolls`, this plan ends the hold."""
     record = wanted.seen.workload.hold.record
     if wanted.delivery.may_overlap or not (record and may_roll(wanted.spec)):
         return []
@@ -99,7 +102,7 @@ def _is_edited(wanted: Wanted, memory: Memory) -> bool:
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:
-    """Of a ready pod. The kubelet may not have noticed the failure yet."""
+    """Whether a ready pod has overcome its failure, which the kubelet may not have noticed yet."""
     if pod.recovery is not None:
         return pod.recovery.state in SERVES
     is_old = pod.name == failed.pod and seconds_since(failed.time, now) >= 2 * PATIENCE_SECONDS
@@ -110,14 +113,14 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
 
 
 def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Its successor must get a launcher, which needs the image's command."""
+    """Whether the pod is replaced now. Its successor's launcher needs the image's command first."""
     if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
     return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod))
 
 
 def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Whether its successor would have the held template, which this pod was not created with."""
+    """Whether its successor would have the present template, which this pod lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
     return may_delete and (is_undone or _has_started(memory, pod)) and not _is_fresh(wanted, pod)

@@ -1,4 +1,4 @@
-"""What the plan asks of each scope: how the new version gets into a running pod.
+"""Defines what the plan asks of each scope: how the new version gets into a running pod.
 
 A delivery answers three questions, and each has its own modules:
 
@@ -23,8 +23,8 @@ from hotupgrade_operator.release.ways import side_by_side, twin
 
 
 class HotWay(Protocol):
-    """A module. A pod keeps the way that it began, so the plan calls the last three functions of
-    every way, and each acts only on its own pods."""
+    """Each way is a module. A pod keeps the way that it began, so the plan calls the last three
+    functions of every way, and each acts only on its own pods."""
 
     def resolve(
         self, seen: Observation, release: Release, spec: HotUpgradeSpec, source: OciSource
@@ -32,7 +32,7 @@ class HotWay(Protocol):
         """Finds the digest of the followed image, or why running pods cannot get it."""
 
     def prepare(self, wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:
-        """The commands of an upgrade, with what each needs first. Leaves out those that wait."""
+        """Adds what each command of an upgrade needs first, and leaves out those that wait."""
 
     def actions(self, wanted: Wanted, so_far: PlanSoFar, now: datetime) -> list[Action]:
         """Changes pods, so that `resolve` and the agents get what they wait for."""

@@ -51,7 +51,7 @@ class _Result:
 def compare(
     seen: Observation, spec: HotUpgradeSpec, source: OciSource
 ) -> Resolved | Pulling | Unavailable:
-    """source: names the followed image."""
+    """Resolves the followed image, which `source` names, and the path that brings it."""
     known, replaces = seen.memory.image, spec.artifact.replaces if spec.artifact else ""
     path = source.path or (replaces if replaces.startswith("/") else "")
     asked = AppContainer(path=path, replaces=replaces, only_file=spec.handoff.signal is not None)
@@ -102,7 +102,7 @@ def _compare_all(
 def _compare_others(
     seen: Observation, spec: HotUpgradeSpec, known: ResolvedImage, asked: AppContainer
 ) -> Resolved:
-    """The path is chosen. These pods came later, or found another one. They wait for the result."""
+    """Compares pods that came after the path was chosen, or found another. They wait for that."""
     if known.refused or is_uncompared(known):
         return Resolved(known)
     revision = revision_of(with_digest(spec.artifact, known))
@@ -125,7 +125,7 @@ def _compare_others(
 
 
 def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
-    """Those that can run a container, or still have the result of one."""
+    """Returns the pods that can run a container, or still have the result of one."""
     present = (pod for pod in pods if pod.injected and not (pod.terminating or pod.node_is_lost))
     return [pod for pod in present if pod.started or pod.image_containers]
 
@@ -138,7 +138,7 @@ def _runs(pod: PodObservation, ref: str) -> bool:
 def _results(
     seen: Observation, pods: list[PodObservation], ref: str, asked: AppContainer, occasion: str
 ) -> list[_Result]:
-    """One for each first image. occasion: another one gets new containers."""
+    """Returns one result for each first image. Another `occasion` gets new containers."""
     results, able = [], _able(seen.pods) if pods else []
     for first_image in sorted({pod.first_image_key for pod in pods}):
         listing = _digest(first_image)

@@ -33,7 +33,7 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 
 
 def runs(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns | None:
-    """For the command that upgrades the pod; None if it needs none."""
+    """Returns the init containers for the pod's upgrade, or None if it needs none."""
     reruns = wanted.delivery.reruns
     if not reruns.containers:
         return None
@@ -58,8 +58,8 @@ def runs(wanted: Wanted, pod: AssessedPod, target: Target) -> InitRuns | None:
 
 
 def one_pod_first(wanted: Wanted, standings: Standings, commands: list[Action]) -> list[Action]:
-    """Until they have passed in one pod, no other starts them: a migration may not expect a second
-    one. Those that wait for the stop follow the order of the stops."""
+    """Lets no second pod start the init containers until they have passed in one: a migration may
+    not expect that. Those that wait for the stop follow the order of the stops."""
     if not wanted.delivery.reruns.containers:
         return commands
     early, may_overlap = list[StartUpgrade](), wanted.delivery.may_overlap
@@ -122,7 +122,7 @@ def _add_containers(
 def _change_images(
     wanted: Wanted, reruns: Reruns, memory: Memory, pod: AssessedPod, by_tag: bool
 ) -> list[Action]:
-    """To that of the version which the app's container would start."""
+    """Gives the init containers the image of the version that the app's container would start."""
     keeper = pod.twin if pod.record.stop_first else None
     if keeper and any(image == keeper.app.image for _, image in pod.init_images):
         return []  # see `with_app_image`
@@ -140,7 +140,7 @@ def _change_images(
 
 
 def _image(pod: AssessedPod, version: Target, by_tag: bool) -> str:
-    """Empty if the version is not of a followed image."""
+    """Returns an empty text if the version is not of a followed image."""
     if program_of(version.revision) == IMAGE_REVISION:
         return pod.first_image
     source = image_source(version.artifact)
@@ -162,7 +162,7 @@ def _has_program(pod: AssessedPod, target: Target) -> bool:
 
 
 def _goes_back(wanted: Wanted, target: Target) -> bool:
-    """From a release that has not reached every pod."""
+    """Whether the target goes back from a release that has not reached every pod."""
     record = wanted.seen.workload.hold.record
     if record is None:
         return False

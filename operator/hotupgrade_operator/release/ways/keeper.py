@@ -1,4 +1,6 @@
-"""Stop first with a whole image: the app's container restarts, and the twin keeps its sockets.
+"""Decides when an app that stops first gets its whole image, while the twin keeps its sockets.
+
+The image is tried first, so that no app stops for one that cannot start:
 
 1. The upgrade is staged, and a pod on the same node pulls and tries the image. Until that has
    passed, the agent gets no permit.
@@ -98,7 +100,7 @@ def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:
 
 
 def unused_checks(wanted: Wanted) -> list[str]:
-    """The names of the pods to delete. One that has ended keeps its result, and keeps its image on
+    """Names the check pods to delete. One that has ended keeps its result, and keeps its image on
     the node. One that has expired or was interrupted is created again."""
     pods = {pod.uid: pod for pod in wanted.pods} if wanted.seen.check_pods else {}
     return [
@@ -136,7 +138,7 @@ def is_checked(pod: PodObservation, so_far: PlanSoFar) -> bool:
 
 
 def _check(pod: PodObservation, progress: Progress, image: Image | None) -> ImageContainer | None:
-    """The upgrade's own check. It needs none if the one that resolved its tag has just passed."""
+    """Returns the upgrade's own check, or the one that resolved its tag if that has just passed."""
     own = check_for(pod, progress.id)
     if own or image is None:
         return own
@@ -145,7 +147,7 @@ def _check(pod: PodObservation, progress: Progress, image: Image | None) -> Imag
 
 
 def way_back(twin: TwinPod, recovery: Progress | None, now: datetime) -> ImageChange | None:
-    """The image that the agent waits for after a failure. None: it waits for none."""
+    """Returns the change to the image that the agent waits for after a failure, if it does."""
     if recovery is None or recovery.awaits is None or twin.app.version.upgrade == recovery.id:
         return None
     known = {twin.changes.last_revision: twin.changes.last_image}
@@ -169,7 +171,7 @@ def start_problem(pod: PodObservation, now: datetime) -> str:
 
 
 def _needs_image(pod: PodObservation) -> Progress | None:
-    """The pod's upgrade, if it stops first and has not got its image yet."""
+    """Returns the pod's upgrade if that stops first, and has not got its image yet."""
     progress = pod.progress
     if pod.twin is None or progress is None or not progress.stop_first or progress.state in FINAL:
         return None
@@ -205,5 +207,5 @@ def _change(twin: TwinPod, progress: Progress, image: Image, now: datetime) -> I
 
 
 def _present(twin: TwinPod) -> str:
-    """The image of the app's container, with its digest."""
+    """Returns the image of the app's container, with its digest."""
     return with_image_digest(twin.app.image, image_digest(twin.app.image) or twin.first_digest)

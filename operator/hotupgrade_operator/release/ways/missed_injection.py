@@ -1,4 +1,4 @@
-"""Pods that missed their injection, or a part of it: spec.missedInjection.
+"""Decides when pods are replaced that missed all or a part of their injection.
 
 They were created before their HotUpgrade, while no operator answered, or while injection was
 suspended. They are replaced between two releases, and no other pod is: ways/next_replacement.py
@@ -53,7 +53,7 @@ REPLACES_IMAGE = "pods with another image are replaced"
 
 
 def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
-    """The pods that lack something that a new pod gets, each with what that is."""
+    """Returns the pods that lack something that a new pod gets, each with what that is."""
     is_alone = any(each.check for each in wanted.delivery.reasons)  # the webhook knows these
     found = (
         (pod, wrong_image.problem(wanted, pod) or _what_is_missing(wanted, pod, is_alone))
@@ -63,7 +63,7 @@ def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
 
 
 def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
-    """Those of `missed` that the spec and the workload's strategy let the operator replace."""
+    """Returns those of `missed` that may be replaced, by the spec and the workload's strategy."""
     if wrong := wrong_image.pods(wanted):
         return wrong if wrong_image.may_replace(wanted, now) else []
     if not _may_replace_any(wanted):
@@ -72,7 +72,7 @@ def replaceable(wanted: Wanted, now: datetime) -> list[tuple[AssessedPod, str]]:
 
 
 def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback | None:
-    """While no upgrade is under way. None: the pods stay."""
+    """Decides the next replacement while no upgrade is under way. With None, the pods stay."""
     last = memory.rollout
     if _is_under_way(wanted, last):
         text = "a successor is not ready yet"
@@ -146,7 +146,7 @@ def attachments(wanted: Wanted, memory: Memory, now: datetime) -> list[AttachPod
 
 
 def started(last: Rollout, token: str, now: datetime) -> Rollout:
-    """For status.rollout, before single pods are replaced."""
+    """Returns status.rollout, which is written before single pods are replaced."""
     count = last.count if last.token == token else 0
     return Rollout(token=token, count=count + 1, time=format_time(now))
 
@@ -176,7 +176,8 @@ def _is_of_single_pods(last: Rollout) -> bool:
 
 
 def _newest_before(last: Rollout) -> str:
-    """By the API server's clock, so that the operator's cannot make a successor look older."""
+    """Returns the newest pod's creation time before the first replacement. It is by the API
+    server's clock, so that the operator's cannot make a successor look older."""
     return last.token.split("/")[1]
 
 
@@ -191,7 +192,7 @@ def _is_under_way(wanted: Wanted, last: Rollout) -> bool:
 
 
 def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
-    """now: None if the last try has had its time."""
+    """Says why no more pods are replaced. `now` is None if the last try has had its time."""
     pods = [pod for pod, _ in missed(wanted)]
     if all(is_attached_again(pod.labels) for pod in pods):
         return "it was detached once, and had to return before a successor was available"
@@ -220,7 +221,7 @@ def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
 
 
 def _available(wanted: Wanted, now: datetime) -> set[str]:
-    """The UIDs of those pods."""
+    """Returns the UIDs of the pods that have been ready for minReadySeconds."""
     rules, ready = rules_of(wanted), (pod for pod in wanted.pods if pod.ready and pod.is_live)
     return {pod.uid for pod in ready if rules.is_available(pod.ready_since, now)}
 

@@ -1,4 +1,4 @@
-"""Which pods that missed their injection are replaced next, and how.
+"""Decides which pods that missed their injection are replaced next, and how.
 
 Nobody has asked for that now, so it stays within the workload's strategy, and also within its
 PodDisruptionBudgets, which a rolling update ignores. A pod that ends only after its successor is
@@ -18,7 +18,7 @@ UNAVAILABLE = "too few pods of the workload are available"
 
 
 def rules_of(wanted: Wanted) -> RolloutRules:
-    """The workload's own. Those of the delivery may allow more, for a release."""
+    """Returns the workload's own rules. Those of the delivery may allow more, for a release."""
     kind, replicas = wanted.spec.workload_ref.kind, wanted.delivery.rules.replicas
     return RolloutRules.of(kind, wanted.seen.workload.spec, replicas)
 
@@ -43,8 +43,8 @@ def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
 def next_pods(
     wanted: Wanted, pods: Sequence[AssessedPod], available: Set[str], *, is_first: bool
 ) -> ReplaceMissed | str:
-    """A text says why none may go now. available: the UIDs of such pods. is_first: one pod goes
-    alone, and shows whether a new one fares better."""
+    """Returns the next replacement, or why no pod may go now. `available` has UIDs. With
+    `is_first`, one pod goes alone, and shows whether a new one fares better."""
     rules = rules_of(wanted)
     pods = sorted(pods, key=lambda pod: rules.turn(pod.name, pod.ready))
     present = [pod.uid for pod in wanted.pods if not pod.terminating]
@@ -82,7 +82,7 @@ def _without_agent(wanted: Wanted) -> set[str]:
 
 
 def _deletable(wanted: Wanted, pods: Sequence[AssessedPod]) -> list[AssessedPod]:
-    """The chart's policies allow that only for a pod without an agent."""
+    """The chart's policies let the operator delete only a pod without an agent."""
     without_agent = _without_agent(wanted)
     allowed = (pod for pod in pods if wanted.seen.can_follow and pod.uid in without_agent)
     return [pod for pod in allowed if can_detach(pod.labels)]
@@ -91,7 +91,7 @@ def _deletable(wanted: Wanted, pods: Sequence[AssessedPod]) -> list[AssessedPod]
 def _within_limits(
     wanted: Wanted, pods: Sequence[AssessedPod], available: Set[str], most: int
 ) -> tuple[AssessedPod, ...] | str:
-    """The first of these pods that may go together; or why none may."""
+    """Returns the first of these pods that may go together, or why none may."""
     rules, budgets = rules_of(wanted), wanted.seen.budgets
     surges = not rules.unavailable  # a DaemonSet starts the successor first
     room = rules.spare(len(available)) + (rules.surge if surges else 0)

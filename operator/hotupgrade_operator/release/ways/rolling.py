@@ -1,4 +1,4 @@
-"""Rolling: the workload replaces its pods, because some pods cannot be upgraded hot.
+"""Decides when the workload replaces its pods, because some cannot be upgraded hot.
 
 The rolling update comes last: after the steps, when no pod can be upgraded hot any longer. The
 operator starts it with an annotation on the pod template. What the new pods run is decided by
@@ -94,7 +94,7 @@ def find_fallback(
     rollback: bool,
     now: datetime,
 ) -> Fallback | None:
-    """None: hot upgrades go on, or every pod is finished."""
+    """Returns None while hot upgrades go on, and when every pod is finished."""
     left = tuple((pod, standing) for pod, standing in standings if standing not in FINISHED)
     if not left or not may_roll(wanted.spec):
         return None
@@ -115,8 +115,8 @@ def find_fallback(
 
 
 def token_of(uid: str, memory: Memory, target: Target) -> str:
-    """One for each attempt. A HotUpgrade that is created again counts its attempts from 1, so the
-    token has a part of the UID."""
+    """Each attempt has one token. A HotUpgrade that is created again counts its attempts from 1, so
+    the token has a part of the UID."""
     return f"{target.revision}.{uid.partition('-')[0]}.{memory.attempt}"
 
 
@@ -137,7 +137,7 @@ def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
 
 
 def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:
-    """The rolling update with this token, as far as it got."""
+    """Returns the rolling update with this token, as far as it got."""
     if recorded.token != token:
         return Rollout(token=token)
     ended = recorded.ended or (workload.token == token and not workload.rolling)
@@ -145,7 +145,7 @@ def current(workload: Workload, recorded: Rollout, token: str) -> Rollout:
 
 
 def started(workload: Workload, recorded: Rollout, token: str, now: datetime) -> Rollout:
-    """The rolling update with this token, started now."""
+    """Returns status.rollout for a rolling update with this token that starts now."""
     before = current(workload, recorded, token)
     return Rollout(
         token=token,
@@ -156,14 +156,9 @@ def started(workload: Workload, recorded: Rollout, token: str, now: datetime) ->
 
 
 def _remaining_obstacle(
-    wanted: Wanted,
-    memory: Memory,
-    target: Target,
-    left: Standings,
-    rollback: bool,
-    now: datetime,
+    wanted: Wanted, memory: Memory, target: Target, left: Standings, rollback: bool, now: datetime
 ) -> Obstacle | None:
-    """left: the pods that are not finished. None: hot upgrades go on, or new pods do not help."""
+    """Says why the unfinished pods roll; None if they go hot, or new pods would not help."""
     if not rollback and wanted.step(memory) is not None:
         return None
     if wanted.delivery.obstacles:
@@ -191,10 +186,10 @@ def _remaining_obstacle(
 
 
 def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
-    """The usual case, found without the obstacles of thousands of pods: an upgrade is under way, or
+    """Finds the usual case without the obstacles of thousands of pods: an upgrade is under way, or
     no pod has failed and the first one can start."""
     if not wanted.delivery.may_overlap:  # a pod that only waits for its permit can be replaced
-        return any(where in IN_FLIGHT and not _awaits_permit(pod) for pod, where in left)
+        return any(where in IN_FLIGHT and not pod.awaits_permit for pod, where in left)
     standings = [standing for _, standing in left]
     if any(kind in standings for kind in IN_FLIGHT):
         return True
@@ -211,10 +206,6 @@ def _waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
     may_stop = pod.stop is not None and pod.stop.permit.includes(Permit.STOP)
     awaits_container = progress.awaits is not None or bool(progress.awaits_init)
     return awaits_container or (pod.is_stopping_first and not may_stop)
-
-
-def _awaits_permit(pod: AssessedPod) -> bool:
-    return pod.is_stopping_first and pod.stop is not None and pod.stop.permit is Permit.STAGE
 
 
 def _for_obstacle(
@@ -245,7 +236,7 @@ def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:
 
 
 def _lasting_shortage(seen: Observation, memory: Memory, pod: AssessedPod, target: Target) -> str:
-    """What the launcher lacks for a second process, after the last try; empty: nothing."""
+    """Says what the launcher still lacks for a second process after the last try."""
     failed = lacked_resources(pod)
     if failed and attempt(seen, memory, target).tries_of(pod) >= MOST_TRIES:
         return failed.message
@@ -287,5 +278,5 @@ def _undone_message(wanted: Wanted, rollout: Rollout) -> str:
 
 
 def had_no_effect(workload: Workload, rollout: Rollout) -> bool:
-    """The API server refused the annotation, or the operator ended before it wrote it."""
+    """Whether the API server refused the annotation, or the operator ended before it wrote it."""
     return bool(rollout.count) and rollout.workload_generation == workload.generation

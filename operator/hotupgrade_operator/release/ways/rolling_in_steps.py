@@ -1,4 +1,4 @@
-"""Rolling in steps: a followed image that cannot go hot keeps its steps and its analysis.
+"""Decides which pods a step replaces, so that an image that cannot go hot keeps steps and analysis.
 
 The rollout stays held, and the hold says how many pods get the image. The workload's controller
 cannot stop half-way or go back, so the operator takes its part, by the workload's own limits: it
@@ -23,7 +23,7 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
 def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings) -> bool:
-    """Whether no pod can get the held image hot. Once pods are replaced, that stays so."""
+    """Whether no pod can get the image of the hold hot. Once pods are replaced, that stays so."""
     if not (wanted.is_image_of_hold(target) and wanted.delivery.can_roll_in_steps):
         return False
     if memory.going_back or target.revision == memory.stable_revision:
@@ -32,7 +32,7 @@ def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings
 
 
 def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
-    """Of each old pod. Empty if one has none, or if a new pod would have it too."""
+    """Returns each old pod's obstacle, unless one has none that a new pod would remove."""
     new = {pod.name for pod in _with_image(wanted, wanted.image_of_hold)}
     old = tuple(e for e in standings if e[1] not in NOT_COUNTED and e[0].name not in new)
     found = [each for each in pod_obstacles(wanted, old).values() if not each.lasting]
@@ -40,7 +40,7 @@ def obstacles(wanted: Wanted, standings: Standings) -> list[Obstacle]:
 
 
 def unproven(wanted: Wanted) -> dict[str, str]:
-    """The pods that a step or a missed webhook has brought, by name, each with the revision of its
+    """Names the pods that a step or a missed webhook has brought, each with the revision of its
     image. Such a pod has a launcher if only the call for its controller was missed. With data, the
     operator itself gives new pods the version that has started."""
     record = wanted.seen.workload.hold.record
@@ -57,7 +57,7 @@ def unproven(wanted: Wanted) -> dict[str, str]:
 
 
 def strays(wanted: Wanted, target: Target) -> set[str]:
-    """The names of the pods that go back to the good image, because their image is outdated."""
+    """Names the pods that go back to the good image, because their image is outdated."""
     found = {name for name, revision in unproven(wanted).items() if revision != target.revision}
     found -= {pod.name for pod in _with_image(wanted, target.image)}
     return set() if found and wanted.delivery.keeps_data else found
@@ -66,7 +66,7 @@ def strays(wanted: Wanted, target: Target) -> set[str]:
 def find_fallback(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> Fallback | None:
-    """None: no pod is replaced while the rollout is held."""
+    """Returns None if no pod is replaced while the rollout is held."""
     reason, message = str(Reason.ROLLOUT_UNDER_WAY), "step by step"
     if back := strays(wanted, target):
         message = f"{len(back)} go back to the last good image"
@@ -78,7 +78,7 @@ def find_fallback(
 
 
 def actions(wanted: Wanted, target: Target, now: datetime) -> list[ReplacePods]:
-    """By the number that the hold has already: the webhook must know it before a pod is created."""
+    """Replaces as many pods as the hold already says, because the webhook must know first."""
     hold, back = wanted.seen.workload.hold, strays(wanted, target)
     new = _with_image(wanted, target.image) if target.image == wanted.image_of_hold else []
     if wanted.spec.workload_ref.kind == "Deployment":
@@ -91,7 +91,7 @@ def actions(wanted: Wanted, target: Target, now: datetime) -> list[ReplacePods]:
 
 
 def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
-    """The pods that were created with it, and run its own program."""
+    """Returns the pods that were created with the image, and run its own program."""
     return [
         pod
         for pod in wanted.pods
@@ -101,7 +101,7 @@ def _with_image(wanted: Wanted, image: str) -> list[AssessedPod]:
 
 
 def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPod]:
-    """Of a StatefulSet, which begins with its highest ordinal, or of a DaemonSet."""
+    """Chooses among the pods of a DaemonSet, or of a StatefulSet from its highest ordinal."""
     count, rules = wanted.seen.workload.hold.replaced, wanted.delivery.rules
     pods = [pod for pod in wanted.pods if not pod.is_ending]
     pods.sort(key=lambda pod: rules.turn(pod.name, pod.ready))
@@ -115,7 +115,7 @@ def _next_pods(wanted: Wanted, new: set[str], back: set[str]) -> list[AssessedPo
 
 
 def _within_limit(wanted: Wanted, pods: Sequence[AssessedPod], now: datetime) -> list[AssessedPod]:
-    """maxUnavailable. The first pods always go if they serve nobody."""
+    """Keeps to maxUnavailable. The first pods always go if they serve nobody."""
     rules, chosen = wanted.delivery.rules, []
     ready = (pod for pod in wanted.pods if pod.ready and not pod.is_ending)
     room = rules.spare(sum(rules.is_available(pod.ready_since, now) for pod in ready))

@@ -1,4 +1,4 @@
-"""Side by side: the new process starts in the app's container, beside the old one.
+"""Decides how a pod gets the files of a process that starts in the app's own container.
 
 The agent fetches its files. Those of a container image are copied by an ephemeral container with
 that image, and the agent waits for the copy.
@@ -20,10 +20,7 @@ from hotupgrade_operator.release.model.actions import (
     PlanSoFar,
     StartUpgrade,
 )
-from hotupgrade_operator.release.model.image_source import (
-    copied_source,
-    name_to_pull,
-)
+from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull
 from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import (
@@ -98,8 +95,8 @@ def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
 
 
 def _check_image(wanted: Wanted) -> list[AddImageContainer]:
-    """In the first pod that can run it, unless one has it already. That needs the launcher's file,
-    not one that responds: the image may be the fix for an app that crashes."""
+    """Adds the check to the first pod that can run it, unless one has it. That needs the launcher's
+    file, not one that responds: the image may be the fix for an app that crashes."""
     check = wanted.resolution.check if isinstance(wanted.resolution, Unresolved) else None
     if check is None or check.whole:
         return []
@@ -112,8 +109,8 @@ def _check_image(wanted: Wanted) -> list[AddImageContainer]:
 
 
 def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
-    """For each first image in one pod, unless one has the container already. The best pod has the
-    listing from an earlier upgrade."""
+    """Adds a comparison to one pod of each first image, unless one has it already. The best pod has
+    the listing from an earlier upgrade."""
     actions = []
     for each in () if isinstance(wanted.resolution, Invalid) else wanted.resolution.comparisons:
         pods = [p for p in wanted.pods if p.first_image_key == each.first_image and p.is_live]
@@ -130,7 +127,7 @@ def _compare_images(wanted: Wanted) -> list[AddImageContainer]:
 
 
 def _copy_images(wanted: Wanted, so_far: PlanSoFar) -> list[AddImageContainer]:
-    """In each pod whose agent waits for a copy that no container makes yet."""
+    """Adds a container to each pod whose agent waits for a copy that none makes yet."""
     actions, memory, target = [], so_far.memory, so_far.target
     for pod, standing in so_far.standings:
         progress = _fetching(pod)

@@ -1,5 +1,5 @@
-"""Stop first: the old process ends before the new one starts. hotupgrade_api/stop_first.py has the
-states in a pod.
+"""Decides which pod stops next, where the old process must end before the new one starts.
+hotupgrade_api/stop_first.py has the states in a pod.
 
 The files come as for side by side, or with the twin. This module adds what the workload's
 controller would do: it chooses the pods that may stop, and keeps a version that may have changed
@@ -45,7 +45,7 @@ BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.
 
 
 def options(wanted: Wanted, memory: Memory, pod: AssessedPod, target: Target) -> StopFirst | None:
-    """For the command of an upgrade. With Recreate, all pods must go back together."""
+    """Returns the options for an upgrade's command. With Recreate, all pods go back together."""
     if pod.may_overlap:
         return None
     is_back = memory.going_back or target.revision == stable_target(memory, pod).revision
@@ -68,7 +68,7 @@ def in_order(wanted: Wanted, standings: Standings) -> Standings:
 
 
 def permits(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> list[SetPermit]:
-    """wave: how many pods may stop at a time; 0 if only those go on that have begun."""
+    """At most `wave` pods may stop at a time. With 0, only those go on that have begun."""
     if wanted.delivery.may_overlap:
         return []
     choose = _together if stop_together(wanted) else _one_by_one
@@ -127,20 +127,21 @@ def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
 
 
 def created_with(wanted: Wanted, version: StartedVersion) -> set[str]:
-    """The names of the pods whose first image is that version."""
+    """Names the pods whose first image is that version."""
     is_new = version.image not in ("", version.replaces)
     return {pod.name for pod in wanted.pods if is_new and pod.origin == version.image}
 
 
 def allow_going_back(wanted: Wanted, memory: Memory) -> Memory:
-    """A user has asked for it. A pod with the image itself goes back only with its workload."""
+    """Forgets the started version at a user's request, unless a pod was created with its image.
+    Such a pod goes back only with its workload."""
     is_stuck = created_with(wanted, memory.started)
     return memory if is_stuck else replace(memory, started=StartedVersion())
 
 
 def started(wanted: Wanted, so_far: PlanSoFar) -> StartedVersion:
-    """Includes the pods that stop now, because the status is written before they get that
-    permit. From then on, a new sandbox may start the version."""
+    """Returns status.started. It includes the pods that stop now, because the status is written
+    before they get that permit. From then on, a new sandbox may start the version."""
     memory, target, before = so_far.memory, so_far.target, so_far.memory.started
     is_stable = target.revision == memory.stable_revision
     is_undone = wanted.release.has_good_image and before.image != before.replaces
@@ -167,7 +168,7 @@ def with_unnoted_start(wanted: Wanted, memory: Memory) -> Memory:
 
 
 def _pods_that_start(wanted: Wanted, memory: Memory, target: Target) -> set[str]:
-    """The names of the pods that start this version by themselves."""
+    """Names the pods that start this version by themselves."""
     pods = wanted.pods
     if not wanted.delivery.keeps_data:
         return set()
@@ -197,8 +198,8 @@ def _with_pods(
 
 
 def data_revision(wanted: Wanted, memory: RememberedStatus) -> str:
-    """The named version that a new pod must get, because the program of its image may be older than
-    the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
+    """Returns the named version that a new pod must get, because its image's program may be older
+    than the data. The chart's admission-data.yaml refuses a pod that the webhook has missed."""
     if follows_workload(wanted.seen.spec.artifact) or not wanted.delivery.keeps_data:
         return ""
     newest_first = memory.fallback_revision, memory.started.revision, memory.stable_revision
@@ -219,8 +220,8 @@ def _is_superseded(wanted: Wanted, version: Target) -> bool:
 
 
 def version_to_restore(wanted: Wanted, revision: str) -> BootConfig | None:
-    """What a pod from a backup must start with, once this revision may have changed its data. None:
-    the pod's image decides. It waits for its artifact, whatever spec.newPods says."""
+    """Returns what a restored pod starts with once this revision may have changed its data; None if
+    its image decides. It waits for its artifact, whatever spec.newPods says."""
     return _boot_config(_known(wanted, revision)) if wanted.delivery.keeps_data else None
 
 
@@ -297,7 +298,7 @@ def _one_by_one(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> 
 
 
 def _together(wanted: Wanted, so_far: PlanSoFar, wave: int, now: datetime) -> dict[str, Permit]:
-    """Recreate: no process of the version starts while one of another version runs."""
+    """With Recreate, no process of the version starts while one of another version runs."""
     staged = [pod for pod, _ in so_far.standings if _is_staged(so_far, pod)]
     has_begun = any(_has_permit(pod, Permit.STOP) for pod in staged)
     late = [
@@ -336,7 +337,7 @@ def _has_permit(pod: AssessedPod, permit: Permit) -> bool:
 
 
 def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
-    """As for the workload: ready for minReadySeconds. A new process begins that time again."""
+    """Whether it is ready for minReadySeconds. A new process begins that time again."""
     may_be_down = pod.uid in memory.in_flight or memory.started.includes(pod.name)
     is_lost = may_be_down and pod.injected and not pod.responds
     if not pod.ready or pod.is_ending or is_lost:
@@ -362,7 +363,7 @@ def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod) -> b
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
-    """Clients go to other pods in place of waiting. A pod that is not ready must stay so."""
+    """Whether it turns unready first, so that clients go to other pods. An unready one stays so."""
     if not pod.has_readiness_gate:
         return False
     if not pod.ready:
@@ -372,7 +373,7 @@ def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
 
 
 def _pods_that_stop(actions: Iterable[Action]) -> set[str]:
-    """The names of the pods whose process these actions end."""
+    """Names the pods whose process these actions end."""
     names = set[str]()
     for each in actions:
         if isinstance(each, ReplacePods):

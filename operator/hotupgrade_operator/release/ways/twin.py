@@ -1,4 +1,4 @@
-"""The twin: the new process starts in a second container, with the whole new image.
+"""Decides when a pod's containers get the whole new image, while the other container serves.
 
 The twin, and then the app's container, get the image that the pod's agent waits for.
 hotupgrade_api/twin.py has the order. To the rest of the plan, this is one upgrade of the pod.
@@ -112,7 +112,7 @@ def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureRea
 
 
 def return_change(twin: TwinPod, progress: Progress, now: datetime) -> ImageChange | None:
-    """The image of the app's container, once the app runs in the twin. None: not now."""
+    """Returns the change of the app's container once the app runs in the twin, and else None."""
     image = twin.changes.next_image
     if not image or twin.app.version.upgrade == progress.id or twin.back_off_left(image, now):
         return None
@@ -120,7 +120,7 @@ def return_change(twin: TwinPod, progress: Progress, now: datetime) -> ImageChan
 
 
 def cpu_to_give_back(twin: TwinPod, agent: AgentStatus) -> dict[str, int]:
-    """The CPU requests of a new pod, by container; empty if it has them, or cannot get them yet."""
+    """Returns a new pod's CPU requests by container, unless the pod has them or must still wait."""
     is_due = twin.twin.millicores > twin.idle_millicores and _is_at_rest(agent)
     return _requests(twin, twin.idle_millicores) if is_due else {}
 
@@ -139,7 +139,7 @@ def _check_image(wanted: Wanted) -> list[CheckImage]:
 
 
 def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAction]:
-    """For each pod whose agent waits for an image."""
+    """Changes an image in each pod whose agent waits for one."""
     memory, target = so_far.memory, so_far.target
     pods = [pod for pod, where in so_far.standings if pod.twin and where is not Standing.ABSENT]
     waiting = [(pod, progress) for pod in pods if (progress := _awaited(pod))]

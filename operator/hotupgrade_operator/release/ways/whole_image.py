@@ -1,4 +1,4 @@
-"""The name of an image for a running pod, and the container that tries it first.
+"""Chooses the name of an image for a running pod, and the container that tries it first.
 
 That one is ephemeral, or in a pod of its own. So the pod stays ready if it cannot start.
 """
@@ -28,7 +28,7 @@ FRESH_SECONDS = 120.0  # a node removes no image that it pulled more recently (i
 
 @dataclass(frozen=True)
 class Image:
-    """ref: as a workload named it. digest: empty if each node resolves the tag itself."""
+    """`ref` is the name in a workload. `digest` is empty if each node resolves the tag itself."""
 
     ref: str
     digest: str
@@ -53,7 +53,7 @@ def image_of(
 def last_check(
     pod: PodObservation, image: Image, upgrade: str, now: datetime
 ) -> ImageContainer | None:
-    """The upgrade's own check, or else a recent one of the same image; None: it needs one."""
+    """Returns the upgrade's own check, or a recent one of the same image; None if it needs one."""
     if own := pod.image_container(check_name(image.ref, upgrade)):
         return own
     last = next(reversed(checks_of(pod, image.ref)), None)
@@ -65,19 +65,19 @@ def last_check(
 
 
 def check_name(ref: str, occasion: str) -> str:
-    """ref: the image as the workload names it. Another occasion gets another container."""
+    """`ref` is the image as the workload names it. Another occasion gets another container."""
     return f"{PREFIX}fits-{_short_digest(ref)}-{_short_digest(occasion) if occasion else ''}"
 
 
 def check_for(pod: PodObservation, upgrade: str) -> ImageContainer | None:
-    """The check that was added for this upgrade."""
+    """Returns the check that was added for this upgrade."""
     begins, ends = f"{PREFIX}fits-", f"-{_short_digest(upgrade)}"
     found = (each for each in pod.image_containers if each.name.startswith(begins))
     return next((each for each in found if each.name.endswith(ends)), None)
 
 
 def checks_of(pod: PodObservation, ref: str) -> list[ImageContainer]:
-    """The oldest first."""
+    """Returns the pod's checks of this image, the oldest first."""
     begins = check_name(ref, "")
     return [each for each in pod.image_containers if each.name.startswith(begins)]
 

@@ -1,4 +1,4 @@
-"""Pods with another image than the template, which the workload's controller takes for current.
+"""Finds pods with another image than the template, which its controller takes for current.
 
 It compares only a label. A pod that is restored in the middle of a release has the label of one
 template and the image of another, and the hold may end before the pod runs. missed_injection.py
@@ -17,12 +17,12 @@ WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the o
 
 
 def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
-    """The pods with a wrong image, each with its problem."""
+    """Returns the pods with a wrong image, each with its problem."""
     return [(pod, why) for pod in wanted.pods if (why := problem(wanted, pod))]
 
 
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
-    """Empty also if a hot upgrade or the workload brings the image, or a user keeps the pod."""
+    """A pod has none if a hot upgrade or the workload brings the image, or a user keeps it."""
     workload = wanted.seen.workload
     if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_live:
         return ""
