@@ -123,8 +123,8 @@ def scratch_volumes(facts: Facts) -> Iterator[Finding]:
 
 
 def _is_shared(facts: Facts, mount: Mount, source: VolumeSource) -> bool | None:
-    """Whether the workload's own rolling update lets two pods write there. None: the access modes
-    of the claim decide, and were not looked up."""
+    """Returns whether the workload's own rolling update lets two pods write there. None: the access
+    modes of the claim decide, and were not looked up."""
     kind, workload, surges = facts.spec.workload_ref.kind, facts.workload, facts.rules.surge > 0
     # The pods of a StatefulSet or DaemonSet often have a folder each, by their name or node.
     has_peers = kind in ("Deployment", "ReplicaSet") and (workload.replicas or 1) > 1

@@ -65,7 +65,7 @@ def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 
 def forbidden_container(pods: Iterable[PodObservation]) -> str:
-    """Why the cluster allows no ephemeral containers."""
+    """Returns why the cluster allows no ephemeral containers."""
     return next((pod.image_container_error for pod in pods if pod.image_container_forbidden), "")
 
 
@@ -114,7 +114,7 @@ def too_many_images(pod: PodObservation, digest: str) -> str:
 
 
 def missing_twin(pod: PodObservation) -> str:
-    """Why a pod with a launcher has no twin; empty if it has one."""
+    """Returns why a pod with a launcher has no twin; empty if it has one."""
     if pod.twin is not None or not pod.injected:
         return ""
     return f"it has no twin: {pod.no_twin or CREATED_BEFORE}"

@@ -53,7 +53,7 @@ def steps(facts: Facts) -> Iterator[Finding]:
 
 
 def goes_back(facts: Facts) -> bool:
-    """Whether the previous version starts again after a failure: spec.handoff.goBack."""
+    """Returns whether the previous version starts again after a failure: spec.handoff.goBack."""
     choice = facts.spec.handoff.go_back
     if choice is not GoBack.AUTO:
         return choice is GoBack.ALWAYS

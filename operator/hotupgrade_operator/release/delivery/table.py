@@ -227,7 +227,7 @@ def may_roll(spec: HotUpgradeSpec) -> bool:
 
 
 def is_gated(spec: HotUpgradeSpec) -> bool:
-    """Whether steps or an analysis decide how far a release gets."""
+    """Returns whether steps or an analysis decide how far a release gets."""
     return bool(spec.strategy.steps) or spec.analysis is not None
 
 
@@ -245,14 +245,14 @@ def _can_replace_pods(facts: Facts, *, keeps_data: bool) -> bool:
 
 
 def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
-    """Why a pod cannot get the followed image; empty if each may. The agents are not needed."""
+    """Returns why a pod cannot get the followed image, without asking its agent."""
     checks = IMAGE_CHECKS[scope_of(spec)]
     found = (check(spec, pod) for pod in observed if not pod.terminating for check in checks)
     return next(filter(None, found), "")
 
 
 def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> str:
-    """Why the image with this digest is to come in new pods, although it could come hot."""
+    """Returns why the image with this digest is to come in new pods, although it could come hot."""
     stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
     if digest in had or not may_roll(spec):

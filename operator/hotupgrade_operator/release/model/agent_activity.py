@@ -25,21 +25,21 @@ PASSING = (
 
 
 def is_idle(status: AgentStatus) -> bool:
-    """Whether the agent's status changes only by a command, or with its pod."""
+    """Returns whether the agent's status changes only by a command, or with its pod."""
     twin = status.launchers.twin if status.launchers else None
     twin_is_busy = twin is not None and twin.part is not Part.IDLE
     return _launcher_runs(status) and not reports_two_processes(status) and not twin_is_busy
 
 
 def is_watchable(status: AgentStatus) -> bool:
-    """Whether a watch reports its next change: only those of an upgrade are reported."""
+    """Returns whether a watch reports its next change: only those of an upgrade are reported."""
     progress = status.recovery or status.progress
     upgrading = progress is not None and progress.state not in FINAL
     return status.watchable and upgrading and _launcher_runs(status)
 
 
 def acts_on_fetches(wanted: Wanted) -> bool:
-    """Whether pods get something while they fetch: a container for an image, or a network path."""
+    """Returns whether pods get an image's container or a network path while they fetch."""
     artifacts = (wanted.spec.artifact, *(entry.artifact for entry in wanted.seen.memory.history))
     opens = wanted.spec.network_policy.mode is NetworkPolicyMode.MANAGE
     return opens or any(image_source(each) is not None for each in artifacts)
@@ -54,18 +54,18 @@ def skipped_states(status: AgentStatus, *, reports_fetch: bool) -> tuple[PodStat
 
 
 def is_failed(status: AgentStatus) -> bool:
-    """Whether its last upgrade has failed."""
+    """Returns whether its last upgrade has failed."""
     return status.progress is not None and status.progress.state is PodState.FAILED
 
 
 def waits(status: AgentStatus) -> bool:
-    """Whether the pod waits for a retry or for memory."""
+    """Returns whether the pod waits for a retry or for memory."""
     room = headroom_of(status.launcher) if status.launcher else None
     return is_failed(status) or (room is not None and room.lacks)
 
 
 def has_failed(before: AgentStatus, now: AgentStatus) -> bool:
-    """Whether the upgrade has failed meanwhile, and not because the operator asked for that."""
+    """Returns whether the upgrade has failed meanwhile, and not at the operator's request."""
     requested = now.progress is not None and now.progress.reason is FailureReason.REQUESTED
     return is_failed(now) and not requested and before.progress != now.progress
 

@@ -105,15 +105,15 @@ class Delivery(CheckResults):
 
     @property
     def keeps_data(self) -> bool:
-        """Whether the previous version must not follow one that has started."""
+        """Returns whether the previous version must not follow one that has started."""
         return not (self.may_overlap or self.goes_back)
 
     @property
     def stops_first(self) -> bool:
-        """Whether the way is hot and has a stop. A database that rolls has none."""
+        """Returns whether the way is hot and has a stop. A database that rolls has none."""
         return self.way in STOPPING
 
     @property
     def has_peers(self) -> bool:
-        """Whether other pods serve while one stops first."""
+        """Returns whether other pods serve while one stops first."""
         return self.stops_first and self.rules.replicas > 1 and not self.rules.recreates

@@ -39,5 +39,5 @@ def signs(launcher: LauncherStatus) -> Iterator[str]:
 
 
 def keeps_connections(launcher: LauncherStatus | None) -> bool:
-    """Whether the app was seen with open connections to other services, such as a pool."""
+    """Returns whether the app was seen with open connections to other services, such as a pool."""
     return launcher is not None and any(each.outgoing for each in launcher.generations)

@@ -100,7 +100,7 @@ def awaits_stop_signal(facts: ImageFacts, pod: PodObservation) -> bool:
 
 
 def unknown_stop_signal(facts: ImageFacts) -> str:
-    """Why an old process would not get its stop signal; empty if nothing speaks against it."""
+    """Returns why an old process would not get its stop signal, or an empty text."""
     if chosen := _chosen_signal(facts):
         why = f"lifecycle.stopSignal is {chosen}, which spec.handoff.stopSignal cannot be"
         return "" if chosen in SIGNALS else why
@@ -113,8 +113,8 @@ def unknown_stop_signal(facts: ImageFacts) -> str:
 
 
 def process_change(facts: ImageFacts, ref: str, image: ResolvedImage) -> str:
-    """Why running pods would not start or stop the followed image as a new pod does. Empty also
-    while that is not known."""
+    """Returns why running pods would not start or stop the followed image as a new pod does. Empty
+    also while that is not known."""
     new = facts.images.find(ref, image_digest(image.image))
     if new is None or not facts.images.enabled or facts.workload.hold.has_good_image:
         return ""

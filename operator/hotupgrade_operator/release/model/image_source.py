@@ -23,7 +23,7 @@ def copied_source(artifact: Artifact | None) -> OciSource | None:
 
 
 def follows_workload(artifact: Artifact | None) -> bool:
-    """Whether the artifact is the image in the workload's pod template."""
+    """Returns whether the artifact is the image in the workload's pod template."""
     return followed_scope(artifact) is not None
 
 
@@ -73,7 +73,7 @@ def name_with_digest(ref: str, image_id: str) -> str:
 
 
 def is_of_repository(image_id: str, ref: str) -> bool:
-    """Whether the image ID that a node reports names the repository of `ref`."""
+    """Returns whether the image ID that a node reports names the repository of `ref`."""
     return _repository(image_id.rpartition("://")[2]) == _repository(ref)
 
 

@@ -40,7 +40,7 @@ class ImageView:
 
     @property
     def awaits_command(self) -> bool:
-        """Whether an image's command is still being inspected. A new pod would get no launcher."""
+        """Returns whether a new pod would get no launcher, because a command is not known yet."""
         return any(each.of_command for each in self.open)
 
     def find(self, ref: str, digest: str = "") -> ImageConfig | None:

@@ -78,8 +78,8 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
 
 
 def is_uncompared(image: ResolvedImage) -> bool:
-    """Whether commit 5c3b093 resolved this followed image. Its launchers can neither compare nor
-    copy as the app's user, so the upgrade goes on as it began."""
+    """Returns whether commit 5c3b093 resolved this followed image. Its launchers can neither
+    compare nor copy as the app's user, so the upgrade goes on as it began."""
     return bool(image.path) and not (image.compared or image.refused)
 
 

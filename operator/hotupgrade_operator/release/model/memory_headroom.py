@@ -33,7 +33,7 @@ class Headroom(msgspec.Struct, frozen=True, gc=False):
 
     @property
     def fits_twice(self) -> bool:
-        """Whether both would fit if no probe, and no process that has just ended, used memory."""
+        """Returns whether both would fit without probes, and processes that have just ended."""
         return self.process + self.peak <= self._usable
 
     @property

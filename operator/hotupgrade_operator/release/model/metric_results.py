@@ -71,7 +71,7 @@ def result(statuses: Sequence[MetricStatus]) -> Result:
 
 
 def step_succeeded(names: Sequence[str], memory: Memory) -> bool:
-    """Whether each of these metrics became Successful since the current step began."""
+    """Returns whether each of these metrics became Successful since the current step began."""
     good = {
         metric.name
         for metric in memory.analysis

@@ -151,12 +151,12 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_down(self) -> bool:
-        """Whether it is in a gap: no process serves, even if the kubelet calls it ready."""
+        """Returns whether it is in a gap: no process serves, even if the kubelet calls it ready."""
         return self.stop is not None and self.stop.gap_since > 0
 
     @property
     def is_starting(self) -> bool:
-        """Whether the new version has started after a stop, and does not serve yet."""
+        """Returns whether the new version has started after a stop, and does not serve yet."""
         return self.is_down and self.stop is not None and self.stop.started
 
     @property
@@ -169,7 +169,7 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def is_stopping_first(self) -> bool:
-        """Whether its upgrade stops first, and the new process has not got the clients yet."""
+        """Returns whether its upgrade stops first, and the new process has no clients yet."""
         progress = self.progress
         return progress is not None and self.stop is not None and progress.state in BEFORE_RELEASE
 
@@ -183,41 +183,41 @@ class PodObservation(msgspec.Struct, frozen=True):
 
     @property
     def in_probation(self) -> bool:
-        """Whether its old process is drained before the commit, so that users reach the new one."""
+        """In a probation, the old process drains before the commit, so users reach the new one."""
         progress = self.progress
         return progress is not None and progress.probation and progress.state is PodState.WATCHING
 
     @property
     def responds(self) -> bool:
-        """Whether both the agent and the launcher respond."""
+        """Returns whether both the agent and the launcher respond."""
         return self.agent is not None and self.agent.launcher is not None
 
     @property
     def is_configurable(self) -> bool:
-        """Whether its agent and launcher can restart the app with new configuration."""
+        """Returns whether its agent and launcher can restart the app with new configuration."""
         return self.launcher is not None and self.launcher.configurable
 
     @property
     def has_keeper(self) -> bool:
-        """Whether its twin only keeps the sockets, while the app stops first."""
+        """Returns whether its twin only keeps the sockets, while the app stops first."""
         return self.twin is not None and self.record.stop_first
 
     @property
     def is_enlarged(self) -> bool:
-        """Whether its launcher has the memory that the operator asked for."""
+        """Returns whether its launcher has the memory that the operator asked for."""
         launcher, asked = self.launcher, self.enlargement
         return bool(launcher and asked and launcher.memory_limit_bytes >= asked.limit_bytes)
 
     @property
     def is_ending(self) -> bool:
-        """Whether it is deleted, or its launcher is stopping. A node that shuts down or evicts the
-        pod stops the containers while the API server still shows them running."""
+        """Returns whether it is deleted, or its launcher is stopping. A node that shuts down or
+        evicts the pod stops the containers while the API server still shows them running."""
         launcher = self.launcher
         return self.terminating or (launcher is not None and launcher.stopping)
 
     @property
     def is_live(self) -> bool:
-        """Whether it neither ends nor is on a lost node, so that a change of it can take effect."""
+        """A live pod neither ends nor is on a lost node, so a change of it can take effect."""
         return not (self.is_ending or self.node_is_lost)
 
 
@@ -280,5 +280,5 @@ class Observation:
 
     @property
     def is_labelled(self) -> bool:
-        """Whether the workload's new pods ask for injection."""
+        """Returns whether the workload's new pods ask for injection."""
         return self.workload.spec.template.metadata.labels.get(LABEL_NAME) == self.name

@@ -69,14 +69,14 @@ def _is_other(name: str, own: str, digests: Mapping[str, str], releases: Collect
 
 
 def is_other_release(name: str, own: str) -> bool:
-    """Whether digests or tags prove that the images differ. A mirror may have any repository."""
+    """Only digests or tags prove that images differ: a mirror may have any repository."""
     if image_digest(name) and image_digest(own):
         return image_digest(name) != image_digest(own)
     return bool(tag_of(name) and tag_of(own)) and tag_of(name) != tag_of(own)
 
 
 def _may_become(name: str, own: str) -> bool:
-    """Whether a webhook can have made `own` from the name. A pod without a record has no `own`."""
+    """Returns whether a webhook can have made `own` from the name. An unknown one fits any."""
     if not own:
         return True
     has_tag = tag_of(own) == tag_of(name) or (not tag_of(own) and "@" in own)

@@ -15,8 +15,8 @@ def canary_weight(seen: Observation) -> int | None:
 
 
 def has_weight(seen: Observation, weight: int | None) -> bool:
-    """Whether every split has this weight, and the proxies know it. True for None. The canary has
-    all weight if no pod of the stable revision is left, as after scaling down."""
+    """Returns whether every split has this weight, and the proxies know it. True for None. The
+    canary has all weight if no pod of the stable revision is left, as after scaling down."""
     if weight is None:
         return True
     route, canary = seen.route, seen.route.canary
@@ -28,19 +28,19 @@ def has_weight(seen: Observation, weight: int | None) -> bool:
 
 
 def has_stable_track(seen: Observation, revision: str) -> bool:
-    """Whether the stable track is bound to the revision, and has pods."""
+    """Returns whether the stable track is bound to the revision, and has pods."""
     return seen.route.exists and seen.route.stable == revision and bool(pods_of(seen, revision))
 
 
 def may_be_bound(seen: Observation) -> bool:
-    """Whether a proxy may take the stable track to select only one revision."""
+    """Returns whether a proxy may take the stable track to select only one revision."""
     route = seen.route
     return route.is_controlled and (route.stable != UNBOUND or not route.settled_binding)
 
 
 def are_apart(seen: Observation, desired: DesiredTraffic) -> bool:
-    """Whether the proxies know that the stable track selects only its revision. Without a ready
-    pod of that revision, there is nothing to wait for: the new one may be the cure."""
+    """Returns whether the proxies know that the stable track selects only its revision. Without a
+    ready pod of that revision, there is nothing to wait for: the new one may be the cure."""
     if not (seen.route.exists and pods_of(seen, desired.stable)):
         return True
     return seen.route.stable == desired.stable and seen.route.settled_binding

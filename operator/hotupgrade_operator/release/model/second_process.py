@@ -21,21 +21,21 @@ def has_two_processes(pod: PodObservation) -> bool:
 
 
 def reports_two_processes(agent: AgentStatus) -> bool:
-    """Whether two processes run, or soon will. The old process counts until it is drained."""
+    """A process that will start counts too, and so does an old one until it is drained."""
     if agent.recovery or (agent.progress is not None and agent.progress.state not in FINAL):
         return True
     return agent.launcher is not None and len(live_processes(agent.launcher)) > 1
 
 
 def is_short(pod: AssessedPod, handoff: Handoff) -> bool:
-    """Whether a second process must not start in the pod."""
+    """Returns whether a second process must not start in the pod."""
     if pod.headroom is None or not pod.headroom.lacks:
         return False
     return not (handoff.resources is HandoffResources.IGNORE or can_enlarge(pod, handoff))
 
 
 def can_enlarge(pod: AssessedPod, handoff: Handoff) -> bool:
-    """Whether the operator may add memory to the container, as far as known."""
+    """Returns whether the operator may add memory to the container, as far as known."""
     in_container = pod.twin is None or (pod.restarts_in_place and not pod.twin.shares_memory)
     return handoff.resources is HandoffResources.RESIZE and in_container and not pod.not_enlarged
 
@@ -63,8 +63,8 @@ def start_costs(launcher: LauncherStatus | None) -> list[float | None]:
 
 
 def why_throttled(pod: AssessedPod, handoff: Handoff) -> str:
-    """Why a start like that of the serving process would slow it down; empty if it would not.
-    The kernel stops all processes of a cgroup that has used its quota, whatever their priority."""
+    """Returns why a start like that of the serving process would slow that one down. The kernel
+    stops all processes of a cgroup that has used its quota, whatever their priority."""
     if not (cpus := shared_cpus(pod, handoff)):
         return ""
     cost = max(filter(None, start_costs(pod.launcher)), default=0.0)

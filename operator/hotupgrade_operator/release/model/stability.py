@@ -16,8 +16,8 @@ UNHEALTHY = (Standing.BOOTED, Standing.FAILED)  # young pods, too
 
 
 def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
-    """Whether every pod that is older than the upgrade runs the revision, and more than half of all
-    pods do: there may be few old ones. At least one must be ready."""
+    """Returns whether every pod that is older than the upgrade runs the revision, and more than
+    half of all pods do: there may be few old ones. At least one must be ready."""
     if none_is_ready(standings):
         return False
     counted = [(pod, standing) for pod, standing in standings if standing not in NOT_COUNTED]
@@ -29,12 +29,12 @@ def is_stable(memory: RememberedStatus, standings: Standings) -> bool:
 
 
 def is_young(memory: RememberedStatus, pod: AssessedPod) -> bool:
-    """Whether the pod was created after the upgrade began."""
+    """Returns whether the pod was created after the upgrade began."""
     return is_before(memory.upgrade_started_at, pod.created)
 
 
 def none_is_ready(standings: Standings) -> bool:
-    """Whether some pods are done, and none of them is ready."""
+    """Returns whether some pods are done, and none of them is ready."""
     done = [pod.ready for pod, standing in standings if standing is Standing.DONE]
     return bool(done) and not any(done)
 

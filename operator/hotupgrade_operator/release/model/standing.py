@@ -66,9 +66,9 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return command_id(self.revision, self.owner, self.number, tries)
 
     def has_failed(self, pod: AssessedPod, progress: Progress) -> bool:
-        """Whether the pod's upgrade has failed in this attempt, even if an earlier one started it.
-        An upgrade that we stopped, or that lacked resources, has not failed. After a restart of its
-        container, it gets one more try: the node or a person may have caused that."""
+        """A failure counts even if an earlier attempt started the upgrade. An upgrade that we
+        stopped, or that lacked resources, has not failed. After a restart of its container, it gets
+        one more try: the node or a person may have caused that."""
         if progress.state is not PodState.FAILED or lacked_resources(pod) or must_stop_first(pod):
             return False
         if (
@@ -83,7 +83,7 @@ class Attempt(msgspec.Struct, frozen=True, dict=True):
         return (failed_now and not requested) or self.tries_of(pod) > 0
 
     def tries_of(self, pod: AssessedPod) -> int:
-        """How many tries of this attempt have failed in the pod, from its agent's last command."""
+        """Counts this attempt's failed tries in the pod, from its agent's last command."""
         progress = pod.progress
         if progress is None or progress.state is not PodState.FAILED:
             return 0
@@ -152,7 +152,7 @@ def _without_launcher(pod: AssessedPod, attempt: Attempt) -> Standing:
 
 
 def runs_its_image(pod: AssessedPod, image: str) -> bool:
-    """Whether the pod has this image, and runs the program in it."""
+    """Returns whether the pod has this image, and runs the program in it."""
     agent = pod.agent
     if agent is None or agent.base.image != image:
         return False
@@ -160,12 +160,12 @@ def runs_its_image(pod: AssessedPod, image: str) -> bool:
 
 
 def has_restart(pod: AssessedPod, revision: str) -> bool:
-    """Whether the pod's configuration is at least that of the revision's restart."""
+    """Returns whether the pod's configuration is at least that of the revision's restart."""
     return restart_of(revision) <= max(pod.restart, restart_of(pod.committed_revision))
 
 
 def holds_process(pod: AssessedPod) -> bool:
-    """Whether its new process is healthy, and waits for a weight or to be promoted."""
+    """Returns whether its new process is healthy, and waits for a weight or to be promoted."""
     return bool(pod.progress and pod.progress.state is PodState.HOLDING)
 
 
@@ -195,12 +195,12 @@ def killed_for_memory(pod: AssessedPod) -> Progress | None:
 
 
 def must_stop_first(pod: AssessedPod) -> bool:
-    """Whether its last upgrade only showed that no second process may run."""
+    """Returns whether its last upgrade only showed that no second process may run."""
     return not pod.may_overlap and pod.stop is None and failed_hand_over(pod) is not None
 
 
 def _keeps_failed(pod: AssessedPod, revision: str) -> bool:
-    """Whether the revision failed after the old process had stopped, and the pod still has it."""
+    """Returns whether the revision failed after the stop, and the pod still has it."""
     progress = pod.progress
     has_failed = progress is not None and progress.state is PodState.FAILED
     is_started = pod.stop is not None and pod.stop.started
@@ -224,12 +224,12 @@ def lacked_resources(pod: AssessedPod) -> Progress | None:
 
 
 def uses_own_program(pod: AssessedPod, revision: str, image: str) -> bool:
-    """Whether a restart of this followed image needs no copy of it in the pod."""
+    """Returns whether a restart of this followed image needs no copy of it in the pod."""
     return bool(restart_of(revision) and image and pod.agent and pod.agent.base.image == image)
 
 
 def needs_no_copy(pod: AssessedPod, revision: str, image: str) -> bool:
-    """Whether a restart finds its program in the pod: as its own, or as a copy that runs."""
+    """Returns whether a restart finds its program in the pod: its own, or a running copy."""
     running = pod.committed_revision
     is_restart = running != revision and program_of(running) == program_of(revision)
     return is_restart or uses_own_program(pod, revision, image)

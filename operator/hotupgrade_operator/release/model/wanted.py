@@ -74,7 +74,7 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def reason(self) -> str:
-        """Why it is not hot capable, or does not respond."""
+        """Returns why it is not hot capable, or does not respond."""
         return self.incapable or (self.agent.reason if self.agent else self.agent_error)
 
     @property
@@ -104,8 +104,8 @@ class AssessedPod(PodObservation, frozen=True, dict=True):
 
     @property
     def has_thin_room(self) -> bool:
-        """Whether a somewhat larger version would reach the memory limit beside the old process.
-        False while two processes run."""
+        """Returns whether a somewhat larger version would reach the memory limit beside the old
+        process. False while two processes run."""
         return self.headroom is not None and (self.headroom.tight or self.headroom.lacks)
 
 
@@ -179,7 +179,7 @@ class Wanted:
 
     @property
     def first_wave_seconds(self) -> int:
-        """How long the first wave of an early start serves alone."""
+        """Returns how long the first wave of an early start serves alone."""
         early = self.spec.strategy.early_start
         return max(early.first_wave_seconds, self.seen.workload.min_ready_seconds) if early else 0
 
@@ -197,7 +197,7 @@ class Wanted:
         return None if image == pod.running_image else image
 
     def is_image_of_hold(self, target: Target) -> bool:
-        """Whether the target is the new image that the rollout is held for."""
+        """Returns whether the target is the new image that the rollout is held for."""
         record = self.seen.workload.hold.record
         return self.release is Release.NEW_IMAGE and bool(record and target.image == record.image)
 
@@ -210,5 +210,5 @@ class Wanted:
         return is_rejected(memory, self.target.revision, self.generation)
 
     def is_under_way(self, memory: RememberedStatus) -> bool:
-        """Whether the target is neither rejected nor stable."""
+        """Returns whether the target is neither rejected nor stable."""
         return not self.is_rejected(memory) and self.target.revision != memory.stable_revision

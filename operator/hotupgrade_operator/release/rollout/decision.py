@@ -78,12 +78,12 @@ class UpgradeState:
 
     @property
     def is_rolling_update(self) -> bool:
-        """Whether the workload's controller replaces the pods."""
+        """Returns whether the workload's controller replaces the pods."""
         return self.fallback is not None and self.fallback.state in BY_CONTROLLER
 
     @property
     def in_steps(self) -> bool:
-        """Whether the operator replaces the pods, step by step."""
+        """Returns whether the operator replaces the pods, step by step."""
         return self.fallback is not None and self.fallback.state is Replacement.IN_STEPS
 
 
@@ -122,8 +122,8 @@ def advance_upgrade(
 
 
 def _must_replace_all(wanted: Wanted, goal: Goal) -> bool:
-    """Whether one pod that cannot get the stable revision is a reason to replace all. A held
-    rollout would never end without it. If its first image is gone, no such pod could restart."""
+    """One pod that cannot get the stable revision may be a reason to replace all. A held rollout
+    would never end without it. If its first image is gone, no such pod could restart."""
     hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout
     return hold_waits or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
 

@@ -86,7 +86,7 @@ def _event(rollout: "_HeldRollout") -> HoldEvent:
 
 
 def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:
-    """Why the image of the held rollout was rejected; empty if it was not."""
+    """Returns why the image of the held rollout was rejected; empty if it was not."""
     new, image, memory = decision.rejection, wanted.image_of_hold, state.memory
     known = entry(memory, new.revision if new else memory.rejected_revision)
     if decision.goal not in AFTER_REJECTION or known is None or not wanted.seen.can_follow:

@@ -69,7 +69,7 @@ class Plan:
 
     @property
     def present(self) -> int:
-        """How many pods neither start nor end."""
+        """Returns how many pods neither start nor end."""
         return len(self.standings) - self.count(Standing.ABSENT)
 
     @cached_property  # the status counts several times

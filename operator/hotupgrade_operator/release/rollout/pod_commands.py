@@ -136,8 +136,8 @@ def _stop_in_order(wanted: Wanted) -> bool:
 def _free_places(
     wanted: Wanted, memory: Memory, share: StepShare, standings: Standings, pods: int
 ) -> int:
-    """How many more pods may start now. One that stopped responding during its upgrade counts as
-    started: the upgrade may still go on. pods: how many can be upgraded hot."""
+    """Returns how many more pods may start now. One that stopped responding during its upgrade
+    counts as started: the upgrade may still go on. pods: how many can be upgraded hot."""
     at_once = memory.going_back or wanted.spec.strategy.early_start is not None
     most = pods if at_once or stop_first.stop_together(wanted) else wave_size(wanted.spec, pods)
     lost = sum(lost_in_flight(memory, pod, standing) for pod, standing in standings)

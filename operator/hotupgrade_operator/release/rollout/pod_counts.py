@@ -16,22 +16,22 @@ AFTER_FLIP = (PodState.WATCHING, PodState.COMMITTING, PodState.RETURNING)
 
 
 def upgradable(wanted: Wanted, standings: Standings) -> int:
-    """How many pods can be upgraded hot, or were."""
+    """Returns how many pods can be upgraded hot, or were."""
     return counted(standings) - len(pod_obstacles(wanted, standings))
 
 
 def counted(standings: Standings) -> int:
-    """How many pods neither start, nor end, nor have another image."""
+    """Returns how many pods neither start, nor end, nor have another image."""
     return sum(1 for _, standing in standings if standing not in NOT_COUNTED)
 
 
 def updated(standings: Standings) -> int:
-    """How many pods serve the revision."""
+    """Returns how many pods serve the revision."""
     return sum(1 for _, standing in standings if standing in SERVING)
 
 
 def flipped(standings: Standings) -> int:
-    """How many pods serve the revision, are in a rollback window of their own, or commit."""
+    """Counts the pods that serve the revision, are in their own rollback window, or commit."""
     return sum(1 for pod, standing in standings if has_flipped(pod, standing))
 
 
@@ -49,7 +49,7 @@ def weight_of(pod: AssessedPod) -> int:
 
 
 def has_weight(pod: AssessedPod, weight: int) -> bool:
-    """Whether the pod's new process has this weight, or can no longer go back to it."""
+    """Returns whether the pod's new process has this weight, or can no longer go back to it."""
     progress = pod.progress
     return weight_of(pod) == weight or (progress is not None and progress.retired)
 
@@ -64,12 +64,12 @@ def pods_in_flight(memory: Memory, standings: Standings) -> list[str]:
 
 
 def lost_in_flight(memory: Memory, pod: AssessedPod, standing: Standing) -> bool:
-    """Whether the pod stopped responding during its upgrade: the upgrade may still go on."""
+    """Returns whether the pod stopped responding during its upgrade, which may still go on."""
     lost = standing is Standing.UNREACHABLE and not pod.upgrade_has_ended
     return lost and pod.uid in memory.in_flight
 
 
 def reports_failure(pod: AssessedPod, revision: str) -> bool:
-    """Whether its last upgrade was one to this revision, and has failed."""
+    """Returns whether its last upgrade was one to this revision, and has failed."""
     last = pod.progress
     return last is not None and last.state is PodState.FAILED and last.revision == revision

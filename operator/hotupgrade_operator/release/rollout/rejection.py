@@ -87,8 +87,8 @@ def _failure_in_pod(
 def is_overdue(
     wanted: Wanted, memory: Memory, standings: Standings, now: datetime, rollback: bool = False
 ) -> bool:
-    """Whether progressDeadlineSeconds have passed without progress. A pause, an analysis, the
-    window and a probation do not count, except in a rollback."""
+    """Returns whether progressDeadlineSeconds have passed without progress. A pause, an analysis,
+    the window and a probation do not count, except in a rollback."""
     # Pods may have moved while no operator ran, and an edit of the spec may be the solution.
     if flipped(standings) != memory.updated_pods or wanted.generation != memory.accepted_generation:
         return False

@@ -204,7 +204,7 @@ def _undone(memory: Memory, wanted: Wanted, back_to: Target, now: datetime) -> M
 
 
 def _no_undo(wanted: Wanted, memory: Memory) -> str:
-    """Why `undo` has nothing to restore while no upgrade is under way; empty if it has."""
+    """Returns why `undo` has nothing to restore while no upgrade is under way; empty if it has."""
     if wanted.follows_workload:
         workload = f"{wanted.spec.workload_ref.kind.lower()}/{wanted.spec.workload_ref.name}"
         return (

@@ -26,7 +26,7 @@ class StableVersion:
 
 
 def was_stable(wanted: Wanted, memory: Memory, target: Target) -> bool:
-    """Whether the target was stable with the same image, and has not failed since."""
+    """Returns whether the target was stable with the same image, and has not failed since."""
     if target.revision == memory.stable_revision:
         return True
     known = entry(memory, target.revision)
@@ -50,8 +50,8 @@ def was_stable(wanted: Wanted, memory: Memory, target: Target) -> bool:
 
 
 def _is_revert(wanted: Wanted, target: Target, digest: str) -> bool:
-    """Whether the target is the image from before the hold. That one is not recorded if one of its
-    pods was never ready."""
+    """Returns whether the target is the image from before the hold. That one is not recorded if one
+    of its pods was never ready."""
     if not wanted.release.has_good_image or restart_of(target.revision):
         return False
     return any((p.origin, p.image_digest) == (target.image, digest) for p in wanted.pods)

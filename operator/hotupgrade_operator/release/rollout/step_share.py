@@ -56,7 +56,7 @@ def _of_steps(spec: HotUpgradeSpec, memory: Memory, pods: int) -> StepShare:
 
 
 def is_stepwise(spec: HotUpgradeSpec, memory: Memory, target: Target, standings: Standings) -> bool:
-    """Whether the old processes stay until the whole upgrade ends."""
+    """Returns whether the old processes stay until the whole upgrade ends."""
     if memory.stable_revision == target.revision or memory.going_back:
         return False
     if spec.strategy.steps or spec.strategy.early_start or spec.analysis is not None:
@@ -66,8 +66,8 @@ def is_stepwise(spec: HotUpgradeSpec, memory: Memory, target: Target, standings:
 
 
 def changes_routes(spec: HotUpgradeSpec) -> bool:
-    """Whether setWeight is the weight of a route. Each upgraded pod then serves only the new
-    revision."""
+    """Returns whether setWeight is the weight of a route. Each upgraded pod then serves only the
+    new revision."""
     return spec.traffic_routing is not None and any(
         step.set_weight is not None for step in spec.strategy.steps
     )

@@ -91,7 +91,7 @@ def go_to_step(memory: Memory, index: int, now: datetime) -> Memory:
 
 
 def window_is_over(wanted: Wanted, memory: Memory, now: datetime) -> bool:
-    """Whether the new processes can be promoted: time is up, and the analysis is Successful."""
+    """New processes can be promoted when the time is up, and the analysis is Successful."""
     if memory.window_started_at in ("", EPOCH):
         return memory.window_started_at == EPOCH  # a user has promoted during the window
     window = wanted.window_seconds
@@ -125,9 +125,9 @@ def _is_done(
 
 
 def _is_reached(wanted: Wanted, memory: Memory, share: StepShare, standings: Standings) -> bool:
-    """Whether as many pods as the step asks for serve with its weight. Pods that were created
-    since the upgrade began may be missing, as a large fleet always has some; but more than half of
-    all pods must serve."""
+    """Returns whether as many pods as the step asks for serve with its weight. Pods that were
+    created since the upgrade began may be missing, as a large fleet always has some; but more than
+    half of all pods must serve."""
     serving, young = 0, []
     for pod, standing in standings:
         has_step = standing is Standing.PROCESS_HELD and has_weight(pod, share.weight)

@@ -50,8 +50,8 @@ def limited(
 
 
 def goes_back_side_by_side(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Whether the pod commits, and is then upgraded back. Its old process has ended, so a rollback
-    would let the clients of all pods wait for a start, and open all their connections at once."""
+    """Such a pod commits, and is then upgraded back. Its old process has ended, so a rollback would
+    let the clients of all pods wait for a start, and open all their connections at once."""
     progress = pod.progress
     if not (progress and progress.retired and pod.ready and wanted.spec.handoff.checks_overlap):
         return False
@@ -92,7 +92,7 @@ def _retire_warm(standings: Standings, commands: list[Action]) -> list[SetWeight
 
 
 def _is_untried(standings: Standings) -> bool:
-    """Whether a pod has little room, and none has shown yet that the two processes fit."""
+    """Returns whether a pod has little room, and none has shown yet that the two processes fit."""
     if flipped(standings) or any(holds_process(pod) for pod, _ in standings):
         return False
     return any(pod.has_thin_room for pod, _ in standings)

@@ -58,8 +58,8 @@ def desired_traffic(
 def has_third_revision(
     wanted: Wanted, memory: Memory, target: Target, standings: Standings
 ) -> bool:
-    """Whether pods serve neither the stable nor the new revision, as after an upgrade that was
-    replaced by the next. No route selects them, so they go back to the stable revision first,
+    """Returns whether pods serve neither the stable nor the new revision, as after an upgrade that
+    was replaced by the next. No route selects them, so they go back to the stable revision first,
     unless they may have changed data."""
     if not changes_routes(wanted.spec) or wanted.delivery.keeps_data:
         return False
@@ -145,7 +145,7 @@ def _served(pod: AssessedPod, targets: Sequence[Target]) -> str:
 
 
 def _opens(action: SetWeight | SetPermit, revision: str) -> bool:
-    """Whether it is the command after which users reach the revision. No gap waits for a route."""
+    """Returns whether this command lets users reach the revision. No gap waits for a route."""
     pod = action.pod
     if action.revision != revision or pod.progress is None:
         return False

@@ -17,7 +17,7 @@ HEALTHY = (Standing.PROCESS_HELD, Standing.RUNNING, Standing.DONE)
 
 
 def is_unreached(standings: Standings) -> bool:
-    """Whether old processes have users, and no new one has had any."""
+    """Returns whether old processes have users, and no new one has had any."""
     waiting = (pod.progress for pod, standing in standings if standing is Standing.PROCESS_HELD)
     reports = {progress.reached for progress in waiting if progress and progress.weight}
     return False in reports and True not in reports
@@ -36,14 +36,14 @@ def proven_ports(target: Target, standings: Standings) -> tuple[int, ...]:
 
 
 def is_trial(wanted: Wanted, memory: Memory) -> bool:
-    """Whether the current step tests the new version, and ends by itself."""
+    """Returns whether the current step tests the new version, and ends by itself."""
     step = wanted.step(memory)
     return step is not None and bool(step.analysis or (step.pause and step.pause.duration_seconds))
 
 
 def must_drain(wanted: Wanted, memory: Memory, pod: AssessedPod, share: StepShare) -> bool:
-    """Whether an old process without weight keeps users that the new one needs: Prometheus for an
-    analysis, the route's share, or anybody for a step."""
+    """Returns whether an old process without weight keeps users that the new one needs: Prometheus
+    for an analysis, the route's share, or anybody for a step."""
     progress = pod.progress
     if progress is None or memory.going_back or not progress.old_in_use:
         return False
@@ -59,7 +59,7 @@ def must_drain(wanted: Wanted, memory: Memory, pod: AssessedPod, share: StepShar
 
 
 def problem(wanted: Wanted, standings: Standings) -> str:
-    """Why the share of requests does not follow a split weight; empty if it does."""
+    """Returns why the share of requests does not follow a split weight; empty if it does."""
     split = (
         (pod, pod.progress)
         for pod, standing in standings

@@ -40,7 +40,7 @@ def with_first_wave(wanted: Wanted, memory: Memory, standings: Standings, now: d
 
 
 def first_wave_left(wanted: Wanted, memory: RememberedStatus, now: datetime) -> float:
-    """For how many more seconds the first wave serves alone; 0 if it is not complete yet."""
+    """Returns how much longer the first wave serves alone; 0 seconds until it is complete."""
     if not memory.first_wave_at or memory.window_started_at:
         return 0.0
     return max(0.0, wanted.first_wave_seconds - seconds_since(memory.first_wave_at, now))

@@ -24,7 +24,7 @@ from hotupgrade_operator.release.ways.stop_first import misses_pods
 
 
 def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
-    """Whether every pod runs the target; without pods, whether the next pod will.
+    """Returns whether every pod runs the target; without pods, whether the next pod will.
 
     Pods that start or end do not count: a new pod boots the stable version, and is upgraded later.
     Pods with another image do not count either, unless all have one before the target was stable.
@@ -44,19 +44,19 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
 
 
 def replaces_pods(wanted: Wanted) -> bool:
-    """Whether the followed image comes to new pods, in a normal rolling update."""
+    """Returns whether the followed image comes to new pods, in a normal rolling update."""
     return wanted.follows_workload and wanted.seen.workload.rolling
 
 
 def awaits_controller(wanted: Wanted) -> bool:
-    """Whether the workload only seems to roll: its controller has not seen the last change, which
-    asks for no new pod. That is so after each hot release, because the webhook has kept the
+    """Returns whether the workload only seems to roll: its controller has not seen the last change,
+    which asks for no new pod. That is so after each hot release, because the webhook has kept the
     observed generation one behind."""
     return wanted.seen.workload.only_unobserved and _has_stable_template(wanted)
 
 
 def rolls_after_hold(wanted: Wanted) -> bool:
-    """Whether the hold of a hot release has just ended, and the controller has pods to replace."""
+    """Returns whether a hot release's hold has just ended, and pods are left to replace."""
     has_ended = _has_stable_template(wanted) and last_ready_reason(wanted) == Reason.UPGRADING
     return has_ended and replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
 
@@ -73,9 +73,9 @@ def _has_stable_template(wanted: Wanted) -> bool:
 
 
 def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
-    """Why the upgrade cannot complete unless somebody changes the spec or the pods: no rolling
-    update replaces the pods that are left. None if it can. A lack of memory does not count, because
-    it may end at any time."""
+    """Returns why the upgrade cannot complete unless somebody changes the spec or the pods: no
+    rolling update replaces the pods that are left. None if it can. A lack of memory does not count,
+    because it may end at any time."""
     if count := _left_behind(wanted):
         why = wanted.seen.workload.unrollable
         text = f"{count} pods have an earlier pod template, and the workload keeps them: {why}"
@@ -136,8 +136,8 @@ def _left_behind(wanted: Wanted) -> int:
 
 
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
-    """Whether the image of the hold is being resolved, pods are being replaced, or one is new and
-    its agent has not answered yet."""
+    """Returns whether the image of the hold is being resolved, pods are being replaced, or one is
+    new and its agent has not answered yet."""
     if wanted.release.holds_rollout and wanted.is_pulling:
         return True
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
@@ -147,6 +147,6 @@ def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
 
 
 def _all_have_another_image(plan: Plan) -> bool:
-    """Whether the image of every pod was replaced before the target was stable."""
+    """Returns whether the image of every pod was replaced before the target was stable."""
     replaced = 0 < plan.count(Standing.SUPERSEDED) == plan.present
     return replaced and plan.target.revision != plan.memory.stable_revision

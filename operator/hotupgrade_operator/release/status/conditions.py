@@ -163,7 +163,7 @@ def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> Conditio
 
 
 def _verified(plan: Plan, rejected: HistoryEntry | None) -> ConditionContent:
-    """Whether an agent found that the artifact has the digest in the spec."""
+    """Returns whether an agent found that the artifact has the digest in the spec."""
     if rejected is not None and rejected.reason in UNVERIFIED:
         return false(rejected.reason, rejected.message)
     if plan.target.artifact is None:
@@ -189,7 +189,7 @@ def _hot_capable(plan: Plan) -> ConditionContent:
 
 
 def _incapable(pod: AssessedPod) -> str | None:
-    """Why the pod cannot be upgraded hot; None if it can, as far as known."""
+    """Returns why the pod cannot be upgraded hot; None if it can, as far as known."""
     if pod.agent is not None and not pod.hot_capable:
         return pod.reason
     failed = None if must_stop_first(pod) else failed_hand_over(pod)
@@ -224,7 +224,7 @@ def _network_ready(plan: Plan) -> ConditionContent:
 
 
 def _preflight(plan: Plan, after: HotUpgradeStatus) -> ConditionContent:
-    """Whether a hot upgrade is possible. The checks also run while no upgrade is under way."""
+    """Reports whether a hot upgrade is possible, also while none is under way."""
     level, check, text = most_serious(after.preflight)
     if level is PreflightLevel.BLOCK:
         return false(check, text)

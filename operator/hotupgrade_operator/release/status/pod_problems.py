@@ -48,7 +48,7 @@ def problem_of(pod: AssessedPod, where: Standing) -> str:
 
 
 def other_image(plan: Plan) -> str:
-    """Which pod has another image than the upgrade was made for; empty if none has."""
+    """Returns which pod has another image than the upgrade was made for; empty if none has."""
     for pod, where in plan.standings:
         if pod.agent and (where is Standing.SUPERSEDED or pod.agent.superseded):
             why = pod.agent.superseded or (

@@ -107,7 +107,7 @@ def rejected_entry(wanted: Wanted, after: HotUpgradeStatus) -> HistoryEntry | No
 
 
 def step_waits(wanted: Wanted, after: HotUpgradeStatus) -> bool:
-    """Whether the current step waits until somebody promotes the upgrade."""
+    """Returns whether the current step waits until somebody promotes the upgrade."""
     step = wanted.step(after)
     if step is None or after.stable_revision == after.update_revision:
         return False
@@ -289,7 +289,7 @@ def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
 
 
 def _waits_for_memory(wanted: Wanted, plan: Plan) -> bool:
-    """Whether every pod that is not upgraded yet lacks memory for a second process."""
+    """Returns whether every pod that is not upgraded yet lacks memory for a second process."""
     if plan.goal is not Goal.UPGRADE or plan.count(Standing.RUNNING):
         return False
     waiting = [pod for pod, where in plan.standings if where is Standing.WAITING]

@@ -95,7 +95,7 @@ def new_rejection(before: HotUpgradeStatus, after: HotUpgradeStatus) -> HistoryE
 
 
 def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: bool) -> bool:
-    """Whether every pod runs the wanted version. complete: whether they run the plan's target."""
+    """Returns whether every pod runs the wanted version. `complete` is about the plan's target."""
     if not complete or plan.goal is Goal.KEEP or status.stable_revision != plan.target.revision:
         return False
     if not wanted.follows_workload:
@@ -146,8 +146,8 @@ def deleted_pod(plan: Plan) -> str:
 
 
 def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
-    """Which pod has not stayed during this upgrade, without a rolling update; empty if all have.
-    Somebody else may have deleted it."""
+    """Returns which pod has not stayed during this upgrade, without a rolling update; empty if all
+    have. Somebody else may have deleted it."""
     if plan.fallback and plan.replacement is Replacement.IN_STEPS:
         is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
         return plan.fallback.message if is_begun else ""

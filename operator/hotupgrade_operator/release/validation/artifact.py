@@ -63,7 +63,7 @@ def may_be_folder(artifact: Artifact) -> bool:
 
 
 def is_folder_path(text: str) -> bool:
-    """Whether it is an absolute path below /, written in the shortest way."""
+    """Returns whether it is an absolute path below /, written in the shortest way."""
     path = PurePosixPath(text)
     return text == str(path) and path.is_absolute() and path.name != "" and ".." not in path.parts
 

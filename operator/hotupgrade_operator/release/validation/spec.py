@@ -33,8 +33,8 @@ def decode_problem(error: msgspec.DecodeError) -> str:
 
 
 def spec_problem(spec: HotUpgradeSpec) -> str:
-    """What is wrong, where, and what it must be; empty if the spec is valid. Only the first problem
-    is reported. features/analysis validates spec.analysis."""
+    """Returns what is wrong, where, and what it must be; empty if the spec is valid. Only the first
+    problem is reported. features/analysis validates spec.analysis."""
     most = spec.strategy.max_concurrent
     if (most if isinstance(most, int) else int(most.rstrip("%"))) < 1:
         return f"spec.strategy.maxConcurrent is {most}: must be 1 or more, or 1% to 100%"

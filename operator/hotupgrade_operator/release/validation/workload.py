@@ -17,7 +17,7 @@ APPS, BATCH = "apps/v1", "batch/v1"  # batch: Job and CronJob
 
 
 def kind_problem(ref: WorkloadRef) -> str:
-    """Why this kind of workload cannot be upgraded; empty if it can. Custom kinds are allowed."""
+    """Returns why this kind of workload cannot be upgraded. Custom kinds are allowed."""
     if ref.api_version == BATCH:
         return f"a {ref.kind} runs to completion, and is not upgraded"
     is_custom = "." in ref.api_version.partition("/")[0]
@@ -76,7 +76,7 @@ def _command(spec: HotUpgradeSpec, app: Container) -> list[str] | None:
 
 
 def can_replace(artifact: Artifact, words: Sequence[str] | None) -> bool:
-    """Whether the launcher can replace what the artifact stands for. words: of the container's
+    """Returns whether the launcher can replace what the artifact stands for. `words` is the
     command, or None if the template does not tell; then the launcher checks it when an upgrade
     starts. It also checks a folder: perhaps only the image names that, as its working directory."""
     if not artifact.replaces or words is None or may_be_folder(artifact):

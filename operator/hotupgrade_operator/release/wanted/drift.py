@@ -82,7 +82,7 @@ def find_drift(record: InjectionRecord, spec: HotUpgradeSpec) -> Drift:
 
 
 def other_mode(agent: AgentStatus, handoff: Handoff) -> str:
-    """Why the launcher's mode does not fit; empty if it does. A container keeps its mode."""
+    """Returns why the launcher's mode does not fit. A container keeps its mode."""
     if LAUNCHER_MODES.get(handoff.mode) in (None, agent.mode):
         return ""
     return (

@@ -132,8 +132,8 @@ def _as_chosen(spec: HotUpgradeSpec, images: ImageView) -> HotUpgradeSpec:
 
 
 def _rolls_out_image(seen: Observation, *, is_left: bool) -> bool:
-    """Whether some pods do not have the template's image yet. With `is_left`, a followed image is
-    left to the workload."""
+    """Returns whether some pods do not have the template's image yet. With `is_left`, a followed
+    image is left to the workload."""
     images = {container.image for container in seen.workload.containers}
     agents = (pod.agent for pod in seen.pods if pod.agent and pod.agent.base.image)
     old = [agent for agent in agents if agent.base.image not in images]
@@ -158,7 +158,7 @@ def _for_new_image(seen: Observation, memory: Memory, rolls: bool, now: datetime
 
 
 def _has_other_image(seen: Observation, memory: Memory) -> bool:
-    """Whether new pods have another image than the upgrade's revision was made for."""
+    """Returns whether new pods have another image than the upgrade's revision was made for."""
     known, base = entry(memory, memory.update_revision), current_base(seen)
     made_for = known.base.image if known and known.artifact and known.base else ""
     return base is not None and made_for not in ("", base.image)

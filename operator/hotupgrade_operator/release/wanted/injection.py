@@ -105,7 +105,7 @@ def stuck_pods(pods: Sequence[PodObservation], view: InjectionView | None) -> li
 
 
 def lacks_pods(seen: Observation) -> bool:
-    """Whether the workload's controller may be failing to create one."""
+    """Returns whether the workload's controller may be failing to create one."""
     workload = seen.workload
     is_short = len(seen.pods) < (workload.replicas or 0) or workload.rolling
     return seen.is_labelled and (is_short or bool(workload.creation_failure))

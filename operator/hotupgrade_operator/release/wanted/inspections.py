@@ -100,7 +100,7 @@ def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime
 
 
 def command_is_due(pods: Sequence[InspectionPod], now: datetime) -> bool:
-    """Whether a pod may report a part of an image's command at any moment."""
+    """Returns whether a pod may report a part of an image's command at any moment."""
     last = (group[-1] for group in _by_image(pods).values() if group[-1].question.of_command)
     return any(seconds_since(pod.metadata.creation_timestamp, now) < USUAL_SECONDS for pod in last)
 

@@ -1,7 +1,7 @@
 """Decides when a restart for new configuration begins and ends, and so writes status.restart.
 
 A restart is a revision like every other. `_cause` lists what makes a new one, in any state.
-`next_memory` also begins one if a change of the template is undone after every pod has got its values.
+`next_memory` also begins one if a change of the template is undone after every pod has got it.
 
           a cause              every pod has it
     NONE ---------> UNDER_WAY ------------------> STABLE
@@ -94,7 +94,7 @@ def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> s
 
 
 def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetime) -> str:
-    """Why a restart begins now; empty if none does."""
+    """Returns why a restart begins now; empty if none does."""
     settings = seen.workload.hold.new_settings
     if settings and settings.digest != memory.restart.template:
         return f"a change of {_listed([*settings.env, *settings.annotations])} in the pod template"
@@ -125,7 +125,7 @@ def _begin(seen: Observation, program: str, memory: Memory, cause: str, now: dat
 
 
 def _has_only_newer_pods(seen: Observation, memory: Memory) -> bool:
-    """Whether all pods are ready and newer than the rejected restart. Then it works now."""
+    """Returns whether all pods are ready and newer than the rejected restart. Then it works now."""
     if seen.workload.held or seen.workload.rolling or not _rejected(seen, memory.rejected_revision):
         return False
     pods = [pod for pod in seen.pods if not pod.is_ending]

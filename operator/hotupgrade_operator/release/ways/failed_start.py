@@ -32,7 +32,7 @@ SERVES = (PodState.FLIPPING, PodState.WATCHING, PodState.COMMITTING)
 
 
 def is_undecided(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Whether the failed upgrade of this pod is no verdict on the version yet."""
+    """Returns whether the failed upgrade of this pod is no verdict on the version yet."""
     again = pod.recovery
     if again is None or pod.stop is None:
         return False
@@ -47,7 +47,7 @@ def is_undecided(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
 
 
 def lasting_problem(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> str:
-    """Why the version does not start in a pod that stays; empty if it still may."""
+    """Returns why the version does not start in a pod that stays; empty if it still may."""
     has_version = _is_fresh(wanted, pod) or pod.committed_revision == wanted.target.revision
     if pod.ready or pod.is_ending or not (has_version and memory.started.includes(pod.name)):
         return ""
@@ -94,15 +94,15 @@ def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:
-    """Whether the pod template has changed during the halt of a named version, which has no hold to
-    say so. Another image is no fix: the revision was made for this one. A StatefulSet stays
+    """Returns whether the pod template has changed during the halt of a named version, which has no
+    hold to say so. Another image is no fix: the revision was made for this one. A StatefulSet stays
     halted, because it applies no edit until a person deletes its broken pod."""
     is_other = memory.halted_template not in ("", wanted.seen.workload.template_digest)
     return is_other and not (wanted.rolls_out_image or wanted.delivery.rules.is_ordered)
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:
-    """Whether a ready pod has overcome its failure, which the kubelet may not have noticed yet."""
+    """Returns whether a ready pod is over its failure. The kubelet may not have noticed that."""
     if pod.recovery is not None:
         return pod.recovery.state in SERVES
     is_old = pod.name == failed.pod and seconds_since(failed.time, now) >= 2 * PATIENCE_SECONDS
@@ -113,21 +113,21 @@ def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> boo
 
 
 def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Whether the pod is replaced now. Its successor's launcher needs the image's command first."""
+    """A pod is replaced only when its successor can get a launcher, which needs the command."""
     if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
     return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod))
 
 
 def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
-    """Whether its successor would have the present template, which this pod lacks."""
+    """Returns whether its successor would have the present template, which this pod lacks."""
     hold, is_undone = wanted.seen.workload.hold, wanted.release is Release.UNDO
     may_delete = hold.record is not None and not hold.is_edited and may_roll(wanted.spec)
     return may_delete and (is_undone or _has_started(memory, pod)) and not _is_fresh(wanted, pod)
 
 
 def _has_started(memory: Memory, pod: AssessedPod) -> bool:
-    """Whether it has had a version that is not stable. Only a StatefulSet's pods are recorded."""
+    """Returns whether it has had an unproven version. Only a StatefulSet's pods are recorded."""
     started = memory.started
     if started.pods or not started.revision:
         return pod.name in started.pods
@@ -136,7 +136,7 @@ def _has_started(memory: Memory, pod: AssessedPod) -> bool:
 
 
 def _is_fresh(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Whether it was created with the template."""
+    """Returns whether it was created with the template."""
     hold = wanted.seen.workload.hold
     if hold.is_edited or not wanted.image_of_hold or pod.origin != wanted.image_of_hold:
         return False

@@ -40,7 +40,7 @@ class HotWay(Protocol):
     def failure(
         self, wanted: Wanted, pod: AssessedPod, now: datetime
     ) -> tuple[FailureReason, str] | None:
-        """Why the pod's upgrade has failed, where its agent cannot see that."""
+        """Returns why the pod's upgrade has failed, where its agent cannot see that."""
 
 
 HOT_WAYS: Mapping[OciScope, HotWay] = {OciScope.PATH: side_by_side, OciScope.IMAGE: twin}

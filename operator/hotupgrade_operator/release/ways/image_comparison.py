@@ -131,7 +131,7 @@ def _able(pods: Sequence[PodObservation]) -> list[PodObservation]:
 
 
 def _runs(pod: PodObservation, ref: str) -> bool:
-    """Whether the pod was created with the image, and has got no other since."""
+    """Returns whether the pod was created with the image, and has got no other since."""
     return pod.first_image == ref and program_of(pod.revision_label) in ("", IMAGE_REVISION)
 
 

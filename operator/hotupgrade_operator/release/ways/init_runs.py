@@ -162,7 +162,7 @@ def _has_program(pod: AssessedPod, target: Target) -> bool:
 
 
 def _goes_back(wanted: Wanted, target: Target) -> bool:
-    """Whether the target goes back from a release that has not reached every pod."""
+    """Returns whether the target goes back from a release that has not reached every pod."""
     record = wanted.seen.workload.hold.record
     if record is None:
         return False

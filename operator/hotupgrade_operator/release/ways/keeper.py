@@ -69,7 +69,7 @@ def actions(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[TwinAct
 
 
 def reads_settings_itself(wanted: Wanted, pod: PodObservation, target: Target) -> bool:
-    """Whether the app's container restarts for the target, and so gets today's values."""
+    """Returns whether the app's container restarts for the target, and so gets today's values."""
     is_release = wanted.release.holds_rollout and target.revision == wanted.target.revision
     return is_release and pod.record.stop_first and _lacks_image(pod, target)
 
@@ -89,7 +89,7 @@ def after_check(wanted: Wanted, command: StartUpgrade) -> list[TwinAction | Star
 
 
 def checks_beside(seen: Observation, action: CheckImage) -> bool:
-    """Whether the check gets a pod. If it has one, that could not tell."""
+    """Returns whether the check gets a pod. If it has one, that could not tell."""
     tried = ((each.checks_for, each.check_name) for each in seen.check_pods)
     is_possible = action.pod.record.stop_first and seen.stored_images.enabled
     return is_possible and (action.pod.uid, action.name) not in tried
@@ -128,7 +128,7 @@ def _lacks_image(pod: PodObservation, target: Target) -> bool:
 
 
 def is_checked(pod: PodObservation, so_far: PlanSoFar) -> bool:
-    """Whether the pod may stop: its upgrade needs no other image, or that has passed its check."""
+    """A pod may stop if its upgrade needs no other image, or that has passed its check."""
     if (progress := _needs_image(pod)) is None:
         return True
     # By its tag, because the nodes of other platforms report other digests.
@@ -156,7 +156,7 @@ def way_back(twin: TwinPod, recovery: Progress | None, now: datetime) -> ImageCh
 
 
 def start_problem(pod: PodObservation, now: datetime) -> str:
-    """Why the app's container cannot start with its upgrade's image; empty if it still may."""
+    """Returns why the app's container cannot start with its upgrade's image, if that is sure."""
     progress, twin = pod.progress, pod.twin
     if twin is None or progress is None or progress.stop_first is None:
         return ""

@@ -102,7 +102,7 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
 
 
 def why_kept(wanted: Wanted) -> str:
-    """Why pods of `missed` stay although the spec asks for new ones; empty if it does not."""
+    """Returns why pods of `missed` stay, if the spec asks for new ones."""
     last, pods = wanted.memory.rollout, [pod for pod, _ in missed(wanted)]
     is_asked = wanted.spec.missed_injection is MissedInjection.REPLACE or _is_of_single_pods(last)
     if not (pods and (is_asked or wanted.seen.budgets) and _may_replace_any(wanted)):
@@ -111,7 +111,7 @@ def why_kept(wanted: Wanted) -> str:
 
 
 def why_wrong_image_stays(wanted: Wanted) -> str:
-    """Why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
+    """Returns why the pods of ways/wrong_image.py are not replaced now; empty if they are."""
     if why := wrong_image.why_kept(wanted) or _why_given_up(wanted, wanted.memory.rollout, None):
         return why
     pods = [pod for pod, _ in wrong_image.pods(wanted)]
@@ -152,13 +152,13 @@ def started(last: Rollout, token: str, now: datetime) -> Rollout:
 
 
 def may_stay(seen: Observation, last: Rollout) -> bool:
-    """Whether the operator does what it can for pods without a launcher, so that nobody has to wait
-    for them. They may miss the webhook again, and a budget may keep them for good."""
+    """Returns whether the operator does what it can for pods without a launcher, so that nobody has
+    to wait for them. They may miss the webhook again, and a budget may keep them for good."""
     return _has_rolled(seen.workload, last) or _is_of_single_pods(last) or bool(seen.budgets)
 
 
 def has_helped(wanted: Wanted) -> bool:
-    """Whether status.rollout has such a replacement, and can forget it."""
+    """Returns whether status.rollout has such a replacement, and can forget it."""
     is_ours = wanted.memory.rollout.token.startswith((TOKEN, SINGLE_PODS))
     if not is_ours or wanted.seen.workload.rolling:
         return False
@@ -207,7 +207,7 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
 
 
 def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
-    """Whether it is too early: a successor might lack something, too."""
+    """Returns whether it is too early: a successor might lack something, too."""
     workload, last = wanted.seen.workload, memory.rollout
     return (
         workload.rolling
@@ -227,8 +227,8 @@ def _available(wanted: Wanted, now: datetime) -> set[str]:
 
 
 def _is_changing(wanted: Wanted, last: Rollout, now: datetime) -> bool:
-    """Whether pods start or end, so that what keeps the others may pass. Otherwise nobody should
-    wait for them."""
+    """Returns whether pods start or end, so that what keeps the others may pass. Otherwise nobody
+    should wait for them."""
     deadline, pods = wanted.spec.progress_deadline_seconds, wanted.pods
 
     def is_recent(times: Sequence[str], seconds: float) -> bool:

@@ -24,7 +24,7 @@ def rules_of(wanted: Wanted) -> RolloutRules:
 
 
 def can_roll_all(wanted: Wanted, pods: Sequence[AssessedPod]) -> bool:
-    """Whether a Deployment's rolling update would replace only these pods, within the budgets.
+    """Returns whether a Deployment's rolling update replaces only these pods, within the budgets.
     For a wrong image it may replace others too: the operator may not detach every such pod."""
     rules = rules_of(wanted)
     is_all = len(pods) == sum(not pod.is_ending for pod in wanted.pods)

@@ -131,7 +131,7 @@ def after_moved_tag(wanted: Wanted) -> list[StartRollingUpdate]:
 
 
 def lacks_former_image(wanted: Wanted, pod: AssessedPod) -> bool:
-    """Whether its container cannot restart, and a new pod would have another image."""
+    """Returns whether its container cannot restart, and a new pod would have another image."""
     came_hot = wanted.release is Release.CAME_HOT
     return came_hot and pod.lacks_image and pod.origin != wanted.followed_image
 
@@ -199,7 +199,7 @@ def _hot_upgrades_continue(wanted: Wanted, left: Standings) -> bool:
 
 
 def _waits_in_vain(pod: AssessedPod, standing: Standing) -> bool:
-    """Whether its agent waits for a change of the pod that the API server refuses."""
+    """Returns whether its agent waits for a change of the pod that the API server refuses."""
     is_refused, progress = pod.image_change_refused or pod.image_container_forbidden, pod.progress
     if not is_refused or standing not in IN_FLIGHT or progress is None:
         return False
@@ -230,7 +230,7 @@ def _for_obstacle(
 
 
 def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:
-    """Whether a new pod would only have the revision that this unreachable one has already."""
+    """Returns whether this unreachable pod has the revision that a new one would get."""
     is_silent = standing is Standing.UNREACHABLE and not pod.node_is_lost
     return is_silent and pod.committed_revision == revision
 
@@ -244,7 +244,7 @@ def _lasting_shortage(seen: Observation, memory: Memory, pod: AssessedPod, targe
 
 
 def is_reason(obstacle: Obstacle, memory: Memory, rollback: bool, now: datetime) -> bool:
-    """Whether the obstacle is a reason for a rolling update now."""
+    """Returns whether the obstacle is a reason for a rolling update now."""
     if rollback and obstacle.cause is Cause.NOT_INJECTED:
         return False  # the pod never had the rejected revision
     if obstacle.may_pass:
@@ -254,7 +254,7 @@ def is_reason(obstacle: Obstacle, memory: Memory, rollback: bool, now: datetime)
 
 
 def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
-    """Whether it is too early for the next start."""
+    """Returns whether it is too early for the next start."""
     if not rollout.count:
         return False
     pause = RETRY_SECONDS
@@ -264,7 +264,7 @@ def pauses(workload: Workload, rollout: Rollout, now: datetime) -> bool:
 
 
 def _is_undone(workload: Workload, rollout: Rollout) -> bool:
-    """Whether the annotation was removed before every pod was replaced."""
+    """Returns whether the annotation was removed before every pod was replaced."""
     has_started = rollout.count > 0 and not had_no_effect(workload, rollout)
     return has_started and not rollout.ended and workload.token != rollout.token
 
@@ -278,5 +278,5 @@ def _undone_message(wanted: Wanted, rollout: Rollout) -> str:
 
 
 def had_no_effect(workload: Workload, rollout: Rollout) -> bool:
-    """Whether the API server refused the annotation, or the operator ended before it wrote it."""
+    """A start has none if the API server refused the annotation, or the operator ended first."""
     return bool(rollout.count) and rollout.workload_generation == workload.generation

@@ -23,7 +23,7 @@ from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 
 def applies(wanted: Wanted, memory: Memory, target: Target, standings: Standings) -> bool:
-    """Whether no pod can get the image of the hold hot. Once pods are replaced, that stays so."""
+    """Steps replace pods if none can get the image hot. Once they have begun, that stays so."""
     if not (wanted.is_image_of_hold(target) and wanted.delivery.can_roll_in_steps):
         return False
     if memory.going_back or target.revision == memory.stable_revision:

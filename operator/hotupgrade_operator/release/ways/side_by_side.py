@@ -86,8 +86,8 @@ def failure(wanted: Wanted, pod: AssessedPod, now: datetime) -> tuple[FailureRea
 
 
 def inspection_waits(wanted: Wanted, planned: Sequence[Action]) -> bool:
-    """Whether a pod that reports only a stop signal starts after the copies. It would delay them on
-    its node, and its result is needed later."""
+    """Returns whether a pod that reports only a stop signal starts after the copies. It would delay
+    them on its node, and its result is needed later."""
     if not wanted.images.open or wanted.images.awaits_command:
         return False
     starts = any(isinstance(each, StartUpgrade) for each in planned)
@@ -157,8 +157,8 @@ def _copier(
 
 
 def _copy_problem(pod: AssessedPod, now: datetime) -> str:
-    """Why the pod does not get the copy that its agent waits for; empty if it still may. An agent
-    does not wait any longer if the container could tell it the reason."""
+    """Returns why the pod does not get the copy that its agent waits for; empty if it still may. An
+    agent does not wait any longer if the container could tell it the reason."""
     progress = _fetching(pod)
     if progress is None or now.timestamp() - progress.started_at < PULL_SECONDS:
         return ""
@@ -172,8 +172,8 @@ def _fetching(pod: AssessedPod) -> Progress | None:
 
 
 def _is_older(container: ImageContainer, progress: Progress) -> bool:
-    """Whether it ended before this upgrade began. Its copy may have been removed since. The kubelet
-    reports whole seconds."""
+    """Returns whether it ended before this upgrade began. Its copy may have been removed since. The
+    kubelet reports whole seconds."""
     if not container.finished_at:
         return False
     began = datetime.fromtimestamp(progress.started_at, tz=UTC)

@@ -100,22 +100,22 @@ def stored_first(
 
 
 def is_outdated(wanted: Wanted, pod: AssessedPod, target: Target) -> bool:
-    """Whether the target is the pod's first image, which is older than its data. That is so if a
-    rolling update takes over from a hot upgrade."""
+    """Returns whether the target is the pod's first image, which is older than its data. That is so
+    if a rolling update takes over from a hot upgrade."""
     is_left = wanted.release is Release.LEFT_TO_WORKLOAD
     is_other = program_of(pod.committed_revision) != program_of(target.revision)
     return is_left and is_other and wanted.delivery.keeps_data and pod.origin != wanted.app.image
 
 
 def misses_pods(wanted: Wanted, memory: RememberedStatus) -> bool:
-    """Whether a pod that may have started the version is still being replaced."""
+    """Returns whether a pod that may have started the version is still being replaced."""
     present = sum(pod.started and not pod.is_ending for pod in wanted.pods)
     has_started = memory.started.revision not in ("", memory.stable_revision)
     return has_started and present < (wanted.seen.workload.replicas or 0)
 
 
 def keeps_failed_version(wanted: Wanted, memory: Memory) -> bool:
-    """Whether a rejected version stays in the pods that have it."""
+    """Returns whether a rejected version stays in the pods that have it."""
     if not memory.started.revision or wanted.delivery.goes_back:
         return False
     if not {pod.name for pod in wanted.pods}.issuperset(memory.started.pods):
@@ -209,8 +209,8 @@ def data_revision(wanted: Wanted, memory: RememberedStatus) -> str:
 
 
 def _is_superseded(wanted: Wanted, version: Target) -> bool:
-    """Whether new pods have another image than it was made for, so that none would get it. The
-    template alone cannot tell: a webhook may rename its image, and a rollout may be unfinished."""
+    """Returns whether new pods have another image than it was made for, so none would get it. The
+    template alone cannot tell: a webhook may rename its image, or a rollout be unfinished."""
     base, image = version.base_image, wanted.app.image
     if not base or image in ("", base) or any(p.first_image in ("", base) for p in wanted.pods):
         return False
@@ -323,7 +323,7 @@ def _may_run_another_version(pod: AssessedPod, standing: Standing, now: datetime
 
 
 def _is_staged(so_far: PlanSoFar, pod: AssessedPod) -> bool:
-    """Whether its agent may wait for a permit, in an upgrade that the plan does not end."""
+    """Returns whether its agent may wait for a permit, in an upgrade that the plan does not end."""
     progress = pod.progress
     if progress is None or pod.stop is None or pod.is_ending or progress.state not in BEFORE_START:
         return False
@@ -337,7 +337,7 @@ def _has_permit(pod: AssessedPod, permit: Permit) -> bool:
 
 
 def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetime) -> bool:
-    """Whether it is ready for minReadySeconds. A new process begins that time again."""
+    """Returns whether it is ready for minReadySeconds. A new process begins that time again."""
     may_be_down = pod.uid in memory.in_flight or memory.started.includes(pod.name)
     is_lost = may_be_down and pod.injected and not pod.responds
     if not pod.ready or pod.is_ending or is_lost:
@@ -363,7 +363,7 @@ def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod) -> b
 
 
 def _must_withdraw(pod: AssessedPod, available: Collection[str]) -> bool:
-    """Whether it turns unready first, so that clients go to other pods. An unready one stays so."""
+    """A pod turns unready first, so that clients go to other pods. An unready one stays so."""
     if not pod.has_readiness_gate:
         return False
     if not pod.ready:

@@ -164,7 +164,7 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
 
 
 def _start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
-    """Why no container of the pod can start with the target's image; empty if one still may."""
+    """Returns why no container of the pod can start with the target's image, if that is sure."""
     progress = pod.progress
     if pod.twin is None or progress is None or progress.awaits is not Role.TWIN:
         return ""
@@ -194,8 +194,8 @@ def _awaited(pod: PodObservation) -> Progress | None:
 
 
 def _free_changes(pods: list[AssessedPod], now: datetime) -> int:
-    """How many twins may restart now. One goes first until a pod has shown that it stays ready:
-    Kubernetes does not promise that."""
+    """Returns how many twins may restart now. One goes first until a pod has shown that it stays
+    ready: Kubernetes does not promise that."""
     twins = [pod.twin for pod in pods if pod.twin]
     if any(each.stayed_ready for each in twins):
         return len(twins)
@@ -273,7 +273,7 @@ def _restored(pod: PodObservation, now: datetime) -> list[TwinAction]:
 
 
 def _is_at_rest(agent: AgentStatus) -> bool:
-    """Whether the app runs in its own container, and the twin is idle or down."""
+    """Returns whether the app runs in its own container, and the twin is idle or down."""
     both, progress = agent.launchers, agent.progress
     is_upgrading = agent.recovery or (progress and progress.state not in FINAL)
     if both is None or both.app is None or is_upgrading:

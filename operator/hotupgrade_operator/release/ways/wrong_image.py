@@ -36,7 +36,7 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
 
 
 def why_kept(wanted: Wanted) -> str:
-    """Why only a person may replace such a pod; empty if the operator may."""
+    """Returns why only a person may replace such a pod; empty if the operator may."""
     if wanted.delivery.keeps_data:
         return "the template's image may be older than its data"
     return "" if may_roll(wanted.spec) else "spec.strategy.type is HotOnly"
