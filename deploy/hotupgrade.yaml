@@ -1471,9 +1471,6 @@ spec:
               observedGeneration:
                 type: integer
                 description: The generation of the spec that this status is about.
-              workloadGeneration:
-                type: integer
-                description: The same for the workload, if its image is followed or a named version has halted.
               haltedTemplate:
                 type: string
                 description: The digest of the pod template with which a named version has halted.
@@ -1483,9 +1480,6 @@ spec:
               acceptedSpec:
                 type: string
                 description: That spec, as JSON in a text. It applies while a later spec is invalid.
-              phase:
-                type: string
-                description: A summary of the conditions for people.
               currentStepIndex:
                 type: integer
                 description: The index in spec.strategy.steps, from 0; after the last step, the number of steps.
@@ -1504,15 +1498,6 @@ spec:
               imageVersion:
                 type: string
                 description: 'The tag of the image that all pods were created with: the name of the revision `image`.'
-              stableName:
-                type: string
-                description: 'The stable version for people: stableVersion, else the image''s tag, else stableRevision.'
-              wantedName:
-                type: string
-                description: 'The version that the spec or the followed image asks for, also if it was rejected or cannot be pulled: artifact.version, else the image''s tag, else the revision.'
-              pods:
-                type: integer
-                description: The workload's pods, without terminating ones.
               updatedPods:
                 type: integer
                 description: Pods with the update revision.
@@ -1522,9 +1507,6 @@ spec:
               fallbackRevision:
                 type: string
                 description: The revision to which a rolling update brings the pods; new pods start with it.
-              fallbackPods:
-                type: integer
-                description: Pods that the rolling update has replaced.
               inFlight:
                 type: array
                 description: UIDs of pods whose hot upgrade has started and not finished; at most 500.
@@ -1552,61 +1534,6 @@ spec:
                   ended:
                     type: boolean
                     description: Every pod was replaced.
-              failedPods:
-                type: array
-                description: At most 20.
-                items:
-                  type: object
-                  properties:
-                    name:
-                      type: string
-                    reason:
-                      type: string
-                      description: Such as ProbeFailed, NotInjected or AgentUnreachable.
-                    message:
-                      type: string
-                    since:
-                      type: string
-                      description: Since when the pod has had this reason without interruption. RFC 3339.
-                  required:
-                  - name
-                  - reason
-              connections:
-                type: array
-                description: Pods with something to report, first those whose drain cut connections; at most 20.
-                items:
-                  description: The established connections of a pod in its current or last upgrade.
-                  type: object
-                  properties:
-                    pod:
-                      type: string
-                    old:
-                      type: integer
-                      description: On the process that the upgrade replaces.
-                    new:
-                      type: integer
-                      description: On the process that the upgrade started, while both run.
-                    cut:
-                      type: integer
-                      description: Still open when the old process got its stop signal.
-                    probation:
-                      type: boolean
-                      description: The old process kept the users. It is drained, and the new one is watched for another rollback window.
-                    noUsers:
-                      type: boolean
-                      description: 'The version was committed although no user was seen: only its probes have tested it.'
-                  required:
-                  - pod
-              delivery:
-                description: How the present release reaches the pods, or else the next one.
-                type: object
-                properties:
-                  way:
-                    type: string
-                    description: SideBySide, StopFirst, Rolling, Blocked, or Unknown while no agent has answered.
-                  message:
-                    type: string
-                    description: Why it is not side by side.
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'
@@ -1641,19 +1568,6 @@ spec:
                   triedAt:
                     type: string
                     description: When the last trial began or ended. RFC 3339.
-              gap:
-                description: The last time that each pod stopped its process first.
-                type: object
-                properties:
-                  longestMilliseconds:
-                    type: integer
-                    description: The longest time in which a pod served no client.
-                  pod:
-                    type: string
-                    description: The pod with that gap.
-                  waitedClients:
-                    type: integer
-                    description: The connections that waited for a new process, in all pods.
               started:
                 description: A version that may have changed data, and is not stable. New pods start with it.
                 type: object
@@ -1674,44 +1588,6 @@ spec:
               dataRevision:
                 type: string
                 description: The named version that may have changed the app's data. While there is one, a pod is created only if the operator answers.
-              preflight:
-                type: array
-                description: The most severe first; at most 20.
-                items:
-                  description: The result of a preflight check for several pods, of which `pod` is the first, or for a field.
-                  type: object
-                  properties:
-                    check:
-                      type: string
-                      description: Such as PodsCapable or MemoryHeadroom.
-                    level:
-                      type: string
-                    pod:
-                      type: string
-                    pods:
-                      type: integer
-                    field:
-                      type: string
-                      description: A field of the workload.
-                    message:
-                      type: string
-                  required:
-                  - check
-                  - level
-              weights:
-                type: object
-                properties:
-                  stable:
-                    type: integer
-                  update:
-                    type: integer
-                description: Shares of new connections in percent, over all pods or on the route. After a rollback, `update` is the share of the rejected version.
-              waitEndsAt:
-                type: string
-                description: 'When the present wait ends: a timed pause, the first wave, or the rollback window. RFC 3339.'
-              remainingSeconds:
-                type: integer
-                description: The time until waitEndsAt, rounded up to 10 seconds.
               image:
                 description: What spec.artifact.source.oci names. Every pod gets this image, also if the tag moves.
                 type: object
@@ -2117,6 +1993,148 @@ spec:
                           maxLength: 64
                   required:
                   - revision
+              stableImages:
+                type: array
+                description: 'If the workload''s image is followed: the images that were stable, the newest last.'
+                items:
+                  description: A followed image that every pod ran.
+                  type: object
+                  properties:
+                    ref:
+                      type: string
+                      description: As the pod template named it.
+                    digest:
+                      type: string
+                      description: sha256:DIGEST, if a node reported it.
+                    settings:
+                      type: string
+                      description: 'With restartOn PodTemplate: the digest of the variables and checksums that it ran with.'
+                  required:
+                  - ref
+              workloadGeneration:
+                type: integer
+                description: The workload's generation, if its image is followed or a named version has halted.
+              phase:
+                type: string
+                description: A summary of the conditions for people.
+              stableName:
+                type: string
+                description: 'The stable version for people: stableVersion, else the image''s tag, else stableRevision.'
+              wantedName:
+                type: string
+                description: 'The version that the spec or the followed image asks for, also if it was rejected or cannot be pulled: artifact.version, else the image''s tag, else the revision.'
+              pods:
+                type: integer
+                description: The workload's pods, without terminating ones.
+              fallbackPods:
+                type: integer
+                description: Pods that the rolling update has replaced.
+              failedPods:
+                type: array
+                description: At most 20.
+                items:
+                  type: object
+                  properties:
+                    name:
+                      type: string
+                    reason:
+                      type: string
+                      description: Such as ProbeFailed, NotInjected or AgentUnreachable.
+                    message:
+                      type: string
+                    since:
+                      type: string
+                      description: Since when the pod has had this reason without interruption. RFC 3339.
+                  required:
+                  - name
+                  - reason
+              connections:
+                type: array
+                description: Pods with something to report, first those whose drain cut connections; at most 20.
+                items:
+                  description: The established connections of a pod in its current or last upgrade.
+                  type: object
+                  properties:
+                    pod:
+                      type: string
+                    old:
+                      type: integer
+                      description: On the process that the upgrade replaces.
+                    new:
+                      type: integer
+                      description: On the process that the upgrade started, while both run.
+                    cut:
+                      type: integer
+                      description: Still open when the old process got its stop signal.
+                    probation:
+                      type: boolean
+                      description: The old process kept the users. It is drained, and the new one is watched for another rollback window.
+                    noUsers:
+                      type: boolean
+                      description: 'The version was committed although no user was seen: only its probes have tested it.'
+                  required:
+                  - pod
+              delivery:
+                description: How the present release reaches the pods, or else the next one.
+                type: object
+                properties:
+                  way:
+                    type: string
+                    description: SideBySide, StopFirst, Rolling, Blocked, or Unknown while no agent has answered.
+                  message:
+                    type: string
+                    description: Why it is not side by side.
+              gap:
+                description: The last time that each pod stopped its process first.
+                type: object
+                properties:
+                  longestMilliseconds:
+                    type: integer
+                    description: The longest time in which a pod served no client.
+                  pod:
+                    type: string
+                    description: The pod with that gap.
+                  waitedClients:
+                    type: integer
+                    description: The connections that waited for a new process, in all pods.
+              preflight:
+                type: array
+                description: The most severe first; at most 20.
+                items:
+                  description: The result of a preflight check for several pods, of which `pod` is the first, or for a field.
+                  type: object
+                  properties:
+                    check:
+                      type: string
+                      description: Such as PodsCapable or MemoryHeadroom.
+                    level:
+                      type: string
+                    pod:
+                      type: string
+                    pods:
+                      type: integer
+                    field:
+                      type: string
+                      description: A field of the workload.
+                    message:
+                      type: string
+                  required:
+                  - check
+                  - level
+              weights:
+                type: object
+                properties:
+                  stable:
+                    type: integer
+                  update:
+                    type: integer
+                description: Shares of new connections in percent, over all pods or on the route. After a rollback, `update` is the share of the rejected version.
+              waitEndsAt:
+                type: string
+                description: 'When the present wait ends: a timed pause, the first wave, or the rollback window. RFC 3339.'
+              remainingSeconds:
+                type: integer
+                description: The time until waitEndsAt, rounded up to 10 seconds.
               upgrades:
                 type: array
                 description: Each upgrade with author, times and result, the newest last.
@@ -2248,24 +2266,6 @@ spec:
                   - id
                   - upgrade
                   - event
-              stableImages:
-                type: array
-                description: 'If the workload''s image is followed: the images that were stable, the newest last.'
-                items:
-                  description: A followed image that every pod ran.
-                  type: object
-                  properties:
-                    ref:
-                      type: string
-                      description: As the pod template named it.
-                    digest:
-                      type: string
-                      description: sha256:DIGEST, if a node reported it.
-                    settings:
-                      type: string
-                      description: 'With restartOn PodTemplate: the digest of the variables and checksums that it ran with.'
-                  required:
-                  - ref
               conditions:
                 type: array
                 items:
