@@ -155,7 +155,7 @@ def test_impossible_request_is_refused_with_the_reason(make: object, verb: str, 
     after = render(w.wanted, made, w.now)
     assert made.request is not None
     assert why in made.request.refused
-    told = [e for e in events(w.wanted, after, made) if e.reason == "RequestRefused"]
+    told = [e for e in events(w.seen, after, made) if e.reason == "RequestRefused"]
     assert [e.message for e in told] == [made.request.refused]
     assert after.handled_request == f"{verb}/1"
 

@@ -22,9 +22,9 @@ def test_reason_becomes_a_condition_and_one_warning_event() -> None:
     after = render(w.wanted, made, NOW)
     degraded = next(c for c in after.conditions if c.type == "Degraded")
     assert (degraded.status, degraded.reason) == ("True", "NotInjected")
-    (event,) = (e for e in events(w.wanted, after, made) if e.reason == "NotInjected")
+    (event,) = (e for e in events(w.seen, after, made) if e.reason == "NotInjected")
     assert event.warning
     assert "web-1: set its command" in event.message
-    seen = find_wanted(replace(w.seen, status=after), NOW)
-    again = render(seen, make_plan(seen, NOW), NOW)
-    assert not [e for e in events(seen, again, made) if e.reason == "NotInjected"]
+    wanted = find_wanted(replace(w.seen, status=after), NOW)
+    again = render(wanted, make_plan(wanted, NOW), NOW)
+    assert not [e for e in events(wanted.seen, again, made) if e.reason == "NotInjected"]
