@@ -1,6 +1,15 @@
-"""Decides what follows if a version fails after the old process has stopped, and the pod keeps it.
+"""Decides what follows if a version fails after the old process has stopped.
 
-The previous version must not return to migrated data, and no further pod may stop meanwhile.
+That depends on spec.handoff.goBack. Auto goes back unless the app can write to a volume that
+outlasts the pod, or its template cannot be read (`goes_back` in delivery/stop_checks.py).
+
+If the app goes back, the agent starts the previous version by itself, in a recovery (the agent's
+upgrade/stop_first.py). With Recreate and several pods, the operator takes all back together. The
+release is rolled back, unless `is_undecided` still waits to see whether the previous version
+starts: if that fails too, the pod may be at fault.
+
+Otherwise the pod keeps the new version, because the previous one must not return to migrated data.
+No further pod may stop meanwhile.
 
     the agent tries again --> it keeps failing: a fresh pod --> that fails too: the release halts
 

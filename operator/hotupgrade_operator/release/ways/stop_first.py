@@ -4,6 +4,19 @@ hotupgrade_api/stop_first.py has the states in a pod.
 The files come as for side by side, or with the twin. This module adds what the workload's
 controller would do: it chooses the pods that may stop, and keeps a version that may have changed
 data from being replaced by an older one.
+
+An app stops first if a check of ALONE in delivery/table.py finds a reason. `permits` then goes
+through the pods: those of a StatefulSet from the highest ordinal, others by name with the unready
+ones first. A pod stops when all of this is true:
+
+    - Its agent has staged the version. With scope Image, the image has passed its check (keeper.py)
+    - Fewer pods are stopping than spec.strategy.maxConcurrent allows. No further one begins during
+      a pause, a halt or a rolling update, or while a failed pod tries the version again
+    - The other available pods satisfy the workload's maxUnavailable
+    - In a StatefulSet, no pod before it still waits
+
+A pod that is down need not wait for its turn; `_may_stop_out_of_turn` has the rule for an unready
+one. With Recreate, all pods stop together. failed_start.py says what follows a failure.
 """
 
 import dataclasses
