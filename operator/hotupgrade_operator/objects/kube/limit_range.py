@@ -107,12 +107,14 @@ def _max_of(found: Range, name: str, used: Callable[[str], Decimal]) -> str | fl
 
 def sum_of_containers(spec: Object, kind: str, name: str) -> Decimal:
     """Adds up requests or limits (`kind`) as the API server does: init containers end before the
-    others start, but sidecars run all the time."""
-    init = spec.get("initContainers") or []
-    sidecars = [each for each in init if each.get("restartPolicy") == "Always"]
-    ending = [each for each in init if each.get("restartPolicy") != "Always"]
-    largest = max((_sum([each], kind, name) for each in ending), default=ZERO)
-    return _sum(sidecars, kind, name) + max(_sum(spec["containers"], kind, name), largest)
+    others start, but a sidecar runs beside all containers that are declared after it."""
+    sidecars = largest = ZERO
+    for each in spec.get("initContainers") or []:
+        if each.get("restartPolicy") == "Always":
+            sidecars += _sum([each], kind, name)
+        else:
+            largest = max(largest, sidecars + _sum([each], kind, name))
+    return max(sidecars + _sum(spec["containers"], kind, name), largest)
 
 
 def _sum(containers: Iterable[Object], kind: str, name: str) -> Decimal:

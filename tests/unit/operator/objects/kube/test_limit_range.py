@@ -9,7 +9,12 @@ from hotupgrade_operator.admission.injection.container_resources import (
     allocate,
     pod_resources,
 )
-from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources, read_limit_ranges
+from hotupgrade_operator.objects.kube.limit_range import (
+    Range,
+    fit_resources,
+    read_limit_ranges,
+    sum_of_containers,
+)
 from hotupgrade_operator.runtime.agent_resources import DEFAULT
 from tests.worlds.admitted_pods import pod
 
@@ -66,6 +71,21 @@ def test_init_container_that_has_ended_takes_nothing_of_the_pods_maximum() -> No
     spec["initContainers"] = [{"name": "proxy", "restartPolicy": "Always", **half}]
     with pytest.raises(LimitRangeTooLow):
         allocate(spec, DEFAULT, STORE, ranges)
+
+
+@pytest.mark.parametrize(
+    ("order", "expected"),
+    [("proxy migrate", 10), ("migrate proxy", 8), ("proxy migrate proxy", 10), ("proxy copy", 6)],
+)
+def test_init_container_runs_only_beside_the_sidecars_before_it(order: str, expected: int) -> None:
+    init = {
+        "proxy": {"restartPolicy": "Always", "resources": {"limits": {"cpu": "2"}}},
+        "migrate": {"resources": {"limits": {"cpu": "8"}}},
+        "copy": {"resources": {"limits": {"cpu": "1"}}},
+    }
+    spec = pod(resources={"limits": {"cpu": "4"}})["spec"]
+    spec["initContainers"] = [init[name] for name in order.split()]
+    assert sum_of_containers(spec, "requests", "cpu") == expected
 
 
 def test_resources_of_the_whole_pod_are_raised_as_far_as_the_range_allows() -> None:
