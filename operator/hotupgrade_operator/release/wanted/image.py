@@ -203,8 +203,10 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
 
 def _not_checked_yet(seen: Observation, check: ImageCheck) -> Pulling | Unavailable:
     """The launcher's file checks the image, so that never happens if no pod has a launcher."""
-    started = {pod.name for pod in seen.pods if pod.started and not pod.is_ending}
-    if started and started <= seen.memory.not_injected_since.keys():
+    started = [pod for pod in seen.pods if pod.started and not pod.is_ending]
+    # The memory lists at most 20 pods. It adds those whose launcher is in another container.
+    reported = seen.memory.not_injected_since
+    if started and all(not pod.injected or pod.name in reported for pod in started):
         advice = "replace the pods (kubectl rollout restart)"
         return unavailable(check.ref, f"no pod has a launcher that could check it: {advice}")
     pod = "a pod" if seen.pods else "the first pod"
