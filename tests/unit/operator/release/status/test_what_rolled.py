@@ -5,6 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.template_edit import TemplateEdit
@@ -47,6 +48,47 @@ def test_an_edit_is_named_during_the_rollout_and_after_it():
     assert summary(w) == [("2", "Stable", "Rolled")]
     assert w.seen.status.upgrades[-1].message == f"{FIELD} has changed"
     assert FIELD in w.message("Ready")
+
+
+def labelled(w):
+    spec, changed = w.seen.workload.spec, msgspec.structs.replace
+    metadata = changed(spec.template.metadata, labels={LABEL_NAME: w.seen.name})
+    return changed(spec, template=changed(spec.template, metadata=metadata))
+
+
+@pytest.mark.parametrize("start", [settled, upgraded])
+@pytest.mark.parametrize("sees_no_pods", [True, False])
+def test_a_recreate_rollout_ends_with_its_last_ready_pod(start, sees_no_pods):
+    w = start()
+    w.change_workload(replicas=3, spec=labelled(w))
+    w.roll_out("app:2")
+    w.reconcile()
+    w.change_workload(rolling=False)
+    if sees_no_pods:
+        w.seen = replace(w.seen, pods=())
+        w.reconcile()
+    new = [pod(f"new-{number}", "app:2") for number in range(3)]
+    pending = [msgspec.structs.replace(p, started=False, ready=False, agent=None) for p in new]
+    w.seen = replace(w.seen, pods=tuple(pending))
+    for each in new:
+        for ready in (False, True):
+            w.settle()
+            assert w.condition("Ready") == ("False", "WorkloadRolling")
+            w.put(msgspec.structs.replace(each, ready=ready))
+    w.settle()
+    assert w.condition("Ready")[0] == "True"
+
+
+def test_an_outage_between_releases_is_no_rollout():
+    w = upgraded()
+    w.change_workload(replicas=3)
+    for each in w.seen.pods:
+        w.put(msgspec.structs.replace(each, ready=False))
+    w.settle()
+    assert w.condition("Ready") == ("False", "NoPodReady")
+    w.put(msgspec.structs.replace(w.find("web-0"), ready=True))
+    w.settle()
+    assert w.condition("Ready") == ("True", "Upgraded")
 
 
 def test_an_edit_without_a_new_image_is_named():
