@@ -90,7 +90,7 @@ class AgentPoller:
         uses the others' last status, so that the rollback need not wait. Raises ApiError."""
         now = asyncio.get_running_loop().time()
         answers: dict[str, Answer] = {}
-        calls = [pod for pod in pods if not self._holds(pod, now)]
+        calls = [pod for pod in pods if not self._can_use_last_status(pod, now)]
 
         async def call(pod: Pod) -> None:
             async with self._limit.semaphore(pod.metadata.namespace):
@@ -113,7 +113,7 @@ class AgentPoller:
             if (known := self._last.get(pod.metadata.uid)) is not None:
                 answers[pod.metadata.uid] = known.status, ""
 
-    def _holds(self, pod: Pod, now: float) -> bool:
+    def _can_use_last_status(self, pod: Pod, now: float) -> bool:
         """Returns whether the last status can be used. If the pod waits for a retry or for memory,
         it must be recent."""
         known = self._last.get(pod.metadata.uid)

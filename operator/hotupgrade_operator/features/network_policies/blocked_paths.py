@@ -64,7 +64,7 @@ def pods_to_try(view: NetworkView, starting: frozenset[str]) -> frozenset[str]:
     )
 
 
-def pods_to_hold(
+def blocked_pods(
     view: NetworkView, starting: frozenset[str], reach_errors: ReachErrors
 ) -> frozenset[str]:
     """Returns the pods whose upgrade must not start yet."""

@@ -104,15 +104,15 @@ class NetworkPolicyController:
             return _without_starts(wanted, plan, starting, condition)
         view = replace(view, own=own)
         errors = await self._reach_errors(view, plan, starting, pods)
-        held = blocked_paths.pods_to_hold(view, starting, errors)
+        blocked = blocked_paths.blocked_pods(view, starting, errors)
         # The condition counts the policies for egress also while no pod fetches.
         every_pod = frozenset(view.pods)
         own = desired_policies(wanted.seen.name, spec, view, every_pod, self._operator_peer())
         reached = frozenset(pod.name for pod in wanted.pods if pod.agent is not None)
         checks = blocked_paths.agent_checks(view, own, reached)
         checks += blocked_paths.fetch_checks(view, own, errors)
-        condition = blocked_paths.condition(spec.mode, view, checks, own, bool(held))
-        return _without_starts(wanted, plan, held, condition)
+        condition = blocked_paths.condition(spec.mode, view, checks, own, bool(blocked))
+        return _without_starts(wanted, plan, blocked, condition)
 
     async def delete_policies(self, namespace: str, name: str) -> None:
         """Deletes the policies that the operator created for this HotUpgrade."""
@@ -177,13 +177,13 @@ def _is_ignored(wanted: Wanted) -> bool:
 
 
 def _without_starts(
-    wanted: Wanted, plan: Plan, held: frozenset[str], condition: NetworkCondition
+    wanted: Wanted, plan: Plan, blocked: frozenset[str], condition: NetworkCondition
 ) -> Plan:
-    """Removes from the plan the starts of the pods in `held`, whose upgrade must wait."""
+    """Removes from the plan the starts of the pods in `blocked`, whose upgrade must wait."""
     actions = tuple(
         action
         for action in plan.actions
-        if not (isinstance(action, StartUpgrade | Enlarge) and action.pod.name in held)
+        if not (isinstance(action, StartUpgrade | Enlarge) and action.pod.name in blocked)
     )
     return replace(plan, stages=in_stages(wanted, actions), network=condition)
 

@@ -47,10 +47,10 @@ def told(
     planned: tuple[Policy, ...] = (),
 ) -> NetworkCondition:
     view, tries = replace(VIEW, policies=policies), tries or {}
-    held = blocked_paths.pods_to_hold(view, START, tries)
+    blocked = blocked_paths.blocked_pods(view, START, tries)
     checks = blocked_paths.agent_checks(view, planned, reached)
     checks += blocked_paths.fetch_checks(view, planned, tries)
-    return blocked_paths.condition(mode, view, checks, planned, bool(held))
+    return blocked_paths.condition(mode, view, checks, planned, bool(blocked))
 
 
 def test_no_policies_is_reported() -> None:
