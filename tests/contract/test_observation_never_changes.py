@@ -25,8 +25,7 @@ def last_name(node):
 @pytest.mark.parametrize(
     ("names", "files"),
     [
-        # find.py only adds what a lost status knew, before anything is decided.
-        ({"seen", "observed"}, {"controller/observe/observer.py", "release/wanted/find.py"}),
+        ({"seen", "observed"}, {"controller/observe/observer.py"}),
         ({"agent"}, set()),
         ({"wanted"}, set()),
     ],
@@ -36,6 +35,12 @@ def test_who_makes_changed_copies(calls, names, files):
     assert {
         file for file, call in copies if call.args and last_name(call.args[0]) in names
     } == files
+
+
+def test_who_replaces_the_memory_of_an_observation(calls):
+    """find.py only adds what a lost status knew, before anything is decided."""
+    files = {file for file, call in calls if last_name(call.func) == "remembering"}
+    assert files == {"release/wanted/find.py"}
 
 
 def test_who_builds_them(calls):

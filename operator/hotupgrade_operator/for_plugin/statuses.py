@@ -15,6 +15,7 @@ from hotupgrade_operator.release.model.condition import (
     ConditionType,
     PreflightCheck,
     Reason,
+    is_true,
 )
 from hotupgrade_operator.release.model.image_source import followed_scope
 from hotupgrade_operator.release.model.memory import records_of
@@ -38,7 +39,6 @@ from hotupgrade_operator.release.rollout.stable_versions import (
     stable_images,
     stable_revisions,
 )
-from hotupgrade_operator.release.status.events import is_true
 from hotupgrade_operator.release.status.upgrade_records import (
     duration_seconds,
     duration_text,

@@ -24,11 +24,11 @@ from hotupgrade_operator.features.reporting.spans import spans_of
 from hotupgrade_operator.features.reporting.tracer import Tracer
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.release.model.condition import ConditionType, is_true
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.events import events, is_true
+from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.upgrade_records import duration_seconds, numbered
 
 log = logging.getLogger("hotupgrade.operator")

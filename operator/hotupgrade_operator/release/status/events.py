@@ -5,7 +5,7 @@ from enum import StrEnum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.hot_upgrade import Event
-from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.release.model.condition import ConditionType, is_true
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.connections import cut_message
@@ -21,10 +21,6 @@ class EventReason(StrEnum):
     STEP_DONE = "StepDone"
     CONNECTIONS_CUT = "ConnectionsCut"
     NOT_SENT = "NotSent"
-
-
-def is_true(status: HotUpgradeStatus, kind: str) -> bool:
-    return any(each.type == kind and each.status == "True" for each in status.conditions)
 
 
 def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event]:
