@@ -101,7 +101,8 @@ class ShortLivedPods:
         return True
 
     def why_no_inspection(self, seen: Observation, image: str) -> str:
-        """Returns "" while it is still tried. Gives a reason only once, so a retry begins anew."""
+        """Returns why no pod can inspect the image, or "" while the creation is still retried.
+        The reason is returned only once, so that the next attempt gets the full waiting time."""
         key = f"{seen.uid} {image}"
         failure = self._failures.get(key)
         if failure is None or clock.monotonic() - failure.since < REFUSED_SECONDS:

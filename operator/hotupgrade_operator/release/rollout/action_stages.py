@@ -68,8 +68,8 @@ class ActionStages:
 
 
 def in_stages(wanted: Wanted, actions: Sequence[Action]) -> ActionStages:
-    """Keeps the order within each stage. Decides the short-lived pods anew, because they depend on
-    the other actions."""
+    """Keeps the order within each stage. Decides again which short-lived pods are needed, because
+    that depends on the other actions."""
     of_pods = [
         replace(a, beside=checks_beside(wanted.seen, a)) if isinstance(a, CheckImage) else a
         for a in actions
