@@ -263,3 +263,6 @@ class HotUpgradeStatus(RememberedStatus, frozen=True, kw_only=True):
     unsent: list[UnsentMessage] = []
     """Notifications and traces that are not delivered yet; at most 50."""
     conditions: list[Condition] = []
+
+    def is_true(self, condition: str) -> bool:
+        return any(each.type == condition and each.status == "True" for each in self.conditions)

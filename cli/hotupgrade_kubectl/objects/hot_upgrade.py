@@ -13,7 +13,6 @@ from hotupgrade_operator.for_plugin.statuses import (
     ConditionType,
     accepted_spec,
     decode_problem,
-    is_true,
     version_name,
     wanted_artifact,
     wanted_revision,
@@ -98,7 +97,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
         return not self.is_rejected and self.wanted != self.status.stable_revision
 
     def is_true(self, condition: str) -> bool:
-        return is_true(self.status, condition)
+        return self.status.is_true(condition)
 
     def name_of(self, revision: str, version: str) -> str:
         return version_name(revision, version, self.status)

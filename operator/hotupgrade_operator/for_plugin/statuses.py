@@ -15,7 +15,6 @@ from hotupgrade_operator.release.model.condition import (
     ConditionType,
     PreflightCheck,
     Reason,
-    is_true,
 )
 from hotupgrade_operator.release.model.image_source import followed_scope
 from hotupgrade_operator.release.model.memory import records_of

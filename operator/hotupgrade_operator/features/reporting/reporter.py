@@ -24,7 +24,7 @@ from hotupgrade_operator.features.reporting.spans import spans_of
 from hotupgrade_operator.features.reporting.tracer import Tracer
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model.condition import ConditionType, is_true
+from hotupgrade_operator.release.model.condition import ConditionType
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -189,4 +189,4 @@ def _log_name(unread: FailureLog) -> str:
 
 
 def _halted(status: HotUpgradeStatus) -> str:
-    return status.rejected_revision if is_true(status, ConditionType.HALTED) else ""
+    return status.rejected_revision if status.is_true(ConditionType.HALTED) else ""

@@ -3,8 +3,6 @@
 from dataclasses import dataclass
 from enum import StrEnum
 
-from hotupgrade_api.resource_status import HotUpgradeStatus
-
 
 class ConditionType(StrEnum):
     READY = "Ready"
@@ -146,7 +144,3 @@ def false(reason: str, message: str = "") -> ConditionContent:
 
 def unknown(reason: str, message: str = "") -> ConditionContent:
     return ConditionContent("Unknown", reason, message)
-
-
-def is_true(status: HotUpgradeStatus, kind: str) -> bool:
-    return any(each.type == kind and each.status == "True" for each in status.conditions)

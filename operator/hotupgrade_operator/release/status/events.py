@@ -5,7 +5,7 @@ from enum import StrEnum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.hot_upgrade import Event
-from hotupgrade_operator.release.model.condition import ConditionType, is_true
+from hotupgrade_operator.release.model.condition import ConditionType
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.connections import cut_message
@@ -40,7 +40,7 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
         if old.get(condition.type) == (condition.status, condition.reason):
             continue
         if condition.type == ConditionType.READY:
-            stalled = is_true(after, ConditionType.STALLED)
+            stalled = after.is_true(ConditionType.STALLED)
             found.append(Event(condition.reason, condition.message, warning=stalled))
         elif condition.type in REPORTED_IF_TRUE and condition.status == "True":
             found.append(Event(condition.reason, condition.message, warning=True))
