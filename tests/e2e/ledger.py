@@ -65,8 +65,9 @@ def workload(shape: Shape, image: str, enabled: bool = True) -> Object:
         app["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
     if Trait.RESTARTS in shape.traits:  # a restart changes variables, and adds none
         app["env"] = [*app.get("env", ()), {"name": "SETTING", "value": "0"}]
-    if shape.has_one_claim:
+    if shape.has_data and shape.kind is Kind.DEPLOYMENT:
         spec["strategy"] = {"type": "Recreate"}
+    if shape.has_one_claim:
         pod["volumes"] = [{"name": "data", "persistentVolumeClaim": {"claimName": _claim(0)}}]
     elif shape.has_data:
         spec["volumeClaimTemplates"] = [{"metadata": {"name": "data"}, "spec": CLAIM}]

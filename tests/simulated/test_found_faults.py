@@ -15,6 +15,10 @@ FOUND = (
         "pod-that-nobody-has-seen",
         "StatefulSet 1 database Path: good set +0 kill-operator +5 evict / 1",
     ),
+    found(
+        "daemon-set-loses-a-pod-that-nobody-has-seen",
+        "DaemonSet 1 database Path: good set +0 kill-operator +4 evict / 2",
+    ),
     found("restore-of-a-named-version", "StatefulSet 1 database Path named: good done +0 restore"),
     found(
         "canary-waits-for-a-pod-without-a-place",

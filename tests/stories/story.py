@@ -128,7 +128,7 @@ class Shape:
     @property
     def has_one_claim(self) -> bool:
         """Such a workload can have only one pod."""
-        return self.has_data and self.kind is Kind.DEPLOYMENT
+        return self.has_data and self.kind is not Kind.STATEFUL_SET
 
 
 @dataclass(frozen=True)

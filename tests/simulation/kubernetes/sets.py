@@ -127,6 +127,7 @@ class DaemonSetController(RevisionController):
                 "numberReady": ready,
                 "numberAvailable": ready,
                 "numberUnavailable": len(nodes) - ready,
+                "conditions": found.get("status", {}).get("conditions"),
             }
             await self.write_status(found, status)
 

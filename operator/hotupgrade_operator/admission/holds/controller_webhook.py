@@ -140,9 +140,9 @@ class ControllerWebhook:
 
 def _with_status(before: Object, made: Object) -> Object:
     now = clock.now()
-    if made["kind"] == "StatefulSet":
-        made = watched_set.with_condition(before, made, now)
-    return held_status(before, made, now)
+    made = held_status(before, made, now)
+    is_watched = made["kind"] in watched_set.COUNTS
+    return watched_set.with_condition(before, made, now) if is_watched else made
 
 
 def _must_wait(error: ApiError, deletes: bool) -> bool:

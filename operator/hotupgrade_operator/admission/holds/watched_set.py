@@ -1,4 +1,4 @@
-"""Decides whether the webhook has seen every pod that a StatefulSet created during a hold.
+"""Decides whether the webhook has seen every pod that a held StatefulSet or DaemonSet created.
 
 While the webhook does not answer, the controller creates pods with the new image. Such a pod may
 change its data, and be gone before the operator has seen it. But the controller also writes the
@@ -18,14 +18,21 @@ from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
 
 WATCHED = "hotupgrade.io/Watched"
-COUNTS = ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas")
+COUNTS = {
+    "StatefulSet": ("replicas", "readyReplicas", "currentReplicas", "updatedReplicas"),
+    "DaemonSet": (
+        "observedGeneration",
+        "currentNumberScheduled",
+        "numberReady",
+        "updatedNumberScheduled",
+    ),
+}
 
 
 def with_condition(before: Object, after: Object, now: datetime) -> Object:
-    """Returns the StatefulSet to store, with the condition in the status that is being written."""
+    """Returns the workload to store, with the condition in the status that is being written."""
     hold, found = read_hold(after), _condition(before)
-    is_first = _update_revision(before) != _update_revision(after) and not has_old_pods(before)
-    if is_first and not found:
+    if not found and _is_first(before, after):
         found = [{"type": WATCHED, "status": "True", "lastTransitionTime": format_time(now)}]
     known = max(len(hold.started.pods), hold.replaced)
     if updated_pods(after) > known and not hold.has_good_image:
@@ -39,15 +46,16 @@ def with_condition(before: Object, after: Object, now: datetime) -> Object:
 
 def may_have_missed_pod(workload: Object) -> bool:
     """Returns whether a pod may have run the new image, although the hold does not say so. A
-    restored StatefulSet has no status, and has not created a pod yet."""
-    if workload["kind"] != "StatefulSet" or not _update_revision(workload):
+    restored workload has no status, and has not created a pod yet."""
+    if workload["kind"] not in COUNTS or not _has_status(workload):
         return False
     return not (_condition(workload) or goes_back(read_hold(workload)))
 
 
 def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
     """Returns whether the status predates the hold, and so cannot have the condition. The
-    controller creates a missing pod first, as when one edit changes the image and scales up."""
+    controller creates a missing pod first, as when one edit changes the image and scales up. The
+    status of a DaemonSet names no revision, so it stays in doubt."""
     hold, name = hold_record(workload), _update_revision(workload)
     template = next((each.template for each in revisions if each.label == name), None)
     if hold is None or template is None or has_old_pods(workload):
@@ -59,6 +67,20 @@ def goes_back(hold: Hold) -> bool:
     """Returns whether new pods get the good image even in doubt. In a guarded hold, the chart's
     admission-rejected.yaml refuses a pod with the rejected image, so none can be missed."""
     return hold.has_good_image or (hold.is_guarded and not hold.started.revision)
+
+
+def _is_first(before: Object, after: Object) -> bool:
+    """Returns whether this is the first status with the held template. A DaemonSet shows that only
+    by its pods, which all become old ones."""
+    if after["kind"] == "DaemonSet":
+        is_new = has_old_pods(after) or not _has_status(before)
+    else:
+        is_new = _update_revision(before) != _update_revision(after)
+    return is_new and not has_old_pods(before)
+
+
+def _has_status(workload: Object) -> bool:
+    return any((workload.get("status") or {}).values())
 
 
 def _update_revision(workload: Object) -> str:
@@ -77,4 +99,4 @@ def _condition(workload: Object) -> list[Object]:
 
 def _counts(workload: Object) -> str:
     status = workload.get("status") or {}
-    return ", ".join(f"{name}: {status.get(name, 0)}" for name in COUNTS)
+    return ", ".join(f"{name}: {status.get(name, 0)}" for name in COUNTS[workload["kind"]])

@@ -1,4 +1,4 @@
-"""Whether a held StatefulSet may have had a pod that nobody has seen."""
+"""Whether a held StatefulSet or DaemonSet may have had a pod that nobody has seen."""
 
 from datetime import UTC, datetime
 
@@ -77,3 +77,48 @@ def test_doubt_lasts_from_the_first_write_that_the_webhook_has_missed(workload, 
 def test_pod_may_come_before_the_first_status_of_the_hold(workload, is_of_before):
     revisions = [Revision(n, str(n), template(f"web:{n}")) for n in (1, 2)]
     assert has_status_of_before(workload, revisions) == is_of_before
+
+
+NEW_DAEMONS = {**HELD, "kind": "DaemonSet", "status": {"currentNumberScheduled": 0}}
+
+
+def daemons(*writes):
+    """writes: each has whether the webhook has seen it, the pods, and the updated ones."""
+    workload = NEW_DAEMONS
+    for is_seen, pods, updated in writes:
+        counts = {"currentNumberScheduled": pods, "updatedNumberScheduled": updated}
+        after = changed(workload, "status", observedGeneration=2, **counts)
+        workload = with_condition(workload, after, NOW) if is_seen else after
+    return workload
+
+
+BEFORE_HOLD, FIRST = (False, 2, 2), (True, 2, 0)
+
+
+@pytest.mark.parametrize(
+    ("workload", "in_doubt"),
+    [
+        (daemons(), False),
+        (daemons((True, 0, 0), (True, 2, 0)), False),
+        (daemons((False, 0, 0)), True),
+        (daemons(BEFORE_HOLD, FIRST, (True, 1, 0), (True, 2, 0)), False),
+        (daemons(BEFORE_HOLD, (False, 2, 0), (True, 1, 0)), True),
+        (daemons(BEFORE_HOLD, FIRST, (False, 2, 1)), True),
+        (daemons(BEFORE_HOLD, FIRST, (False, 2, 1), (True, 1, 0), (True, 2, 0)), True),
+        (daemons(BEFORE_HOLD, FIRST, (False, 2, 2), (True, 0, 0), (True, 0, 0)), True),
+        (daemons(BEFORE_HOLD, FIRST, (True, 2, 1), (True, 1, 0)), True),
+        (noted(daemons(BEFORE_HOLD, (False, 2, 0)), GUARDED), False),
+    ],
+)
+def test_daemon_set_is_watched_too(workload, in_doubt):
+    assert may_have_missed_pod(workload) == in_doubt
+
+
+def test_condition_of_an_earlier_hold_does_not_count_for_a_daemon_set():
+    earlier = daemons(BEFORE_HOLD, FIRST)
+    assert may_have_missed_pod(changed(earlier, "status", observedGeneration=3))
+
+
+def test_status_of_a_daemon_set_never_counts_as_one_from_before_the_hold():
+    """It looks the same after all its pods have got the new image."""
+    assert not has_status_of_before(daemons(BEFORE_HOLD), [Revision(1, "1", template("web:1"))])
