@@ -3128,9 +3128,9 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
-# A restore creates a ReplicaSet before its Deployment, so admission-restored.yaml cannot yet keep its pods
-# from the data of a named version. The operator scales it down to the pods that are restored already, so
-# that it creates none. A policy that reads ReplicaSets would make the API server cache them once more.
+# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-restored.yaml,
+# which keeps its pods from the data of a named version. It also scales it down to the pods that are restored
+# already, so that it creates none before that policy knows it.
 - name: restore.hotupgrade.io
   admissionReviewVersions: [v1]
   clientConfig:
@@ -4270,6 +4270,62 @@ spec:
 ---
 # Source: hotupgrade/templates/admission-restored.yaml
 # admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
+# has written it again, only the annotation of this ReplicaSet says that a named version has the data.
+# A restore creates it before its Deployment, whose policy applies once that has adopted it.
+# A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: hotupgrade-operator-replicaset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  failurePolicy: Ignore  # an error must not keep the pods of other workloads from starting
+  paramKind: {apiVersion: apps/v1, kind: ReplicaSet}
+  matchConstraints:
+    objectSelector:
+      matchExpressions:
+      - {key: hotupgrade.io/name, operator: Exists}
+    resourceRules:
+    - apiGroups: [""]
+      apiVersions: [v1]
+      operations: [CREATE]
+      resources: [pods]
+      scope: Namespaced
+  matchConditions:
+  - name: of-this-workload
+    expression: >-
+      params != null && object.metadata.?ownerReferences.orValue([]).exists(owner,
+      owner.uid == params.metadata.uid)
+  - name: restored-with-a-named-version
+    expression: >-
+      params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      params.metadata.?ownerReferences.orValue([]).size() == 0
+  # Its dry runs only show what admission makes of a pod.
+  - name: not-created-by-the-operator
+    expression: request.userInfo.username != 'system:serviceaccount:hotupgrade-system:hotupgrade-operator'
+  variables:
+  - name: record
+    expression: object.metadata.?annotations[?'hotupgrade.io/injected'].orValue('')
+  validations:
+  # A webhook that has read the annotation may rightly give no version, for example to a newer image.
+  - expression: >-
+      variables.record.contains('"notMember":true') || variables.record != '' &&
+      !variables.record.contains('"refused":"') && !variables.record.contains('"withoutOwner":true')
+    message: >-
+      this ReplicaSet was restored or copied, and the program of its image could damage the data of a named
+      version; its pods start when the operator of hotupgrade can inject them; if that program can
+      read the data, remove the annotation hotupgrade.io/data-version from the ReplicaSet
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+# admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
 # has written it again, only the annotation of this StatefulSet says that a named version has the data.
 # The operator then puts the workload's new UID into the annotation, which ends this policy's part.
 # A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
@@ -4991,6 +5047,29 @@ spec:
   validationActions: [Deny, Audit]
   paramRef:
     selector: {}  # every Deployment of the request's namespace
+    parameterNotFoundAction: Allow
+
+---
+# Source: hotupgrade/templates/admission-restored.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: hotupgrade-operator-replicaset-restored
+  labels:
+    app.kubernetes.io/name: "hotupgrade"
+    app.kubernetes.io/instance: "hotupgrade"
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: hotupgrade
+    app.kubernetes.io/version: "0.3.0"
+    app.kubernetes.io/managed-by: Helm
+    helm.sh/chart: hotupgrade-0.3.0
+spec:
+  policyName: hotupgrade-operator-replicaset-restored
+  validationActions: [Deny, Audit]
+  paramRef:
+    selector:  # each selected object costs an evaluation for each new pod, and ReplicaSets are many
+      matchExpressions:
+      - {key: hotupgrade.io/restored, operator: Exists}
     parameterNotFoundAction: Allow
 
 ---

@@ -15,7 +15,7 @@ from tests.worlds.held_workloads import changed, deployment, replica_set, templa
 
 pytestmark = pytest.mark.needs("Helm")
 CONTROLLER = "system:kube-controller-manager"
-KINDS = ["Deployment", "StatefulSet", "DaemonSet"]
+KINDS = ["Deployment", "ReplicaSet", "StatefulSet", "DaemonSet"]
 
 
 def pod(kind, image="web:1", name="web-0"):
@@ -49,9 +49,14 @@ def test_pod_of_a_restored_workload_needs_a_webhook_that_has_read_the_workload(k
     assert not is_refused_after_restore(kind, by=OPERATOR)
 
 
-@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
 def test_refusal_ends_when_the_workload_is_taken_over(kind):
     assert not is_refused_after_restore(kind, written_for="uid-2", uid="uid-2")
+
+
+def test_adopted_replica_set_is_left_to_the_policy_of_its_deployment():
+    owner = {"kind": "Deployment", "name": "web", "uid": "d"}
+    assert not is_refused_after_restore("ReplicaSet", ownerReferences=[owner])
 
 
 @pytest.mark.parametrize("kind", KINDS)

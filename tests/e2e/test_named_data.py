@@ -49,6 +49,27 @@ def test_pod_that_the_backup_lacks_waits_for_the_operator(namespace, artifacts, 
     assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
 
 
+def test_successor_of_a_restored_pod_waits_while_its_deployment_is_missing(
+    namespace, artifacts, operator
+):
+    workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
+    workload.upgrade(artifacts.spec("v2", "v2"))
+    saved = json.loads(namespace.kubectl("get", "pod,replicaset,deployment,hotupgrade", "-ojson"))
+    pod, replica_set, deployment, wanted = map(from_backup, saved["items"])
+    namespace.kubectl(
+        "delete", "deployment,replicaset,hotupgrade,pod", "--all", "--ignore-not-found"
+    )
+    namespace.create(pod, replica_set)
+    restored = namespace.ready_pod("web")
+    with stopped_operator(operator, namespace):
+        namespace.kubectl("delete", "pod", restored.name)
+        until_refused(namespace, "this ReplicaSet was restored")
+        assert not workload.pods()
+    namespace.create(deployment, wanted)
+    namespace.kubectl("scale", "deployment/web", "--replicas=2")  # ends the controller's pause
+    assert [response(pod) for pod in workload.until_pods_are_ready(2)] == ["v2", "v2"]
+
+
 def test_copy_starts_without_a_hot_upgrade(namespace, artifacts):
     workload = Workload(namespace, "web", GO, Options(replicas=1, handoff=KEEPS_DATA))
     workload.upgrade(artifacts.spec("v2", "v2"))

@@ -1,9 +1,13 @@
-{{- range $kind := list "Deployment" "StatefulSet" "DaemonSet" }}
+{{- range $kind := list "Deployment" "ReplicaSet" "StatefulSet" "DaemonSet" }}
 {{- $policy := printf "%s-restored" (lower $kind) }}
 ---
 # admission-data.yaml reads the status of the HotUpgrade, and a restore drops that. Until the operator
 # has written it again, only the annotation of this {{ $kind }} says that a named version has the data.
+{{- if eq $kind "ReplicaSet" }}
+# A restore creates it before its Deployment, whose policy applies once that has adopted it.
+{{- else }}
 # The operator then puts the workload's new UID into the annotation, which ends this policy's part.
+{{- end }}
 # A copied manifest looks the same and may never get a HotUpgrade, so the webhook's answer is enough.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -40,7 +44,11 @@ spec:
   - name: restored-with-a-named-version
     expression: >-
       params != null && 'hotupgrade.io/data-version' in params.metadata.?annotations.orValue({}) &&
+      {{- if eq $kind "ReplicaSet" }}
+      params.metadata.?ownerReferences.orValue([]).size() == 0
+      {{- else }}
       !params.metadata.annotations['hotupgrade.io/data-version'].contains(params.metadata.uid)
+      {{- end }}
   # Its dry runs only show what admission makes of a pod.
   - name: not-created-by-the-operator
     expression: request.userInfo.username != 'system:serviceaccount:{{ $.Release.Namespace }}:{{ include "hotupgrade.serviceAccount" $ }}'
@@ -59,6 +67,12 @@ spec:
 ---
 {{ include "hotupgrade.binding" (dict "root" $ "policy" $policy) }}
   paramRef:
+    {{- if eq $kind "ReplicaSet" }}
+    selector:  # each selected object costs an evaluation for each new pod, and ReplicaSets are many
+      matchExpressions:
+      - {key: hotupgrade.io/restored, operator: Exists}
+    {{- else }}
     selector: {}  # every {{ $kind }} of the request's namespace
+    {{- end }}
     parameterNotFoundAction: Allow
 {{- end }}

@@ -140,9 +140,9 @@ webhooks:
   matchPolicy: Equivalent
   sideEffects: None
   timeoutSeconds: 10  # a late answer costs every pod
-# A restore creates a ReplicaSet before its Deployment, so admission-restored.yaml cannot yet keep its pods
-# from the data of a named version. The operator scales it down to the pods that are restored already, so
-# that it creates none. A policy that reads ReplicaSets would make the API server cache them once more.
+# A restore creates a ReplicaSet before its Deployment. The operator labels it for admission-restored.yaml,
+# which keeps its pods from the data of a named version. It also scales it down to the pods that are restored
+# already, so that it creates none before that policy knows it.
 - name: restore.hotupgrade.io
   admissionReviewVersions: [v1]
   clientConfig:

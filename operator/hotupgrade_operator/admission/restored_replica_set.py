@@ -1,10 +1,11 @@
 """Answers for a restored ReplicaSet whose data a named version has changed.
 
-A restore creates the pods, then the ReplicaSet, and then the Deployment. Until the Deployment
-exists, the chart's admission-restored.yaml covers no pod. One whose injection fails would start its
-image's older program on the data. So the ReplicaSet is scaled down to the pods that it adopts, and
-creates none. With a lower size it would delete restored pods, perhaps while Velero still fills
-their volumes. The Deployment later adopts the ReplicaSet, and scales it up.
+A restore creates the pods, then the ReplicaSet, and then the Deployment. A new pod whose injection
+fails would start its image's older program on the data. So the ReplicaSet gets a label, by which
+the chart's admission-restored.yaml finds it. That policy reads a cache, which may lack a new
+ReplicaSet for a moment. So it is also scaled down to the pods that it adopts, and creates none at
+once. With a lower size it would delete restored pods, perhaps while Velero still fills their
+volumes. The Deployment later adopts the ReplicaSet, and scales it up.
 """
 
 import logging
@@ -24,6 +25,8 @@ from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.replica_set_sizes import DESIRED_REPLICAS
 
 log = logging.getLogger("hotupgrade.operator")
+
+LABEL_RESTORED = "hotupgrade.io/restored"
 
 
 class _Metadata(msgspec.Struct):
@@ -75,9 +78,12 @@ class RestoreWebhook:
         except ApiError as error:
             why = f"hotupgrade cannot list its pods; its Deployment will create it again: {error}"
             return denied(request, why)
-        after = without_new_pods(request.object, pods)
-        if after == request.object:
-            return allowed(request, [])
+        meta = request.object["metadata"]
+        labels = meta["labels"] | {LABEL_RESTORED: "true"}
+        labelled = {**request.object, "metadata": {**meta, "labels": labels}}
+        after = without_new_pods(labelled, pods)
+        if after == labelled:
+            return allowed(request, changes(request.object, after))
         log.info("audit: scaled down a restored ReplicaSet of %s/%s", request.namespace, name)
         warning = "this ReplicaSet gets further pods when its Deployment is restored"
         return allowed(request, changes(request.object, after), warning)

@@ -10,6 +10,7 @@ import msgspec
 
 from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_HELD, LABEL_NAME
 from hotupgrade_operator.admission.holds.held_controllers import may_delete
+from hotupgrade_operator.admission.restored_replica_set import LABEL_RESTORED
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.template_image import image_of
@@ -102,7 +103,7 @@ class Admission:
     def _check_restored(self, namespace, pod):
         record = pod["metadata"].get("annotations", {}).get(ANNOTATION_INJECTED, "")
         owner = self._owner(namespace, pod)
-        if owner and owner["kind"] == "ReplicaSet":
+        if owner and owner["kind"] == "ReplicaSet" and not _awaits_deployment(owner):
             name = owner["metadata"]["name"].rpartition("-")[0]
             owner = self._objects.get("deployments", namespace, name)
         is_missed = not record or '"refused":"' in record or '"withoutOwner":true' in record
@@ -167,6 +168,11 @@ class Admission:
             neighbours.add_monitoring(after)
         neighbours.list_images(after)
         return after
+
+
+def _awaits_deployment(replica_set):
+    meta = replica_set["metadata"]
+    return LABEL_RESTORED in meta["labels"] and not meta.get("ownerReferences")
 
 
 def _is_restored(replica_set):

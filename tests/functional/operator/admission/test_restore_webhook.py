@@ -1,9 +1,10 @@
-"""A restored ReplicaSet with the data of a named version neither creates nor deletes a pod."""
+"""A restored ReplicaSet with the data of a named version is labelled, and keeps just its pods."""
 
 import pytest
 
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.admission.restored_replica_set import LABEL_RESTORED
 from hotupgrade_operator.admission.webhook import RESTORE_PATH
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH
 from hotupgrade_operator.objects.records import data_version
@@ -41,6 +42,7 @@ async def answer(pods, labels=LABELS, has_api_server=True):
 async def test_replica_set_gets_the_size_of_the_pods_that_it_adopts(pods, size):
     assert values(await answer(pods)) == {
         "/metadata/annotations": NOTES | {DESIRED_REPLICAS: str(size)},
+        "/metadata/labels": LABELS | {LABEL_RESTORED: "true"},
         "/spec/replicas": size,
     }
 
@@ -48,9 +50,9 @@ async def test_replica_set_gets_the_size_of_the_pods_that_it_adopts(pods, size):
 @pytest.mark.parametrize(
     ("pods", "labels"), [([{}] * 2, LABELS), ([{}] * 3, LABELS), ([], {LABEL_NAME: "web"})]
 )
-async def test_replica_set_with_all_its_pods_or_of_no_deployment_stays_as_it_is(pods, labels):
+async def test_replica_set_with_all_its_pods_or_of_no_deployment_keeps_its_size(pods, labels):
     found = await answer(pods, labels)
-    assert (found["allowed"], "patch" in found) == (True, False)
+    assert values(found) == {"/metadata/labels": labels | {LABEL_RESTORED: "true"}}
 
 
 async def test_replica_set_is_denied_if_its_pods_cannot_be_listed():
