@@ -58,24 +58,12 @@ class _Page(msgspec.Struct, Generic[T]):
     metadata: _ListMetadata = msgspec.field(default_factory=_ListMetadata)
 
 
-class _Events(msgspec.Struct):
-    items: list[Event]
-
-
-class _HotUpgrades(msgspec.Struct):
-    items: list[StoredHotUpgrade]
-
-
 class _Name(msgspec.Struct):
     name: str
 
 
 class _Named(msgspec.Struct):
     metadata: _Name
-
-
-class _Names(msgspec.Struct):
-    items: list[_Named]
 
 
 class _Written(msgspec.Struct):
@@ -127,12 +115,12 @@ class Cluster:
             raw = await get(self._api, what, path)
         except NotFound as error:
             raise NotFound(f"{error}; {NOT_INSTALLED}") from error
-        return [each.read() for each in _decoded(what, raw, _HotUpgrades).items]
+        return [each.read() for each in _decoded(what, raw, _Page[StoredHotUpgrade]).items]
 
     async def names(self, resource: Resource) -> list[str]:
         what = f"list {resource.plural}"
         raw = await get(self._api, what, resource.path(self._namespace))
-        return sorted(each.metadata.name for each in _decoded(what, raw, _Names).items)
+        return sorted(each.metadata.name for each in _decoded(what, raw, _Page[_Named]).items)
 
     async def snapshot(self, name: str) -> Snapshot:
         hot_upgrade, pods, events = await asyncio.gather(
@@ -230,7 +218,7 @@ class Cluster:
         selector = f"involvedObject.kind={KIND},involvedObject.name={name}"
         query = {"fieldSelector": selector}
         raw = await get(self._api, what, EVENTS.path(self._namespace), query)
-        events = _decoded(what, raw, _Events).items
+        events = _decoded(what, raw, _Page[Event]).items
         return sorted(events, key=lambda event: event.last_timestamp or "")
 
     def _where(self, everywhere: bool) -> str:

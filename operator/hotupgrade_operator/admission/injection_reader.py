@@ -121,7 +121,7 @@ class InjectionReader:
         """Returns None if the API server fails."""
         if not (replica_set := replica_set_to_look_up(pod, ref)):
             return frozenset()
-        call = partial(self._cluster.adopted_replica_sets, namespace, ref, [replica_set])
+        call = partial(self._cluster.replica_sets.owned, namespace, ref, [replica_set])
         return await self._read(("ReplicaSet", namespace, replica_set), call)
 
     async def _delivery(self, key: ObjectKey, known: Injection, pod: dict[str, Any]) -> Delivery:

@@ -118,7 +118,8 @@ def nothing_to_do(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, now: dat
     """`status` is the one that the reconcile would write."""
     no_work = not plan.actions and plan.route is None and not due_queries(wanted, plan, now)
     no_work = no_work and not plan.autoscalers.held  # it is released after a while
-    return no_work and not is_reconciling(status) and status == wanted.seen.status
+    is_reconciling = status.is_true(ConditionType.RECONCILING)
+    return no_work and not is_reconciling and status == wanted.seen.status
 
 
 def waits_for_pods(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> bool:
@@ -126,10 +127,4 @@ def waits_for_pods(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> bool
     `status` is the one that the reconcile would write."""
     return (
         not wanted.pods and not plan.actions and plan.route is None and status == wanted.seen.status
-    )
-
-
-def is_reconciling(status: HotUpgradeStatus) -> bool:
-    return any(
-        c.type == ConditionType.RECONCILING and c.status == "True" for c in status.conditions
     )

@@ -13,7 +13,6 @@ from hotupgrade_operator.controller.act.executor import Executor
 from hotupgrade_operator.controller.idle import (
     BLOCKED_SECONDS,
     IdleTracker,
-    is_reconciling,
     nothing_to_do,
     waits_for_pods,
 )
@@ -26,6 +25,7 @@ from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.features.reporting.reporter import Reporter
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.release.model.condition import ConditionType
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -168,7 +168,7 @@ class Reconciler:
         reported = are_watched and plan.route is None  # nothing reports that proxies know a change
         work = len(wanted.pods) * POD_SECONDS + len(self._changing) * OTHER_SECONDS
         least = min(work, MAX_WATCHED_SECONDS) if reported else 0.0
-        if is_reconciling(status) or changing or plan.route is not None:
+        if status.is_true(ConditionType.RECONCILING) or changing or plan.route is not None:
             self._changing.add(key)
             return max(_changing_seconds(wanted, status), least)
         return max(LABELS_SECONDS, least) if stages.labels else self._idle.next_seconds(key)

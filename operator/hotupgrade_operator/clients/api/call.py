@@ -5,7 +5,7 @@ import re
 from collections.abc import AsyncIterator, Iterator, Mapping
 from contextlib import asynccontextmanager, contextmanager
 from http import HTTPStatus
-from typing import Any, TypeVar
+from typing import Any, Generic, TypeVar
 
 import aiohttp
 import msgspec
@@ -66,6 +66,12 @@ class ApiError(Exception):
     def conflict(self) -> bool:
         """The object exists already, or is no longer the version that the call names."""
         return self.status == HTTPStatus.CONFLICT
+
+
+class Items(msgspec.Struct, Generic[T], frozen=True):
+    """The answer to a request for a list."""
+
+    items: tuple[T, ...] = ()
 
 
 class _Status(msgspec.Struct):

@@ -12,7 +12,13 @@ import aiohttp
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer, read_answer
+from hotupgrade_operator.clients.api.call import (
+    ApiError,
+    Items,
+    api_call,
+    decode_answer,
+    read_answer,
+)
 from hotupgrade_operator.objects.kube.managed_fields import MANAGER, giving_up
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 from hotupgrade_operator.objects.pod import Pod
@@ -179,15 +185,11 @@ class ObjectList:
         return JSON if self.whole else METADATA.format(kind)
 
 
-class _Pods(msgspec.Struct, frozen=True):
-    items: tuple[msgspec.Raw, ...] = ()
-
-
 async def read_pod(pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:
     """None if it was deleted. Raises ApiError."""
     meta = pod.metadata
     query = {"fieldSelector": f"metadata.name={meta.name}"}  # the right to list is enough
-    found = await decode_answer(await pods.list(meta.namespace, query), _Pods)
+    found = await decode_answer(await pods.list(meta.namespace, query), Items[msgspec.Raw])
     return await decode_answer(bytes(found.items[0]), kind) if found.items else None
 
 

@@ -3,10 +3,9 @@
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import ApiError, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError, Items, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.disruption_budget import Budget, BudgetObject
@@ -15,10 +14,6 @@ from hotupgrade_operator.objects.kube.resource import ObjectKey, Resource
 
 BUDGETS = Resource("policy", "v1", "poddisruptionbudgets")
 RESERVED_SECONDS = 15.0  # by then a budget's status shows the pod that went down
-
-
-class _List(msgspec.Struct, frozen=True):
-    items: tuple[BudgetObject, ...] = ()
 
 
 class DisruptionBudgets:
@@ -37,7 +32,7 @@ class DisruptionBudgets:
         """
         namespace, name = hot_upgrade
         try:
-            listed = await decode_answer(await self._objects.list(namespace), _List)
+            listed = await decode_answer(await self._objects.list(namespace), Items[BudgetObject])
         except ApiError as error:
             why = f"cannot read the PodDisruptionBudgets: {error}"
             return () if error.not_found else (Budget(why, LabelSelector()),)

@@ -7,7 +7,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError, Items, api_call, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.dry_run import DryRun
 from hotupgrade_operator.objects.kube.quota import Quota
@@ -17,10 +17,6 @@ QUOTAS = Resource("", "v1", "resourcequotas")
 NOT_ENDED = "status.phase!=Failed,status.phase!=Succeeded"
 MAX_PREFIX = 58  # characters of a generated name
 DRY_RUN_SECONDS = 12.0  # the default timeout of a webhook is 10 s
-
-
-class _Quotas(msgspec.Struct, frozen=True):
-    items: tuple[Quota, ...] = ()
 
 
 class _Container(msgspec.Struct, frozen=True, rename="camel"):
@@ -37,10 +33,6 @@ class _Spec(msgspec.Struct, frozen=True, rename="camel"):
 
 class _Pod(msgspec.Struct, frozen=True):
     spec: _Spec
-
-
-class _Pods(msgspec.Struct, frozen=True):
-    items: tuple[_Pod, ...] = ()
 
 
 class DryRuns:
@@ -68,7 +60,7 @@ class DryRuns:
         return {**await decode_answer(raw, Object), "kind": ref.kind} if raw else None
 
     async def quotas(self, namespace: str) -> tuple[Quota, ...]:
-        return (await decode_answer(await self._quotas.list(namespace), _Quotas)).items
+        return (await decode_answer(await self._quotas.list(namespace), Items[Quota])).items
 
     async def counted_pods(self, namespace: str, labels: Mapping[str, str]) -> list[Object]:
         """The specs of the pods with these labels, in the fields that a quota counts."""
@@ -76,4 +68,6 @@ class DryRuns:
         raw = await self._pods.list(
             namespace, {"labelSelector": selector, "fieldSelector": NOT_ENDED}
         )
-        return [msgspec.to_builtins(pod.spec) for pod in (await decode_answer(raw, _Pods)).items]
+        return [
+            msgspec.to_builtins(pod.spec) for pod in (await decode_answer(raw, Items[_Pod])).items
+        ]

@@ -1,18 +1,13 @@
 """Reads the Services of a pod."""
 
-import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.stop_first import ServicePorts
-from hotupgrade_operator.clients.api.call import ApiError, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError, Items, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import SERVICES
 from hotupgrade_operator.objects.kube.service_ports import Service, service_ports
 from hotupgrade_operator.objects.pod import Pod
-
-
-class _List(msgspec.Struct, frozen=True):
-    items: tuple[Service, ...] = ()
 
 
 class Services:
@@ -23,7 +18,7 @@ class Services:
         """None also if the operator may not list them: then no caller comes in early. Raises
         ApiError."""
         try:
-            listed = await decode_answer(await self._objects.list(pod.key[0]), _List)
+            listed = await decode_answer(await self._objects.list(pod.key[0]), Items[Service])
         except ApiError as error:
             if error.forbidden or error.not_found:
                 return None

@@ -8,20 +8,17 @@ the twin gets what it needs to return.
 
 import asyncio
 import logging
-from collections.abc import Awaitable
-from typing import Protocol
 
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FINAL, AgentStatus, PodState, Progress, RollbackRequest
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.stop_first import Permit
 from hotupgrade_api.twin import Role
-from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
+from hotupgrade_operator.clients.agents.client import AgentRefused, Agents, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
+from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.clients.kinds.resizes import Resizes
-from hotupgrade_operator.clients.kinds.twins import Twins
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.hold import read_hold
 from hotupgrade_operator.objects.records.injection_record import read_record
@@ -34,21 +31,6 @@ from hotupgrade_operator.release.ways.twin import cpu_to_give_back, return_chang
 log = logging.getLogger("hotupgrade.operator")
 
 MAX_CONCURRENT = 50
-
-
-class Agents(Protocol):
-    def status(self, address: str, pod_uid: str) -> Awaitable[AgentStatus]: ...
-
-    def roll_back(self, address: str, command: RollbackRequest) -> Awaitable[object]: ...
-
-
-class Cluster(Protocol):
-    resizes: Resizes
-    twins: Twins
-
-    def publish_revision(
-        self, namespace: str, pod: str, revision: str, version: str
-    ) -> Awaitable[Pod]: ...
 
 
 class OrphanCleanup:

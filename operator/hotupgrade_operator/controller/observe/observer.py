@@ -158,7 +158,7 @@ class Observer:
 
     async def _workload(self, namespace: str, name: str, ref: WorkloadRef) -> Workload:
         replica_sets = self._pods.replica_sets_to_look_up((namespace, name), ref)
-        adopted = await self._cluster.adopted_replica_sets(namespace, ref, replica_sets)
+        adopted = await self._cluster.replica_sets.owned(namespace, ref, replica_sets)
         known = self._pods.uids_of(namespace, name)
         workload = await self._cluster.workloads.read((namespace, name), ref, known)
         if ref.api_version != APPS:

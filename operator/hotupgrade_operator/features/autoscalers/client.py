@@ -8,7 +8,7 @@ from kubernetes.aio import client
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError, Items, api_call, decode_answer
 from hotupgrade_operator.clients.api.list_watch import list_all
 from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
 from hotupgrade_operator.clients.api.watch import readable
@@ -33,10 +33,6 @@ RETRY_SECONDS = 10.0
 
 class _Held(ObjectName, frozen=True):
     metadata: LabelledMetadata
-
-
-class _Items(msgspec.Struct):
-    items: tuple[msgspec.Raw, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -70,7 +66,9 @@ class Autoscalers:
         horizontal = await self._list(HorizontalPodAutoscaler.kind, namespace)
         scaled = await self._list(ScaledObject.kind, namespace)
         decoded = [readable(raw, HorizontalPodAutoscaler) for raw in horizontal]
-        found: list[Autoscaler] = [each for each in decoded if each and not each.is_keda]
+        found: list[Autoscaler] = [
+            each for each in decoded if each and not each.metadata.is_of_keda
+        ]
         found += [each for raw in scaled if (each := readable(raw, ScaledObject))]
         names = {_key(namespace, each) for each in found}
         for key in list(self._failures):
@@ -123,7 +121,7 @@ class Autoscalers:
             if error.not_found:  # KEDA is not installed
                 return ()
             raise
-        return (await decode_answer(raw, _Items)).items
+        return (await decode_answer(raw, Items[msgspec.Raw])).items
 
     @api_call(CALL_SECONDS)
     async def _patch(self, namespace: str, kind: str, name: str, body: Object) -> None:

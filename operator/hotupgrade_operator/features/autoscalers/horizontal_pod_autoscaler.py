@@ -67,10 +67,6 @@ class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
         return self.spec.scale_target_ref
 
     @property
-    def is_keda(self) -> bool:
-        return self.metadata.is_of_keda
-
-    @property
     def is_paused(self) -> bool:
         return self._policy("scaleUp") == self._policy("scaleDown") == DISABLED
 

@@ -7,7 +7,7 @@ from typing import Any
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import ApiError, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError, Items, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.features.network_policies.connections import (
@@ -20,14 +20,6 @@ from hotupgrade_operator.objects.kube.resource import NAMESPACES, PODS, Watching
 from hotupgrade_operator.objects.pod import Pod
 
 MAX_PODS = 50  # of the cluster's DNS: one that can be reached is enough
-
-
-class _Policies(msgspec.Struct):
-    items: tuple[Policy, ...] = ()
-
-
-class _Pods(msgspec.Struct):
-    items: tuple[Pod, ...] = ()
 
 
 class _Labels(msgspec.Struct, frozen=True):
@@ -56,7 +48,7 @@ class NetworkPolicyClient:
 
     async def _list(self, namespace: str) -> Answer[tuple[Policy, ...]]:
         raw = await self._policies.list(namespace)
-        found = (await decode_answer(raw, _Policies)).items
+        found = (await decode_answer(raw, Items[Policy])).items
         kept = tuple(policy for policy in found if not policy.metadata.deletion_timestamp)
         return Answer(kept, len(raw))
 
@@ -102,7 +94,7 @@ class NetworkPolicyClient:
         return tuple(pod for pod in found if pod.started)
 
     async def _list_pods(self, namespace: str, query: Query) -> tuple[Pod, ...]:
-        return (await decode_answer(await self._pods.list(namespace, query), _Pods)).items
+        return (await decode_answer(await self._pods.list(namespace, query), Items[Pod])).items
 
 
 def endpoint_of(pod: Pod, namespace_labels: dict[str, str]) -> Endpoint:

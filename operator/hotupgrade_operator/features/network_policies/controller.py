@@ -8,13 +8,13 @@ import asyncio
 import logging
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import Protocol
 
 from kubernetes.aio import client
 
 from hotupgrade_api.agent_messages import ReachRequest
 from hotupgrade_api.artifact_host import reached_first
 from hotupgrade_api.resource import NetworkPolicyMode
+from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies import blocked_paths
@@ -41,10 +41,6 @@ log = logging.getLogger("hotupgrade.operator")
 
 NAMESPACE_NAME = "kubernetes.io/metadata.name"  # a label that Kubernetes sets
 ROLLBACK_SECONDS = 2.0  # how long a rollback waits for this, at most
-
-
-class Agents(Protocol):
-    async def reach(self, address: str, request: ReachRequest) -> str | None: ...
 
 
 class NetworkPolicyController:

@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import replace
 
 from hotupgrade_api.artifact_host import Host
 from hotupgrade_api.pod_layout import AGENT_CONTAINER
@@ -10,24 +10,11 @@ from hotupgrade_operator.features.network_policies.client import NetworkPolicyCl
 from hotupgrade_operator.features.network_policies.connections import Endpoint
 from hotupgrade_operator.features.network_policies.own_policies import is_own
 from hotupgrade_operator.features.network_policies.paths import UNKNOWN, NetworkView
-from hotupgrade_operator.features.network_policies.types import Policy
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.runtime.settings import Settings
 
 DNS_NAMESPACE, DNS_PODS = "kube-system", "k8s-app=kube-dns"  # in most distributions
-
-
-@dataclass(frozen=True)
-class _Peers:
-    """The other ends of the pods' paths, and the policies of their namespaces. `labels` are those
-    of the pods' own namespace."""
-
-    policies: tuple[Policy, ...]
-    operator: Endpoint
-    source: Endpoint
-    dns: tuple[Endpoint, ...]
-    labels: Mapping[str, str]
 
 
 class NetworkObserver:
@@ -53,23 +40,12 @@ class NetworkObserver:
             agent_ports={pod.metadata.name: pod.agent_port for pod in injected},
             host=host,
         )
-        if not view.isolated:
-            return view
-        found = await self._peers(seen.namespace, view.host)
-        elsewhere = tuple(p for p in found.policies if p.metadata.namespace != seen.namespace)
-        return replace(
-            view,
-            policies=view.policies + elsewhere,
-            pods={name: _in_namespace(end, found.labels) for name, end in view.pods.items()},
-            operator=found.operator,
-            source=found.source,
-            dns=found.dns,
-        )
+        return await self._with_other_ends(view, seen.namespace) if view.isolated else view
 
-    async def _peers(self, namespace: str, host: Host | None) -> _Peers:
+    async def _with_other_ends(self, view: NetworkView, namespace: str) -> NetworkView:
         """A policy of either end can block a path. An operator with a list of namespaces looks for
         the source only beside the pods. An end that it does not find is tried by the agent."""
-        sees_all = self._settings.serves_all
+        host, sees_all = view.host, self._settings.serves_all
         operator = await self._client.pods_by_name(
             self._settings.namespace, self._settings.pod_name
         )
@@ -94,12 +70,14 @@ class NetworkObserver:
         def endpoints(pods: Sequence[Pod]) -> tuple[Endpoint, ...]:
             return tuple(endpoint_of(pod, labels[pod.metadata.namespace]) for pod in pods)
 
-        return _Peers(
-            policies=tuple(policy for some in policies for policy in some),
+        elsewhere = (p for some in policies for p in some if p.metadata.namespace != namespace)
+        return replace(
+            view,
+            policies=(*view.policies, *elsewhere),
+            pods={name: _in_namespace(end, labels[namespace]) for name, end in view.pods.items()},
             operator=next(iter(endpoints(operator)), UNKNOWN),
             source=next(iter(endpoints(source)), Endpoint(host.address if host else "")),
             dns=endpoints(dns),
-            labels=labels[namespace],
         )
 
 

@@ -2,11 +2,9 @@
 
 from collections.abc import Iterable
 
-import msgspec
-
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.call import Items, decode_answer
 from hotupgrade_operator.features.routes import original_weights
 from hotupgrade_operator.features.routes.gateway.patches import TrackServices
 from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
@@ -31,10 +29,6 @@ from hotupgrade_operator.release.model.observation import Observation
 OBSERVED_TIMEOUT_SECONDS = 30.0
 
 
-class _Routes(msgspec.Struct):
-    items: tuple[HttpRoute, ...] = ()
-
-
 class GatewayProvider:
     field = "gatewayAPI"
 
@@ -52,7 +46,7 @@ class GatewayProvider:
         template = seen.workload.spec.template
         found = []
         raw = await self._client.list_raw(ROUTES[self._kind], namespace)
-        for route in (await decode_answer(raw, _Routes)).items:
+        for route in (await decode_answer(raw, Items[HttpRoute])).items:
             original = original_weights.read(route.metadata, OriginalWeights).get(seen.name)
             named = gateway is not None and route.metadata.name == gateway.route.name
             if original is not None:

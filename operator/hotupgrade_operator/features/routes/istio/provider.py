@@ -1,10 +1,8 @@
 """Finds the VirtualServices of a HotUpgrade, with the DestinationRule of each."""
 
-import msgspec
-
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.traffic_routing import TrafficRouting
-from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.call import Items, decode_answer
 from hotupgrade_operator.features.routes import original_weights
 from hotupgrade_operator.features.routes.istio.route import IstioRoute, revision_of
 from hotupgrade_operator.features.routes.istio.types import (
@@ -17,10 +15,6 @@ from hotupgrade_operator.features.routes.istio.types import (
 from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
-
-
-class _VirtualServices(msgspec.Struct):
-    items: tuple[VirtualService, ...] = ()
 
 
 class IstioProvider:
@@ -38,7 +32,7 @@ class IstioProvider:
         istio = routing.istio if routing else None
         found = []
         raw = await self._client.list_raw(VIRTUAL_SERVICES, namespace)
-        for service in (await decode_answer(raw, _VirtualServices)).items:
+        for service in (await decode_answer(raw, Items[VirtualService])).items:
             original = original_weights.read(service.metadata, OriginalWeights).get(seen.name)
             named = istio is not None and service.metadata.name == istio.virtual_service.name
             if original is None and not named:
