@@ -5,10 +5,11 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
+import msgspec
 from kubernetes.aio import client, config
 
-from hotupgrade_kubectl.client.impersonation import impersonation
 from hotupgrade_kubectl.client.kubeconfig import merged
 from hotupgrade_kubectl.client.login import Client, Loader
 from hotupgrade_kubectl.client.proxy import proxy_for, proxy_problem
@@ -126,3 +127,36 @@ def _check(options: ConnectionOptions) -> None:
     """Without this check, the library reports an empty kubeconfig."""
     if options.kubeconfig and not Path(options.kubeconfig).is_file():
         raise CannotConnect(f"cannot use the kubeconfig: there is no file {options.kubeconfig}")
+
+
+class _As(msgspec.Struct, frozen=True, rename="kebab"):
+    user: str = msgspec.field(default="", name="as")
+    as_uid: str = ""
+    as_groups: list[str] = []
+    as_user_extra: dict[str, list[str]] = {}
+
+
+def impersonation(user: Mapping[str, Any]) -> list[tuple[str, str]]:
+    """The headers with which a kubeconfig's user acts as another one; a name may be repeated.
+    Raises ConfigException.
+
+    https://kubernetes.io/docs/reference/access-authn-authz/authentication/#user-impersonation
+    """
+    try:
+        wanted = msgspec.convert(user, _As)
+    except msgspec.ValidationError as error:
+        raise config.ConfigException(f"cannot read the user: {error}") from error
+    headers = [("Impersonate-Uid", wanted.as_uid)] if wanted.as_uid else []
+    headers += [("Impersonate-Group", group) for group in wanted.as_groups]
+    for key, values in wanted.as_user_extra.items():
+        headers += [(f"Impersonate-Extra-{quote(key, safe='')}", value) for value in values]
+    if wanted.user:
+        headers.append(("Impersonate-User", wanted.user))
+    elif headers:
+        raise config.ConfigException(
+            "as-uid, as-groups or as-user-extra is set: must be set with as"
+        )
+    for name, value in headers:
+        if not value.isprintable():
+            raise config.ConfigException(f"{name} would be {value!r}: must be one line of text")
+    return headers

@@ -1,8 +1,14 @@
 """Logs in as the kubeconfig's user, and again when the credential has changed or expired."""
 
 import asyncio
+import json
+import os
+import sys
+from base64 import b64encode, urlsafe_b64decode
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import datetime
+from pathlib import Path
 from typing import Any
 
 from aiohttp import ClientSession
@@ -11,8 +17,6 @@ from kubernetes.aio.config import ConfigException
 from kubernetes.aio.config.kube_config import ConfigNode, FileOrData, KubeConfigLoader
 
 from hotupgrade_api import clock
-from hotupgrade_kubectl.client.login_plugin import credential
-from hotupgrade_kubectl.client.stored_token import stored_token
 from hotupgrade_kubectl.command_failed import CommandFailed
 
 
@@ -110,3 +114,92 @@ class Loader(KubeConfigLoader):
                 raise CannotLogIn(f"cannot log in again: {error}") from error
             if hasattr(self, "token"):
                 configuration.api_key["BearerToken"] = self.token
+
+
+def stored_token(user: Mapping[str, Any], now: datetime) -> str:
+    """The token that the user has without a login: `token`, `tokenFile`, or that of the
+    auth-provider oidc. Empty if the user logs in another way. Raises ConfigException."""
+    token = str(user.get("token", "")).strip()
+    if "tokenFile" in user:
+        token = _of_file(Path(user["tokenFile"]), token)
+    provider = user.get("auth-provider") or {}
+    if not token and provider.get("name") == "oidc":
+        token = _of_oidc(provider.get("config") or {}, now)
+    if not token.isprintable():
+        raise ConfigException("the user's token has control characters: must be one line of text")
+    return token
+
+
+def _of_file(file: Path, otherwise: str) -> str:
+    """As in kubectl, the file takes precedence if it has a token."""
+    try:
+        token, why = file.read_text(errors="replace").strip(), "it is empty"
+    except OSError as error:
+        token, why = "", str(error.strerror)
+    if not (token or otherwise):
+        raise ConfigException(f"cannot read the tokenFile {file}: {why}")
+    return token or otherwise
+
+
+def _of_oidc(config: Mapping[str, Any], now: datetime) -> str:
+    """Does not renew the token. That may use up the refresh token, and the plugin does not write
+    the next one to the kubeconfig, so kubectl could no longer log in."""
+    token = str(config.get("id-token") or "")
+    try:
+        claims = json.loads(urlsafe_b64decode(token.split(".")[1] + "=="))  # RFC 7519, section 7.2
+        is_valid = "exp" not in claims or now.timestamp() < float(claims["exp"])
+    except (IndexError, TypeError, ValueError):
+        is_valid = False
+    if not is_valid:
+        raise ConfigException(
+            "the id-token of auth-provider oidc is missing or has expired, and only kubectl renews "
+            "it: run `kubectl version` with the same context, and try again"
+        )
+    return token
+
+
+async def credential(given: Any, cluster: Mapping[str, Any]) -> dict[str, Any]:
+    """Runs a credential plugin as kubectl does, and returns the status of its ExecCredential. The
+    library would hide the plugin's standard error, which may say "open this page".
+
+    given: `exec` of the kubeconfig's user. Raises ConfigException.
+    https://kubernetes.io/docs/reference/access-authn-authz/authentication/#client-go-credential-plugins
+    """
+    command, version = given["command"], given["apiVersion"]
+    interactive = given.safe_get("interactiveMode") != "Never" and sys.stdin.isatty()
+    spec: dict[str, Any] = {"interactive": interactive}
+    if given.safe_get("provideClusterInfo"):
+        spec["cluster"] = _cluster_info(cluster)
+    asked = {"apiVersion": version, "kind": "ExecCredential", "spec": spec}
+    more = {variable["name"]: variable["value"] for variable in given.safe_get("env") or []}
+    try:
+        process = await asyncio.create_subprocess_exec(
+            command,
+            *(given.safe_get("args") or []),
+            env={**os.environ, **more, "KUBERNETES_EXEC_INFO": json.dumps(asked)},
+            stdin=None if interactive else asyncio.subprocess.DEVNULL,
+            stdout=asyncio.subprocess.PIPE,
+        )
+    except OSError as error:
+        hint = given.safe_get("installHint") or "install it, or sign in another way"
+        raise ConfigException(f"cannot run {command}: {error.strerror}; {hint}") from error
+    output, _ = await process.communicate()
+    if process.returncode:
+        raise ConfigException(f"{command} ended with exit status {process.returncode}")
+    try:
+        status: dict[str, Any] = json.loads(output)["status"]
+    except (ValueError, KeyError, TypeError) as error:
+        raise ConfigException(f"cannot read the credential that {command} printed") from error
+    return status
+
+
+def _cluster_info(cluster: Mapping[str, Any]) -> dict[str, Any]:
+    """The cluster as a plugin gets it, with its CA as data."""
+    kept = ("certificate-authority", "extensions")
+    info = {name: value for name, value in cluster.items() if name not in kept}
+    if file := cluster.get("certificate-authority"):
+        info["certificate-authority-data"] = b64encode(Path(file).read_bytes()).decode()
+    for extension in cluster.get("extensions") or ():
+        if extension["name"] == "client.authentication.k8s.io/exec":
+            info["config"] = extension["extension"]
+    return info

@@ -5,8 +5,9 @@ https://github.com/opencontainers/distribution-spec/blob/main/spec.md#pull
 
 import hashlib
 import ipaddress
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any, TypeVar
 from urllib.parse import urlsplit
 
@@ -18,7 +19,6 @@ import requests
 
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
-from hotupgrade_kubectl.client.registry_login import find_login
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects.image import Configuration, Manifest
 from hotupgrade_operator.for_plugin.objects import TAG, tag_of
@@ -35,6 +35,8 @@ MANIFESTS = (
     "application/vnd.docker.distribution.manifest.v2+json",
 )
 DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
+# Azure's registry, which gives out identity tokens, takes one as the password of this user.
+TOKEN_USER = "00000000-0000-0000-0000-000000000000"  # noqa: S105  (no secret)
 
 
 class CannotReadImage(CommandFailed):
@@ -130,3 +132,27 @@ def _is_loopback(host: str) -> bool:
         return ipaddress.ip_address(host).is_loopback
     except ValueError:
         return host == "localhost"
+
+
+def find_login(registry: str, environment: Mapping[str, str]) -> tuple[str, str] | None:
+    """User and password for a registry: those of docker, with its credential helpers, or of podman.
+    Raises DockerException if a file is invalid or a helper fails."""
+    for file in filter(Path.is_file, _login_files(environment)):
+        config = docker.auth.load_config(str(file), credstore_env=dict(environment))
+        found = {key.lower(): v for key, v in (config.resolve_authconfig(registry) or {}).items()}
+        if found.get("identitytoken"):
+            return TOKEN_USER, found["identitytoken"]
+        if found.get("username"):
+            return found["username"], found["password"]
+    return None
+
+
+def _login_files(environment: Mapping[str, str]) -> Iterator[Path]:
+    """See containers-auth.json(5)."""
+    home = Path(environment.get("HOME") or Path.home())
+    if file := environment.get("REGISTRY_AUTH_FILE"):
+        yield Path(file)
+    yield Path(environment.get("DOCKER_CONFIG") or home / ".docker", "config.json")
+    if folder := environment.get("XDG_RUNTIME_DIR"):
+        yield Path(folder, "containers/auth.json")
+    yield Path(environment.get("XDG_CONFIG_HOME") or home / ".config", "containers/auth.json")

@@ -16,10 +16,9 @@ from hotupgrade_api.resource import TEMPLATE_KIND
 from hotupgrade_api.resource_status import PreflightFinding
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.lint import choice, report
-from hotupgrade_kubectl.lint.document import Document, documents
-from hotupgrade_kubectl.lint.finding import Finding, Severity
-from hotupgrade_kubectl.lint.index import Index
+from hotupgrade_kubectl.lint import choice
+from hotupgrade_kubectl.lint.document import Document, Index, documents
+from hotupgrade_kubectl.lint.finding import Finding, Severity, as_lines, summary
 from hotupgrade_kubectl.lint.linter import hot_upgrades, lint
 from hotupgrade_kubectl.lint.loader import decoded
 from hotupgrade_kubectl.output import preflight_lines
@@ -139,9 +138,9 @@ def _read(files: Sequence[str]) -> Manifests:
 
 def _show(manifests: Manifests, console: Console) -> None:
     findings = shown(list(manifests.findings))
-    for line in report.lines(findings):
+    for line in as_lines(findings):
         console.print(line, soft_wrap=True)
     for name, lines in manifests.releases.items():
         for text in (f"{name}:", *(f"    {each}" for each in lines)):
             show_line(console, text)
-    console.print(report.summary(len(hot_upgrades(manifests.found)), findings))
+    console.print(summary(len(hot_upgrades(manifests.found)), findings))

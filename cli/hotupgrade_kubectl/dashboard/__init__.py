@@ -4,7 +4,6 @@ view     what the page shows, as plain data; no IO
 static   the page; it draws that data, and decides nothing
 recent   shares an answer of the API server for some seconds
 source   reads the cluster, with a bounded number of requests
-actions  carries out a button, with the code of its command
 guard    token, Host, Origin, and the headers that confine the page
-server   the routes, and the command
+server   the routes, what each button does, and the command
 """

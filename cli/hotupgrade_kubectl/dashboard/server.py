@@ -1,6 +1,8 @@
 """The routes of the page, and the command that serves them."""
 
 import asyncio
+import io
+import re
 import secrets
 import signal
 from collections.abc import AsyncIterator
@@ -19,18 +21,21 @@ from rich.console import Console
 from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import plain, shown
+from hotupgrade_api.request import Verb
 from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, NotFound
+from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.commands.dashboard_options import Dashboard
+from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
+from hotupgrade_kubectl.commands.undo import undo
 from hotupgrade_kubectl.dashboard import guard
-from hotupgrade_kubectl.dashboard.actions import carry_out
 from hotupgrade_kubectl.dashboard.source import Source
-from hotupgrade_kubectl.dashboard.view.buttons import Press
+from hotupgrade_kubectl.dashboard.view.buttons import Press, state_of
 from hotupgrade_kubectl.dashboard.view.detail import detail
 from hotupgrade_kubectl.dashboard.view.listing import listing
 from hotupgrade_kubectl.dashboard.view.paging import Query
 from hotupgrade_kubectl.dashboard.view.pods import visible_pods
-from hotupgrade_kubectl.output.console import show_line
+from hotupgrade_kubectl.output.console import console_for, show_line
 
 MOST_BODY_BYTES = 4096
 # Not from `mimetypes`: on Windows, that may call a script text/plain.
@@ -48,6 +53,7 @@ STATUS_CODES = (
 )
 NAME = "[a-z0-9][a-z0-9.-]{0,252}"
 ONE = f"/api/hotupgrades/{{namespace:{NAME}}}/{{name:{NAME}}}"
+OPERATOR_SECONDS = 30.0
 
 
 @dataclass(frozen=True)
@@ -173,3 +179,20 @@ def _constant(body: bytes, kind: str) -> Handler:
 
 async def _confine(_: web.Request, response: web.StreamResponse) -> None:
     response.headers.update(guard.HEADERS)
+
+
+async def carry_out(cluster: Cluster, name: str, press: Press) -> str:
+    """Carries out a button, with the code of the command that has its name. Returns what that
+    prints, without the state: the page shows that. Raises CommandFailed."""
+    if press.state != state_of(await cluster.hot_upgrade(name), press.verb):
+        raise RequestFailed(
+            f"cannot {press.verb}: the upgrade has changed since the page showed this button"
+        )
+    output = io.StringIO()
+    console = console_for(output)
+    if press.verb is Verb.UNDO:
+        await undo(cluster, console, name, press.to, OPERATOR_SECONDS)
+    else:
+        await request(cluster, console, name, new_request(press.verb, press.to), OPERATOR_SECONDS)
+    result = " has begun" if press.verb is Verb.RESTART else " is done"
+    return re.sub(r" is done: .*", result, output.getvalue().strip())

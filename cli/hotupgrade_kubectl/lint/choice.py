@@ -10,7 +10,7 @@ import msgspec
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.enabling import (
     CannotEnable,
     Object,
@@ -22,7 +22,6 @@ from hotupgrade_kubectl.lint.enabling import (
     with_overlap,
     with_scope,
 )
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.linter import hot_upgrades
 from hotupgrade_kubectl.lint.pods import workload_of
 from hotupgrade_operator.for_plugin.manifests import Delivery, NotInjected, Planned, plan_release

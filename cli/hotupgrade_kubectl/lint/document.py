@@ -1,6 +1,6 @@
 """Pure: the objects of a YAML or JSON text, with the line of each field."""
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -9,6 +9,7 @@ import yaml
 from hotupgrade_kubectl.lint import nodes
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity, written
 from hotupgrade_kubectl.lint.loader import Loader, parts
+from hotupgrade_operator.for_plugin.objects import NodeObject
 
 Object = dict[str, Any]
 # A warning, because kubectl accepts it. Other tools do not.
@@ -179,3 +180,24 @@ def _items(whole: Document) -> Iterator[Document]:
     for item, node in zip(items, of_items.value, strict=True):
         if isinstance(item, dict):
             yield replace(whole, value={**implied, **item}, node=node)
+
+
+class Index:
+    """Finds objects of the checked files by kind and name."""
+
+    def __init__(self, found: Iterable[Document] = (), nodes: Sequence[NodeObject] = ()) -> None:
+        self.nodes = nodes  # empty unless the objects come from a cluster
+        self._named: dict[tuple[str, str, str, str], Document] = {}
+        self._names: dict[tuple[str, str], list[str]] = {}
+        for each in found:
+            group, kind = each.api_version.rpartition("/")[0], each.kind.lower()
+            self._named.setdefault((group, kind, each.namespace, each.name), each)
+            self._names.setdefault((group, kind), []).append(each.name)
+
+    def find(self, group: str, kind: str, namespace: str, name: str) -> Document | None:
+        """In any version. group: empty for the core API. kind: case-insensitive."""
+        return self._named.get((group, kind.lower(), namespace, name))
+
+    def names(self, group: str, kind: str) -> list[str]:
+        """In every namespace."""
+        return self._names.get((group, kind.lower()), [])

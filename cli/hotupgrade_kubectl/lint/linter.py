@@ -25,9 +25,8 @@ from hotupgrade_kubectl.lint import (
     templates,
     urls,
 )
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_operator.for_plugin.features import cel, problem_of_spec, template_problem
 from hotupgrade_operator.for_plugin.manifests import check_spec_size
 from hotupgrade_operator.for_plugin.objects import is_domain

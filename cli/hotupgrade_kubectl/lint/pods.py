@@ -4,17 +4,17 @@ It calls the functions that the operator uses.
 """
 
 from dataclasses import replace
+from typing import Any
 
 import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
-from hotupgrade_kubectl.lint import object_metadata, selector
+from hotupgrade_kubectl.lint import object_metadata
 from hotupgrade_kubectl.lint import template as types
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_kubectl.lint.template import Object
 from hotupgrade_operator.for_plugin.manifests import (
     ARTIFACT_VARIABLE,
@@ -30,6 +30,7 @@ from hotupgrade_operator.for_plugin.manifests import (
 from hotupgrade_operator.for_plugin.objects import (
     Claim,
     Container,
+    LabelSelector,
     Template,
     Workload,
     kernels_for,
@@ -41,6 +42,7 @@ from hotupgrade_operator.for_plugin.objects import (
 MOST_NAMES = 10  # in a message
 TEMPLATE: Path = ("spec", "template")
 CONTAINERS: Path = (*TEMPLATE, "spec", "containers")
+SELECTOR: Path = ("spec", "selector")
 
 
 def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Finding]:
@@ -64,7 +66,7 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     except msgspec.ValidationError as error:
         return [workload.finding(TEMPLATE, f"cannot read the pod template: {error}")]
     found = [*_label(hot_upgrade, workload, template), *_ports(workload, pod_of(template)["spec"])]
-    found += selector.checked(workload, whole.get("selector"), template)
+    found += _selector(workload, whole.get("selector"), template)
     try:
         planned = plan_release(spec, workload_of(workload, spec, rest), whole_images=True)
     except (NotInjected, ValueError) as error:
@@ -143,3 +145,21 @@ def _replaces(hot_upgrade: Document, app: Container, spec: HotUpgradeSpec) -> li
     message = f"{spec.artifact.replaces!r} is not a word of the container's command {words}"
     remedy = f"must be one of its words, or use ${ARTIFACT_VARIABLE} in a shell command"
     return [hot_upgrade.finding(("spec", "artifact", "replaces"), message, remedy)]
+
+
+def _selector(workload: Document, raw: Any, template: Template) -> list[Finding]:
+    """raw: the selector, without empty fields."""
+    try:
+        selector = msgspec.convert(raw or {}, LabelSelector)
+    except msgspec.ValidationError as error:
+        return [workload.finding(SELECTOR, f"cannot read the selector: {error}")]
+    keys = selector.keys()
+    if LABEL_NAME in keys:  # for example from kustomize's commonLabels
+        part = ("matchLabels", LABEL_NAME) if LABEL_NAME in selector.match_labels else ()
+        message = f"the selector of an existing {workload.kind} cannot be changed"
+        remedy = f"set the label {LABEL_NAME} in the pod template alone"
+        return [workload.finding((*SELECTOR, *part), message, remedy)]
+    if not keys or not selector.matches(template.metadata.labels):
+        message = "does not select the pods of the template"
+        return [workload.finding(SELECTOR, message, "must match spec.template.metadata.labels")]
+    return []

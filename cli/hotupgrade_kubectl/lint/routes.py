@@ -2,9 +2,8 @@
 rules are the operator's own."""
 
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_operator.for_plugin.objects import without_nulls
 from hotupgrade_operator.for_plugin.routes import object_problem, route_objects
 

@@ -10,9 +10,8 @@ from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, NetworkPolicyMode
 from hotupgrade_kubectl.lint import kinds, network
 from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, workloads_with_specs
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, unprobed, with_other_overlap
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_operator.for_plugin.features import POLICY_KIND
 from hotupgrade_operator.for_plugin.manifests import Finding, Planned, Way, owner
 from hotupgrade_operator.for_plugin.objects import NodeObject

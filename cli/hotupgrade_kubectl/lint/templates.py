@@ -5,9 +5,8 @@ import msgspec
 
 from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.resource import GROUP, TEMPLATE_KIND, HotUpgradeSpec
-from hotupgrade_kubectl.lint.document import Document
+from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Severity
-from hotupgrade_kubectl.lint.index import Index
 from hotupgrade_operator.for_plugin.features import (
     expansion_problem,
     template_names,

@@ -32,8 +32,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.waves import first_wave_left
-from hotupgrade_operator.release.status.render import render
-from hotupgrade_operator.release.status.second_hot_upgrade import is_second, second_status
+from hotupgrade_operator.release.status.render import is_second, render, second_status
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.injection import next_check_seconds
 from hotupgrade_operator.release.wanted.inspections import command_is_due

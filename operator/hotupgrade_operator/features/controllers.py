@@ -5,8 +5,7 @@ from kubernetes.aio import client
 from hotupgrade_operator.clients.agents.client import Agents
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
-from hotupgrade_operator.features.analysis.measurer import Measurer
-from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.analysis.measurer import Measurer, QueryRunner
 from hotupgrade_operator.features.analysis.template_reader import AnalysisTemplates
 from hotupgrade_operator.features.analysis.templates import checked_analysis, template_names
 from hotupgrade_operator.features.analysis.validation import AnalysisHosts

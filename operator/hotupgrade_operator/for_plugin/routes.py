@@ -8,15 +8,12 @@ import msgspec
 
 from hotupgrade_api.resource_status import PreflightFinding
 from hotupgrade_api.traffic_routing import GatewayAPI, Istio, TrafficRouting
-from hotupgrade_operator.features.routes.gateway import patches as gateway_patches
+from hotupgrade_operator.features.routes.gateway import route as gateway_route
 from hotupgrade_operator.features.routes.gateway import services
 from hotupgrade_operator.features.routes.gateway import types as gateway_types
-from hotupgrade_operator.features.routes.gateway.patches import TrackServices
-from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
 from hotupgrade_operator.features.routes.gateway.types import HttpRoute, Service
-from hotupgrade_operator.features.routes.istio import patches as istio_patches
+from hotupgrade_operator.features.routes.istio import route as istio_route
 from hotupgrade_operator.features.routes.istio import types as istio_types
-from hotupgrade_operator.features.routes.istio.route import IstioRoute
 from hotupgrade_operator.features.routes.istio.types import VirtualService
 from hotupgrade_operator.features.routes.observed_route import RouteMismatch, not_found
 from hotupgrade_operator.objects.kube.resource import SERVICES, Object, Resource
@@ -57,11 +54,11 @@ def object_problem(routing: TrafficRouting, kind: str, value: Object, hot_upgrad
         if kind == "Service":
             return services.problem(msgspec.convert(value, Service), hot_upgrade, pods=None)
         if named := routing.gateway_api:
-            tracks = TrackServices(named.stable_service, named.canary_service)
-            gateway_patches.splits(msgspec.convert(value, HttpRoute), tracks, named.route.rules)
+            tracks = gateway_route.TrackServices(named.stable_service, named.canary_service)
+            gateway_route.splits(msgspec.convert(value, HttpRoute), tracks, named.route.rules)
         elif istio := routing.istio:
             service = msgspec.convert(value, VirtualService)
-            istio_patches.splits(service, istio.virtual_service.routes)
+            istio_route.splits(service, istio.virtual_service.routes)
     except (RouteMismatch, msgspec.ValidationError) as error:
         return str(error)
     return ""
@@ -84,7 +81,8 @@ async def _istio(named: Istio, owner: str, read: Read) -> str:
     if found is None:
         return not_found(f"VirtualService {name}")
     of_rule = await read(istio_types.DESTINATION_RULES, rule, istio_types.DestinationRule)
-    return IstioRoute(found, of_rule, rule, owner, tuple(named.virtual_service.routes)).problem
+    routes = tuple(named.virtual_service.routes)
+    return istio_route.IstioRoute(found, of_rule, rule, owner, routes).problem
 
 
 async def _gateway(
@@ -93,8 +91,9 @@ async def _gateway(
     found = await read(gateway_types.ROUTES[named.kind], named.route.name, HttpRoute)
     if found is None:
         return not_found(f"{named.kind} {named.route.name}")
-    tracks, by_track = TrackServices(named.stable_service, named.canary_service), {}
+    tracks, by_track = gateway_route.TrackServices(named.stable_service, named.canary_service), {}
     for track, name in ((STABLE, tracks.stable), (CANARY, tracks.canary)):
         if service := await read(SERVICES, name, Service):
             by_track[track] = service
-    return GatewayRoute(found, by_track, tracks, owner, pods, tuple(named.route.rules)).problem
+    rules = tuple(named.route.rules)
+    return gateway_route.GatewayRoute(found, by_track, tracks, owner, pods, rules).problem

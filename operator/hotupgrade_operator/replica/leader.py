@@ -6,8 +6,8 @@ from contextlib import suppress
 from kubernetes.aio import client
 
 from hotupgrade_operator.admission.injection.inject import without_injection
+from hotupgrade_operator.clients.agents.answer import TokenReviews
 from hotupgrade_operator.clients.agents.client import Agents
-from hotupgrade_operator.clients.agents.token_review import TokenReviews
 from hotupgrade_operator.clients.certs.certificates import Identity, client_context
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.cluster import Cluster
@@ -23,8 +23,10 @@ from hotupgrade_operator.controller.observe.template_observer import TemplateObs
 from hotupgrade_operator.controller.queue import ReconcileQueue
 from hotupgrade_operator.controller.reconciler import Reconciler
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
-from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
-from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
+from hotupgrade_operator.features.autoscalers.reading_observer import (
+    ReadingObserver,
+    ResourceAutoscalers,
+)
 from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
 from hotupgrade_operator.features.reporting.log_reader import LogReader

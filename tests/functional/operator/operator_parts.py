@@ -15,8 +15,7 @@ from hotupgrade_demo.api_server import ApiServer, failure
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.kinds.secret_reader import SecretReader
 from hotupgrade_operator.clients.outbound.sender import Sender
-from hotupgrade_operator.features.analysis.measurer import Measurer
-from hotupgrade_operator.features.analysis.runner import QueryRunner
+from hotupgrade_operator.features.analysis.measurer import Measurer, QueryRunner
 from hotupgrade_operator.features.controllers import Features
 from hotupgrade_operator.features.reporting.event_recorder import EventRecorder
 from hotupgrade_operator.features.reporting.log_reader import LogReader

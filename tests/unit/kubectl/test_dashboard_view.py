@@ -8,12 +8,11 @@ import pytest
 from hotupgrade_kubectl.dashboard.view.buttons import Rights, buttons
 from hotupgrade_kubectl.dashboard.view.detail import detail, steps
 from hotupgrade_kubectl.dashboard.view.headline import headline
-from hotupgrade_kubectl.dashboard.view.listing import listing, summary
+from hotupgrade_kubectl.dashboard.view.listing import listing, summary, way
 from hotupgrade_kubectl.dashboard.view.metrics import Scale, metrics, scale
 from hotupgrade_kubectl.dashboard.view.paging import Query
 from hotupgrade_kubectl.dashboard.view.pods import instant_rollback, pods
 from hotupgrade_kubectl.dashboard.view.timeline import failure_log, timeline
-from hotupgrade_kubectl.dashboard.view.way import way
 from hotupgrade_kubectl.dashboard.view.words import duration
 from hotupgrade_kubectl.objects.agent_metrics import Process, Processes
 from tests.unit.kubectl import seen

@@ -6,16 +6,9 @@ import pytest
 import yaml
 
 from hotupgrade_kubectl.lint.document import documents
-from hotupgrade_kubectl.lint.finding import Severity
+from hotupgrade_kubectl.lint.finding import Severity, as_lines, summary
 from hotupgrade_kubectl.lint.loader import decoded
-from hotupgrade_kubectl.lint.report import lines, summary
-from tests.unit.kubectl.linted import (
-    changed,
-    deployment,
-    findings,
-    hot_upgrade,
-    of_text,
-)
+from tests.unit.kubectl.linted import changed, deployment, findings, hot_upgrade, of_text
 
 
 def test_line_of_a_finding_is_that_of_its_field() -> None:
@@ -140,7 +133,7 @@ def test_last_of_two_lists_counts() -> None:
 
 def test_report_has_a_line_for_editors_and_the_remedy() -> None:
     found = findings(deployment({}), hot_upgrade())
-    assert [line.plain for line in lines(found)] == [
+    assert [line.plain for line in as_lines(found)] == [
         "web.yaml:11: error: document 1, spec.template.metadata.labels: the pods are not injected: "
         "the label hotupgrade.io/name is missing",
         "    must be hotupgrade.io/name: web",

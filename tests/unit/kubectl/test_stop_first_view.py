@@ -7,10 +7,10 @@ from hotupgrade_kubectl.dashboard.view import listing
 from hotupgrade_kubectl.dashboard.view.buttons import Rights, buttons
 from hotupgrade_kubectl.dashboard.view.detail import detail
 from hotupgrade_kubectl.dashboard.view.headline import headline
+from hotupgrade_kubectl.dashboard.view.listing import way
 from hotupgrade_kubectl.dashboard.view.paging import Query
 from hotupgrade_kubectl.dashboard.view.pods import pods
 from hotupgrade_kubectl.dashboard.view.timeline import timeline
-from hotupgrade_kubectl.dashboard.view.way import way
 from hotupgrade_kubectl.objects.agent_metrics import Process, Processes, summary
 from hotupgrade_kubectl.output import status_tree
 from tests.unit.kubectl import seen

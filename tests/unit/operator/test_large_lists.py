@@ -12,7 +12,7 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_operator.admission.injection import agent_user
 from hotupgrade_operator.admission.injection.removal import without_injection
 from hotupgrade_operator.features.network_policies import connections, types
-from hotupgrade_operator.features.routes.istio import patches as istio_patches
+from hotupgrade_operator.features.routes.istio import route as istio_route
 from hotupgrade_operator.features.routes.istio import types as istio_types
 from hotupgrade_operator.features.routes.original_weights import ANNOTATION
 from hotupgrade_operator.objects import default_probes
@@ -77,10 +77,10 @@ def test_routes_of_a_virtual_service_are_found_and_restored() -> None:
     record["web"] = {"destinationRule": "web", "weights": dict.fromkeys(NAMES, (100, 0))}
     metadata = Metadata(name="web", annotations={ANNOTATION: json.dumps(record)})
     service = istio_types.VirtualService(metadata, istio_types.ServiceSpec(routes))
-    found = istio_patches.splits(service, NAMES)
+    found = istio_route.splits(service, NAMES)
     assert [split.name for split in found] == NAMES
-    assert istio_patches.conflict(service, found, "web") == ""
-    patch = istio_patches.restore(service, "web")
+    assert istio_route.conflict(service, found, "web") == ""
+    patch = istio_route.restore(service, "web")
     assert patch is not None
     assert sum(each["path"].endswith("/weight") for each in patch.operations) == 2 * MANY
 

@@ -3,10 +3,10 @@
 from collections.abc import Callable, Sequence
 from datetime import datetime
 
-from hotupgrade_api.resource_status import Phase
+from hotupgrade_api.http_url import without_secrets
+from hotupgrade_api.resource_status import DeliveryWay, Phase
 from hotupgrade_kubectl.dashboard.view.headline import REPLACING, headline, needs_attention, phase
 from hotupgrade_kubectl.dashboard.view.paging import Paging, Query, paged
-from hotupgrade_kubectl.dashboard.view.way import way
 from hotupgrade_kubectl.dashboard.view.words import (
     Label,
     Tone,
@@ -110,3 +110,22 @@ def _shares(found: HotUpgrade) -> list[Share]:
 def _words(found: HotUpgrade) -> str:
     names = (found.spec.workload_ref.name, phase(found).text, found.stable, arriving(found))
     return " ".join((f"{found.metadata.namespace}/{found.name}", *names))
+
+
+def way(found: HotUpgrade) -> Label:
+    """Whether the present upgrade, or the next one, is hot or replaces pods, and why."""
+    why = f"because {without_secrets(found.delivery.message)}"
+    match found.delivery.way:
+        case DeliveryWay.SIDE_BY_SIDE if is_upgrading(found):
+            return Label("Hot", Tone.GOOD, "the pods keep running")
+        case DeliveryWay.SIDE_BY_SIDE:
+            return Label("Hot", Tone.GOOD, "the pods are ready for a hot upgrade")
+        case DeliveryWay.STOP_FIRST:
+            return Label(
+                "Hot", Tone.GOOD, "in each pod, the old process stops first, and clients wait"
+            )
+        case DeliveryWay.ROLLING:
+            return Label("Replaces pods", Tone.WAITS, why)
+        case DeliveryWay.BLOCKED:
+            return Label("Cannot go hot", Tone.BAD, why)
+    return Label("Not known", Tone.PLAIN, "because no agent has answered yet")

@@ -11,24 +11,32 @@ from collections.abc import Collection
 import msgspec
 
 from hotupgrade_api import pod_layout as layout
+from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.image_copy import (
     IMAGES,
     LISTING,
     POD_SETTINGS,
     SET_BY_POD,
     AppContainer,
+    copy_name,
     image_digest,
 )
 from hotupgrade_api.launcher_commands import PodSettings
 from hotupgrade_api.restart import SETTINGS
-from hotupgrade_api.store_records import LAUNCHER
+from hotupgrade_api.store_records import CURRENT, LAUNCHER
 from hotupgrade_api.twin import Mounts
+from hotupgrade_operator.admission.injection import agent_user
 from hotupgrade_operator.admission.injection.agent_user import IMAGE_UID
-from hotupgrade_operator.admission.injection.containers import SECURITY, STORE_MEMORY
+from hotupgrade_operator.admission.injection.containers import (
+    SECURITY,
+    STORE_MEMORY,
+    with_boot_config,
+)
 from hotupgrade_operator.admission.injection.removal import as_written
 from hotupgrade_operator.objects.kube.env_expansion import literal, references
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.resolution import Comparison
 
 STORE_IMAGES = f"{layout.STORE_PATH}/{IMAGES}"
@@ -47,6 +55,7 @@ AS_INIT = (
 )
 SOURCES = ("configMapRef", "secretRef")
 KEYS = ("configMapKeyRef", "secretKeyRef")
+OPENSHIFT = "openshift.io/scc"  # an annotation that OpenShift sets before it calls webhooks
 
 
 def image_container(
@@ -207,3 +216,54 @@ def _renamed(source: Object) -> Object:
 def _optional(source: Object, kinds: tuple[str, ...]) -> Object:
     """Makes a reference optional, as its object may have been deleted since the pod started."""
     return {kind: {**source[kind], "optional": True} for kind in kinds if source.get(kind)}
+
+
+def with_image(
+    pod: Object, boot: Object, config: BootConfig, app: Object, runner: str
+) -> list[Object]:
+    """Returns boot, preceded by the containers that it needs if the program comes out of an image.
+
+    Boot installs the launcher and then stages the program. The image's container needs the launcher
+    to copy the program, so boot runs twice: before and after it. `pod` and its container `app` are
+    not injected yet. `image_container` explains `runner`.
+    """
+    source = image_source(config.artifact)
+    if source is None:
+        return [boot]
+    image = image_container(
+        layout.IMAGE_CONTAINER,
+        source.ref,
+        source.path,
+        copy_name(source),
+        agent_user.IMAGE_UID,
+        runner,
+    )
+    take, command = image["command"][:2], image["command"][2:]
+    # Init containers run again after a restart of the node.
+    unless = ["--unless", f"{layout.STORE_PATH}/{CURRENT}"]
+    store_and_no_token = [
+        mount
+        for mount in boot["volumeMounts"]
+        if mount["name"] in (layout.STORE_VOLUME, layout.NO_TOKEN_VOLUME)
+    ]
+    image |= {
+        "command": [*take, *unless, *command],
+        "securityContext": _security_of_boot(pod, boot),
+        "resources": boot["resources"],
+        "volumeMounts": store_and_no_token,
+        **variables_set_by_pod(app),
+    }
+    install = {**with_boot_config(boot, BootConfig()), "name": layout.INSTALL_CONTAINER}
+    install["env"] = [each for each in install["env"] if each["name"] != layout.ENV_RUNNING_VERSION]
+    return [install, image, boot]
+
+
+def _security_of_boot(pod: Object, boot: Object) -> Object:
+    """Returns boot's security context with boot's UID, which owns the store. If the pod names no
+    UID, it comes from boot's image, or OpenShift adds it to each container."""
+    user = agent_user.run_as_user(pod["spec"])
+    by_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
+    annotations = pod.get("metadata", {}).get("annotations") or {}
+    if user is not None or by_pod is not None or OPENSHIFT in annotations:
+        return dict(boot["securityContext"])
+    return {**boot["securityContext"], "runAsUser": agent_user.IMAGE_UID}

@@ -27,7 +27,6 @@ from hotupgrade_operator.admission.injection.app_command import (
     command_of_image,
     with_stop_signal,
 )
-from hotupgrade_operator.admission.injection.boot_from_image import with_image
 from hotupgrade_operator.admission.injection.container_resources import LimitRangeTooLow
 from hotupgrade_operator.admission.injection.containers import (
     CONTAINERS,
@@ -47,6 +46,7 @@ from hotupgrade_operator.admission.injection.eligibility import (
     check_workload,
     find_app,
 )
+from hotupgrade_operator.admission.injection.file_containers import with_image
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.admission.injection.launcher_command import with_launcher
 from hotupgrade_operator.admission.injection.startup_gate import with_startup_in_gates

@@ -1,22 +1,65 @@
 """Reads the status that an agent sends, and checks its sender. The agent may be hostile."""
 
-from collections.abc import Awaitable
 from dataclasses import dataclass
-from typing import Protocol
 
 import msgspec
+from kubernetes.aio import client
 
 from hotupgrade_api import clock
-from hotupgrade_api.agent_messages import AgentStatus
+from hotupgrade_api.agent_messages import AUDIENCE, AgentStatus
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.launcher_messages import LauncherStatus
+from hotupgrade_operator.clients.api.call import decode_answer
+from hotupgrade_operator.clients.api.object_client import ObjectClient
+from hotupgrade_operator.objects.kube.resource import Resource
 
 MAX_KEPT_BYTES = 32 << 10  # decoded, they take up to ten times as much
 MAX_SERVERS = 2  # of a process, and as many for UDP; preflight asks whether there are several
 MAX_KNOWN = 50_000
 REVIEW_SECONDS = 12 * 3600.0  # then the token is reviewed again
 NO_VALID_TOKEN = "its token is missing or not valid; it may have expired, and the kubelet renews it"  # noqa: S105  (no secret)
+TOKEN_REVIEWS = Resource("authentication.k8s.io", "v1", "tokenreviews")
+POD_UID_CLAIM = "authentication.kubernetes.io/pod-uid"
+
+
+class _Extra(msgspec.Struct):
+    uids: tuple[str, ...] = msgspec.field(default=(), name=POD_UID_CLAIM)
+
+
+class _User(msgspec.Struct):
+    extra: _Extra = msgspec.field(default_factory=_Extra)
+
+
+class _Status(msgspec.Struct):
+    authenticated: bool = False
+    audiences: tuple[str, ...] = ()
+    user: _User = msgspec.field(default_factory=_User)
+
+
+class _TokenReview(msgspec.Struct):
+    """authentication.k8s.io/v1."""
+
+    status: _Status = msgspec.field(default_factory=_Status)
+
+
+class TokenReviews:
+    """Asks the API server which pod a service account token belongs to."""
+
+    def __init__(self, api: client.ApiClient) -> None:
+        self._reviews = ObjectClient(api, TOKEN_REVIEWS)
+
+    async def pod_uid(self, token: str) -> str:
+        """The UID of the pod that the token is bound to; empty if the token is not valid for us."""
+        body = {
+            "apiVersion": "authentication.k8s.io/v1",
+            "kind": "TokenReview",
+            "spec": {"token": token, "audiences": [AUDIENCE]},
+        }
+        status = (await decode_answer(await self._reviews.create("", body), _TokenReview)).status
+        if not status.authenticated or AUDIENCE not in status.audiences:
+            return ""
+        return next(iter(status.user.extra.uids), "")
 
 
 def read_status(raw: bytes) -> AgentStatus:
@@ -29,10 +72,6 @@ def read_status(raw: bytes) -> AgentStatus:
     return answer if len(raw) <= MAX_KEPT_BYTES else _shortened(answer)
 
 
-class TokenReviewer(Protocol):
-    def pod_uid(self, token: str) -> Awaitable[str]: ...
-
-
 @dataclass(frozen=True)
 class _Known:
     certificate: bytes  # its digest
@@ -40,7 +79,7 @@ class _Known:
 
 
 class AgentIdentity:
-    def __init__(self, reviewer: TokenReviewer) -> None:
+    def __init__(self, reviewer: TokenReviews) -> None:
         self._reviewer = reviewer
         self._known: dict[str, _Known] = {}  # by the pod's UID
 

@@ -22,7 +22,7 @@ from hotupgrade_api.agent_messages import (
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.later_reasons import QUERY, STATUS_PATH
-from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviewer, read_status
+from hotupgrade_operator.clients.agents.answer import AgentIdentity, TokenReviews, read_status
 from hotupgrade_operator.clients.agents.connection import Answer
 from hotupgrade_operator.clients.agents.pool import AgentConnections, KeptConnections
 from hotupgrade_operator.clients.api.call import ApiError
@@ -48,7 +48,7 @@ class Agents:
 
     def __init__(
         self,
-        reviewer: TokenReviewer,
+        reviewer: TokenReviews,
         fleet_size: Callable[[], int] = lambda: 0,
         memory_limit_bytes: int = DEFAULT_LIMIT_BYTES,
     ) -> None:

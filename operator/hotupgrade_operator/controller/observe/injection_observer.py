@@ -18,14 +18,9 @@ from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_injec
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.injection_record import record_of
-from hotupgrade_operator.objects.records.inspection import (
-    LABEL,
-    STUCK_SECONDS,
-    trial_label,
-)
+from hotupgrade_operator.objects.records.inspection import LABEL, STUCK_SECONDS, trial_label
 from hotupgrade_operator.release.model.image_source import follows_workload
-from hotupgrade_operator.release.model.injection_view import InjectionView
-from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.observation import InjectionView, Observation
 from hotupgrade_operator.release.wanted.injection import (
     CONFIRM_SECONDS,
     lacks_pods,

@@ -2,7 +2,7 @@
 
 validation, templates  check spec.analysis; template_reader reads its templates
 measurements           which are due (queries), and how their results count (metric_status)
-runner, measurer       make them in the background, with prometheus or a webhook
+measurer               makes them in the background, with prometheus or a webhook
 evaluation, cel        judge numbers by a metric's conditions; webhook judges an answer
 rank_test, processes   judge the new version by the stable one
 """

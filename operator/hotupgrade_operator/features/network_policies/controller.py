@@ -19,9 +19,13 @@ from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.network_policies import blocked_paths
 from hotupgrade_operator.features.network_policies.client import NetworkPolicyClient
-from hotupgrade_operator.features.network_policies.fetching_pods import fetching_pods, starting_pods
 from hotupgrade_operator.features.network_policies.observer import NetworkObserver
-from hotupgrade_operator.features.network_policies.own_policies import desired_policies, is_own
+from hotupgrade_operator.features.network_policies.own_policies import (
+    desired_policies,
+    fetching_pods,
+    is_own,
+    starting_pods,
+)
 from hotupgrade_operator.features.network_policies.paths import NetworkView
 from hotupgrade_operator.features.network_policies.types import Peer, Policy
 from hotupgrade_operator.objects.kube.labels import LabelSelector

@@ -13,7 +13,8 @@ from ipaddress import ip_network
 import msgspec
 
 from hotupgrade_api import resource
-from hotupgrade_api.resource import LABEL_NAME, NetworkPolicyMode
+from hotupgrade_api.resource import IMAGE_REVISION, LABEL_NAME, NetworkPolicyMode, NewPodsRevision
+from hotupgrade_api.revision import program_of
 from hotupgrade_operator.features.network_policies.connections import Allowed, Decisions, Endpoint
 from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
 from hotupgrade_operator.features.network_policies.types import (
@@ -31,6 +32,11 @@ from hotupgrade_operator.features.network_policies.types import (
     Spec,
 )
 from hotupgrade_operator.objects.kube.labels import LabelSelector
+from hotupgrade_operator.release.model.actions import Enlarge, StartUpgrade
+from hotupgrade_operator.release.model.standing import UNFETCHED, Standing
+from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.rollout.decision import Goal
+from hotupgrade_operator.release.rollout.plan import Plan
 
 MANAGED_BY = "app.kubernetes.io/managed-by"
 MANAGER = "hotupgrade"
@@ -147,4 +153,37 @@ def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
             owner_references=(owner,),
         ),
         spec,
+    )
+
+
+def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozenset[str]:
+    """Finds the pods that fetch an artifact or are about to. Only these need a rule for egress.
+    `booting` names the new pods that may be fetching their first version."""
+    moving = (Standing.RUNNING, Standing.OTHER)
+    running = {
+        pod.name
+        for pod, found in plan.standings
+        if found in moving
+        and pod.agent
+        and pod.agent.progress
+        and pod.agent.progress.state in UNFETCHED
+    }
+    latest = wanted.spec.new_pods.revision is NewPodsRevision.LATEST
+    revisions = (wanted.seen.status.stable_revision, wanted.seen.status.fallback_revision)
+    booted = set(map(program_of, revisions)) - {IMAGE_REVISION, ""}
+    boots = bool(booted) or (latest and wanted.spec.artifact is not None)
+    return frozenset(running | _told_to_fetch(plan) | (booting if boots else frozenset()))
+
+
+def starting_pods(plan: Plan) -> frozenset[str]:
+    """Returns the pods whose upgrade may have to wait for the network. A rollback never waits,
+    because the pod still has the artifact of the version before."""
+    return _told_to_fetch(plan) if plan.goal is Goal.UPGRADE else frozenset()
+
+
+def _told_to_fetch(plan: Plan) -> frozenset[str]:
+    return frozenset(
+        action.pod.name
+        for action in plan.actions
+        if isinstance(action, StartUpgrade | Enlarge) and action.target.artifact is not None
     )

@@ -40,7 +40,6 @@ from hotupgrade_operator.objects.twin_pod import TwinPod
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.features import NO_ANALYSIS, NO_ROUTE, CheckedAnalysis, Route
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
-from hotupgrade_operator.release.model.injection_view import InjectionView
 from hotupgrade_operator.release.model.memory import Memory
 
 # The spec of a HotUpgrade that cannot be read, or that does not exist.
@@ -55,6 +54,23 @@ BEFORE_RELEASE = (
     PodState.PROBING,
     PodState.ROLLING_BACK,
 )
+
+
+@dataclass(frozen=True)
+class InjectionView:
+    """What a reconcile observes about the injection of new pods, for wanted/injection.py."""
+
+    occasion: str  # see `tried_for` in the status
+    refused: str  # why the API server refuses an injected pod
+    is_confirmed: bool = True  # a quota's count may be behind, so a new refusal is tried again
+    unknown: str = ""  # why the dry run has no result
+    has_quota: bool = False  # the namespace has a ResourceQuota
+    next_dry_run_seconds: float | None = None  # None: it needs no reconcile of its own
+    stuck: frozenset[str] = frozenset()  # UIDs of pods whose injection has kept failing
+    failed_node: str = ""  # of the first of them
+    trial: InspectionPod | None = None
+    no_trial: str = ""  # why that pod cannot be created
+    kernel: str = ""  # of its node
 
 
 class PodObservation(msgspec.Struct, frozen=True):

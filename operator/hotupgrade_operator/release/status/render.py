@@ -1,17 +1,20 @@
 """Makes the whole status of a HotUpgrade from the observation and the plan."""
 
-from dataclasses import replace
+import dataclasses
 from datetime import datetime
 
-import msgspec
+from msgspec.structs import replace
 
 from hotupgrade_api.plain_text import one_line
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource import IMAGE_REVISION, LABEL_NAME
 from hotupgrade_api.resource_status import (
     Condition,
+    DeliveryStatus,
+    DeliveryWay,
     FailedPod,
     HistoryEntry,
     HotUpgradeStatus,
+    Phase,
     Rollout,
 )
 from hotupgrade_api.revision import program_of, revision_of
@@ -23,9 +26,16 @@ from hotupgrade_operator.release.model.actions import (
     StartRollingUpdate,
     StartUpgrade,
 )
-from hotupgrade_operator.release.model.condition import ConditionContent
+from hotupgrade_operator.release.model.condition import (
+    ConditionContent,
+    ConditionType,
+    Reason,
+    false,
+    true,
+)
 from hotupgrade_operator.release.model.identity import sign_of
 from hotupgrade_operator.release.model.image_source import follows_workload, tag_of
+from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import Target, last_accepted
 from hotupgrade_operator.release.model.stability import is_stable
 from hotupgrade_operator.release.model.standing import Standing
@@ -65,7 +75,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     is_update = plan.memory.update_revision == plan.target.revision
     so_far = PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
     is_rolled = plan.replacement in rolling.STARTED
-    after = msgspec.structs.replace(
+    after = replace(
         plan.memory.written_to(before),
         observed_generation=wanted.seen.generation,
         workload_generation=workload.generation if follows or is_halted else 0,
@@ -109,21 +119,20 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     complete = is_complete(wanted, after, plan)
     idle = complete or is_scaled_to_zero(wanted)
     moving = plan.goal in MOVES_PODS and not idle
-    after = msgspec.structs.replace(
-        after, progressed_at=_progressed_at(before, after, time, moving)
-    )
+    after = replace(after, progressed_at=_progressed_at(before, after, time, moving))
     replaces = plan.fallback or stop_first.misses_pods(wanted, after)
     if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
         target = _with_base_digest(plan)
         after = history.became_stable(after, target, time, wanted.spec.revision_history_limit)
-        after = msgspec.structs.replace(after, fallback_revision="")  # new pods boot the stable one
+        after = replace(after, fallback_revision="")  # new pods boot the stable one
     after = with_wait(wanted, _with_stable_version(wanted, after, plan, complete), plan, now)
     after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
     contents = conditions(wanted, after, plan, complete)
-    after = msgspec.structs.replace(
+    after = replace(
         after,
         conditions=[
-            stored_condition(before, c, contents[c], wanted.seen.generation, time) for c in contents
+            _stored_condition(before, c, contents[c], wanted.seen.generation, time)
+            for c in contents
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),
@@ -138,7 +147,7 @@ def _with_stable_version(
     wanted: Wanted, status: HotUpgradeStatus, plan: Plan, complete: bool
 ) -> HotUpgradeStatus:
     arrived = complete and status.stable_revision == plan.target.revision
-    status = msgspec.structs.replace(status, going_back=status.going_back and not arrived)
+    status = replace(status, going_back=status.going_back and not arrived)
     return with_stable_image(wanted, status, upgraded=arrived and plan.goal is Goal.UPGRADE)
 
 
@@ -147,7 +156,7 @@ def _with_followed_tag(wanted: Wanted, status: HotUpgradeStatus) -> HotUpgradeSt
     if program_of(status.stable_revision) != IMAGE_REVISION:
         return status
     known = running(status.upgrades) if wanted.follows_workload else None
-    return msgspec.structs.replace(status, stable_version=known.version if known else "")
+    return replace(status, stable_version=known.version if known else "")
 
 
 def _stable_name(status: HotUpgradeStatus) -> str:
@@ -173,10 +182,7 @@ def _wanted_name(wanted: Wanted, status: HotUpgradeStatus) -> str:
 def _with_since(before: HotUpgradeStatus, failed: list[FailedPod], time: str) -> list[FailedPod]:
     """Sets since when each pod has its problem."""
     known = {(pod.name, pod.reason): pod.since for pod in before.failed_pods}
-    return [
-        msgspec.structs.replace(pod, since=known.get((pod.name, pod.reason)) or time)
-        for pod in failed
-    ]
+    return [replace(pod, since=known.get((pod.name, pod.reason)) or time) for pod in failed]
 
 
 def _in_flight(plan: Plan) -> list[str]:
@@ -245,10 +251,10 @@ def _with_base_digest(plan: Plan) -> Target:
     bases = {agent.base for agent in done}
     if plan.target.artifact is None or plan.target.image or len(bases) != 1:
         return plan.target
-    return replace(plan.target, base=bases.pop())
+    return dataclasses.replace(plan.target, base=bases.pop())
 
 
-def stored_condition(
+def _stored_condition(
     before: HotUpgradeStatus, kind: str, content: ConditionContent, generation: int, time: str
 ) -> Condition:
     """Keeps the transition time while the status stays."""
@@ -262,3 +268,43 @@ def stored_condition(
         observed_generation=generation,
         last_transition_time=old.last_transition_time if old and same else time,
     )
+
+
+def is_second(seen: Observation) -> bool:
+    """Returns whether the workload belongs to another HotUpgrade. Two would undo each other's
+    work."""
+    return seen.workload.hot_upgrade not in ("", seen.name)
+
+
+def second_status(seen: Observation, now: datetime) -> HotUpgradeStatus:
+    """It keeps its versions and its history, because the label may name it again."""
+    ref, workload, reason = seen.spec.workload_ref, seen.workload, Reason.OTHER_HOT_UPGRADE
+    text = (
+        f"{ref.kind} {ref.name} belongs to the HotUpgrade {workload.hot_upgrade}, so this one does "
+        f"nothing: delete it, or set the label {LABEL_NAME} of the pod template to {seen.name}"
+    )
+    contents = {
+        ConditionType.READY: false(reason, text),
+        ConditionType.RECONCILING: false(Reason.SETTLED),
+        ConditionType.STALLED: true(reason, text),
+        ConditionType.PROGRESSING: false(reason),
+    }
+    status = replace(
+        seen.status,
+        observed_generation=seen.generation,
+        workload_generation=workload.generation if follows_workload(seen.spec.artifact) else 0,
+        phase=Phase.INVALID.value,
+        conditions=[
+            _stored_condition(seen.status, kind, content, seen.generation, format_time(now))
+            for kind, content in contents.items()
+        ],
+        delivery=DeliveryStatus(way=DeliveryWay.BLOCKED.value, message=text),
+        pods=0,
+        updated_pods=0,
+        ready_pods=0,
+        failed_pods=[],
+        connections=[],
+        preflight=[],
+        inspecting=False,
+    )
+    return with_plain_messages(status)

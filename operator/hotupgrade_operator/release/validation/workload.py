@@ -7,7 +7,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.records.image_container import runner_in_image
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.validation.artifact import may_be_folder
-from hotupgrade_operator.release.validation.handoff import restart_epoch
+from hotupgrade_operator.release.validation.spec import restart_epoch
 
 # The launcher cannot replace a word within a shell script; the script can use this variable.
 ARTIFACT_VARIABLE = "HOTUPGRADE_ARTIFACT"

@@ -30,8 +30,7 @@ from hotupgrade_operator.release.model.actions import (
     DeleteStuckPod,
     TryAgentImage,
 )
-from hotupgrade_operator.release.model.injection_view import InjectionView
-from hotupgrade_operator.release.model.observation import Observation, PodObservation
+from hotupgrade_operator.release.model.observation import InjectionView, Observation, PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
 
 PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail

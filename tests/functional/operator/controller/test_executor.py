@@ -13,8 +13,8 @@ from hotupgrade_api.stop_first import Permit
 from hotupgrade_demo.api_server import ApiServer
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_demo.object_store import merge
+from hotupgrade_operator.clients.agents.answer import TokenReviews
 from hotupgrade_operator.clients.agents.client import Agents
-from hotupgrade_operator.clients.agents.token_review import TokenReviews
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.certs.store import CertificateStore
 from hotupgrade_operator.clients.cluster import Cluster

@@ -11,8 +11,8 @@ from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import ANNOTATION_INJECTED
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.clients.agents.answer import TokenReviews
 from hotupgrade_operator.clients.agents.client import Agents
-from hotupgrade_operator.clients.agents.token_review import TokenReviews
 from hotupgrade_operator.clients.certs.certificates import client_context
 from hotupgrade_operator.clients.certs.rotation import CertificateRotation
 from hotupgrade_operator.clients.certs.store import CertificateStore
@@ -24,12 +24,7 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
 from tests.functional.launcher_process import free_port
-from tests.functional.operator.operator_parts import (
-    embedded_api,
-    new_features,
-    settings,
-    until,
-)
+from tests.functional.operator.operator_parts import embedded_api, new_features, settings, until
 from tests.worlds.world import spec
 
 HASH = "5d4f8c7b9d"

@@ -13,8 +13,10 @@ from hotupgrade_operator.admission.injection.inject import inject, without_injec
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.features.autoscalers.holding import AutoscalerView
-from hotupgrade_operator.features.autoscalers.reading_observer import ReadingObserver
-from hotupgrade_operator.features.autoscalers.resource_watch import ResourceAutoscalers
+from hotupgrade_operator.features.autoscalers.reading_observer import (
+    ReadingObserver,
+    ResourceAutoscalers,
+)
 from hotupgrade_operator.features.reporting.metrics import hot_upgrade_metrics
 from hotupgrade_operator.objects.records.enlargement import Enlargement, Memory
 from hotupgrade_operator.release.model.observation import PodObservation

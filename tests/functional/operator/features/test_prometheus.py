@@ -9,8 +9,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from hotupgrade_operator.clients.outbound.connector import MAX_BYTES, MAX_RECEIVED_BYTES
-from hotupgrade_operator.clients.outbound.sender import Sender
+from hotupgrade_operator.clients.outbound.sender import MAX_BYTES, MAX_RECEIVED_BYTES, Sender
 from hotupgrade_operator.features.analysis.prometheus import MAX_SERIES, Prometheus, QueryError
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 from tests.functional.launcher_process import free_port

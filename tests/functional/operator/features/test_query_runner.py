@@ -4,8 +4,8 @@ import asyncio
 from datetime import UTC, datetime
 
 from hotupgrade_api.resource import AnalysisProvider, Metric, Prometheus
+from hotupgrade_operator.features.analysis.measurer import MAX_AT_ONCE
 from hotupgrade_operator.features.analysis.queries import MetricQuery
-from hotupgrade_operator.features.analysis.runner import MAX_AT_ONCE
 from tests.functional.operator.features.prometheus_server import prometheus_server, vector
 from tests.functional.operator.operator_parts import query_runner
 

@@ -6,8 +6,7 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.clients.api.call import Items, decode_answer
 from hotupgrade_operator.features.routes import original_weights
-from hotupgrade_operator.features.routes.gateway.patches import TrackServices
-from hotupgrade_operator.features.routes.gateway.route import GatewayRoute
+from hotupgrade_operator.features.routes.gateway.route import GatewayRoute, TrackServices
 from hotupgrade_operator.features.routes.gateway.services import (
     are_current,
     ready_pods,

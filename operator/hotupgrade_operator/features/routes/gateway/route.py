@@ -1,16 +1,185 @@
-"""An HTTPRoute and the two Services of its tracks, as an ObservedRoute."""
+"""An HTTPRoute or GRPCRoute and the Services of its tracks as an ObservedRoute, with its patches.
 
-from collections.abc import Mapping, Sequence
+Weights are relative to those of the other backends of a rule. The two Services therefore keep the
+sum of their weights, so that the other backends keep their share. As with Istio, each patch changes
+only weights, and tests that the object is the observed one.
+"""
+
+import hashlib
+import json
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
 from hotupgrade_operator.features.routes import original_weights
-from hotupgrade_operator.features.routes.gateway import patches as gateway_patches
 from hotupgrade_operator.features.routes.gateway import services
-from hotupgrade_operator.features.routes.gateway.patches import RuleSplit, TrackServices
-from hotupgrade_operator.features.routes.gateway.types import HttpRoute, OriginalWeights, Service
-from hotupgrade_operator.features.routes.observed_route import RouteMismatch, not_found
-from hotupgrade_operator.objects.kube.json_patch import Patch
+from hotupgrade_operator.features.routes.gateway.types import (
+    ROUTES,
+    BackendRef,
+    HttpRoute,
+    OriginalWeights,
+    Rule,
+    Service,
+)
+from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed, not_found
+from hotupgrade_operator.features.routes.original_weights import set_weight
+from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 from hotupgrade_operator.release.model.features import CANARY, STABLE
+
+LEAST_SUM = 100  # of both weights beside other backends: less cannot express every percentage
+
+
+@dataclass(frozen=True)
+class TrackServices:
+    """The names of the Services that are the tracks."""
+
+    stable: str
+    canary: str
+
+
+@dataclass(frozen=True)
+class RuleSplit:
+    """A rule that has both tracks among its backends."""
+
+    index: int  # of the rule
+    rule: Rule
+    stable: int  # index of the backend
+    canary: int  # index of the backend
+    others: bool  # whether other backends have weight
+
+    @property
+    def key(self) -> str:
+        """Identifies the rule in the annotation, because its index changes when a rule is added."""
+        matches = json.dumps(self.rule.matches, sort_keys=True).encode()
+        return self.rule.name or f"matches-{hashlib.sha256(matches).hexdigest()[:16]}"
+
+    @property
+    def weights(self) -> tuple[int | None, int | None]:
+        backends = self.rule.backend_refs
+        return backends[self.stable].weight, backends[self.canary].weight
+
+    @property
+    def sum(self) -> int:
+        backends = self.rule.backend_refs
+        return backends[self.stable].effective_weight + backends[self.canary].effective_weight
+
+    @property
+    def canary_percent(self) -> int:
+        canary = self.rule.backend_refs[self.canary].effective_weight
+        return 100 * canary // self.sum if self.sum else 0
+
+    def weights_for(self, percent: int) -> tuple[int, int]:
+        """Returns the stable and the canary weight. It rounds up, so `canary_percent` matches."""
+        whole = self.sum if self.others else 100
+        canary = -(-whole * percent // 100)
+        return whole - canary, canary
+
+
+def splits(route: HttpRoute, tracks: TrackServices, names: Sequence[str]) -> tuple[RuleSplit, ...]:
+    """Returns the splits of the named rules, or of every rule with both tracks if none is named.
+    Raises RouteMismatch."""
+    rules, where = route.spec.rules, f"{route.kind} {route.metadata.name}"
+    known, wanted = {rule.name for rule in rules}, set(names)
+    for name in names:
+        if name not in known:
+            has = listed([rule.name for rule in rules if rule.name])
+            raise RouteMismatch(f"cannot find rule {name!r} in {where}; it has {has}")
+    found = tuple(s for s in _every_split(route, tracks) if not names or s.rule.name in wanted)
+    split_names = {split.rule.name for split in found}
+    for rule in rules:
+        if rule.name in wanted and rule.name not in split_names:
+            backends = listed([backend.name for backend in rule.backend_refs])
+            raise RouteMismatch(
+                f"rule {rule.name!r} of {where} has the backends {backends}: must have one Service "
+                f"{tracks.stable!r} and one Service {tracks.canary!r}"
+            )
+    if not found:
+        raise RouteMismatch(
+            f"no rule of {where} has both backends: must have one Service {tracks.stable!r} and "
+            f"one Service {tracks.canary!r}"
+        )
+    for split in found:
+        if split.others and split.sum < LEAST_SUM:
+            raise RouteMismatch(
+                f"rule {split.index} of {where} has other backends too, and the weights of "
+                f"{tracks.stable!r} and {tracks.canary!r} add up to {split.sum}: must be "
+                f"{LEAST_SUM} or more, with the other weights in proportion"
+            )
+    return found
+
+
+def shift(
+    route: HttpRoute,
+    found: Sequence[RuleSplit],
+    weight: int,
+    hot_upgrade: str,
+    tracks: TrackServices,
+) -> Patch | None:
+    """Gives the canary this weight in percent, and keeps the original weights in the annotation.
+    Returns None if nothing changes."""
+    originals = original_weights.read(route.metadata, OriginalWeights)
+    before = originals[hot_upgrade].weights if hot_upgrade in originals else {}
+    new = {split.key: split.weights for split in found if split.key not in before}
+    outdated = [split for split in found if split.weights != split.weights_for(weight)]
+    if not outdated and not new:
+        return None
+    operations = [same(route.metadata)]
+    if new:
+        weights = {**before, **new}
+        originals[hot_upgrade] = OriginalWeights(tracks.stable, tracks.canary, weights)
+        operations += original_weights.write(route.metadata, originals)
+    for split in outdated:
+        operations += _set_weights(split, *split.weights_for(weight))
+    what = f"shifts {weight} % to Service {tracks.canary}"
+    return Patch(ROUTES[route.kind], route.metadata.name, tuple(operations), what)
+
+
+def restore(route: HttpRoute, hot_upgrade: str) -> Patch | None:
+    """Restores the weights of the rules that still exist. Returns None if none were saved."""
+
+    def operations(original: OriginalWeights) -> Iterator[Operation]:
+        tracks = TrackServices(original.stable_service, original.canary_service)
+        for split in _every_split(route, tracks):
+            if split.key in original.weights:
+                yield from _set_weights(split, *original.weights[split.key])
+
+    return original_weights.restore(
+        ROUTES[route.kind], route.metadata, hot_upgrade, OriginalWeights, operations
+    )
+
+
+def _every_split(route: HttpRoute, tracks: TrackServices) -> tuple[RuleSplit, ...]:
+    """Returns a split for each rule that has each track exactly once."""
+    found = []
+    for index, rule in enumerate(route.spec.rules):
+        stable = _backend_indexes(route, rule, tracks.stable)
+        canary = _backend_indexes(route, rule, tracks.canary)
+        if len(stable) != 1 or len(canary) != 1:
+            continue
+        others = any(
+            backend.effective_weight > 0 and at not in (stable[0], canary[0])
+            for at, backend in enumerate(rule.backend_refs)
+        )
+        found.append(RuleSplit(index, rule, stable[0], canary[0], others))
+    return tuple(found)
+
+
+def _backend_indexes(route: HttpRoute, rule: Rule, service: str) -> list[int]:
+    def matches(backend: BackendRef) -> bool:
+        same_namespace = backend.namespace in ("", route.metadata.namespace)
+        is_service = (backend.group, backend.kind, backend.name) == ("", "Service", service)
+        return is_service and same_namespace
+
+    return [index for index, backend in enumerate(rule.backend_refs) if matches(backend)]
+
+
+def _set_weights(split: RuleSplit, stable: int | None, canary: int | None) -> Iterator[Operation]:
+    path, backends = f"/spec/rules/{split.index}", split.rule.backend_refs
+    if split.rule.name:
+        yield {"op": "test", "path": f"{path}/name", "value": split.rule.name}
+    for at, weight in ((split.stable, stable), (split.canary, canary)):
+        backend = f"{path}/backendRefs/{at}"
+        yield {"op": "test", "path": f"{backend}/name", "value": backends[at].name}
+        yield from set_weight(backend, weight, backends[at].weight)
 
 
 @dataclass(frozen=True)
@@ -53,8 +222,8 @@ class GatewayRoute:
         return services.revision_of(service) if service else ""
 
     def shift(self, weight: int, hot_upgrade: str) -> list[Patch]:
-        splits = self._splits()
-        patch = gateway_patches.shift(self.route, splits, weight, hot_upgrade, self.tracks)
+        found = self._splits()
+        patch = shift(self.route, found, weight, hot_upgrade, self.tracks)
         return [patch] if patch else []
 
     def bind(self, revisions: Mapping[str, str]) -> list[Patch]:
@@ -66,9 +235,9 @@ class GatewayRoute:
         return [patch for patch in map(services.unbind, found) if patch]
 
     def restore(self, hot_upgrade: str) -> list[Patch]:
-        patch = gateway_patches.restore(self.route, hot_upgrade)
+        patch = restore(self.route, hot_upgrade)
         return [patch] if patch else []
 
     def _splits(self) -> tuple[RuleSplit, ...]:
         """Raises RouteMismatch."""
-        return gateway_patches.splits(self.route, self.tracks, self.rules)
+        return splits(self.route, self.tracks, self.rules)

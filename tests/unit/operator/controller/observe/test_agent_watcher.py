@@ -15,8 +15,11 @@ from hotupgrade_api.network_policy import NetworkPolicy, NetworkPolicyMode
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_operator.clients.agents.client import AgentRefused, AgentUnreachable
 from hotupgrade_operator.clients.api.call import ApiError
-from hotupgrade_operator.controller.observe.agent_poller import AgentPoller
-from hotupgrade_operator.controller.observe.agent_watcher import PAUSE_SECONDS, REQUESTS_IN_A_ROW
+from hotupgrade_operator.controller.observe.agent_poller import (
+    PAUSE_SECONDS,
+    REQUESTS_IN_A_ROW,
+    AgentPoller,
+)
 from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.wanted.find import find_wanted
 from tests.worlds.examples import NOW

@@ -9,7 +9,7 @@ from hotupgrade_api.agent_messages import PodState, Progress
 from hotupgrade_api.resource import NewPods, NewPodsRevision, Strategy
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_api.revision import revision_of
-from hotupgrade_operator.features.network_policies.fetching_pods import fetching_pods, starting_pods
+from hotupgrade_operator.features.network_policies.own_policies import fetching_pods, starting_pods
 from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
 from hotupgrade_operator.release.rollout.decision import Goal

@@ -17,7 +17,7 @@ from hotupgrade_operator.release.model.actions import (
     DeleteStuckPod,
     TryAgentImage,
 )
-from hotupgrade_operator.release.model.injection_view import InjectionView
+from hotupgrade_operator.release.model.observation import InjectionView
 from hotupgrade_operator.release.wanted.injection import refusal
 from tests.worlds.followed_image import FOLLOWS, until_it_rolls
 from tests.worlds.image_world import image_world
