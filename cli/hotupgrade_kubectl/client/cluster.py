@@ -12,16 +12,8 @@ from kubernetes.aio import client
 from hotupgrade_api.json_input import decode_shared
 from hotupgrade_api.request import Request
 from hotupgrade_api.resource import ANNOTATION_REQUEST, KIND, LABEL_NAME, WorkloadRef
-from hotupgrade_kubectl.client.api_request import (
-    STRATEGIC_MERGE,
-    CannotReach,
-    NotFound,
-    Refused,
-    create,
-    delete,
-    get,
-    merge,
-)
+from hotupgrade_kubectl.client import api_request
+from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, Refused
 from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
@@ -96,30 +88,30 @@ class Cluster:
     async def create_hot_upgrade(self, whole: Mapping[str, Any]) -> None:
         what = f"create a HotUpgrade in namespace {self._namespace}"
         try:
-            await create(self._api, what, HOT_UPGRADES.path(self._namespace), whole)
+            await api_request.create(self._api, what, HOT_UPGRADES.path(self._namespace), whole)
         except NotFound as error:
             raise NotFound(f"{error}; {NOT_INSTALLED}") from error
 
     async def patch_hot_upgrade(self, name: str, patch: Mapping[str, Any]) -> None:
         what = f"patch HotUpgrade {name} in namespace {self._namespace}"
-        await merge(self._api, what, HOT_UPGRADES.path(self._namespace, name), patch)
+        await api_request.merge(self._api, what, HOT_UPGRADES.path(self._namespace, name), patch)
 
     async def delete_hot_upgrade(self, name: str) -> None:
         what = f"delete HotUpgrade {name} in namespace {self._namespace}"
-        await delete(self._api, what, HOT_UPGRADES.path(self._namespace, name))
+        await api_request.delete(self._api, what, HOT_UPGRADES.path(self._namespace, name))
 
     async def hot_upgrades(self, everywhere: bool) -> list[HotUpgrade]:
         what = f"list HotUpgrades in {self._where(everywhere)}"
         path = HOT_UPGRADES.path("" if everywhere else self._namespace)
         try:
-            raw = await get(self._api, what, path)
+            raw = await api_request.get(self._api, what, path)
         except NotFound as error:
             raise NotFound(f"{error}; {NOT_INSTALLED}") from error
         return [each.read() for each in _decoded(what, raw, _Page[StoredHotUpgrade]).items]
 
     async def names(self, resource: Resource) -> list[str]:
         what = f"list {resource.plural}"
-        raw = await get(self._api, what, resource.path(self._namespace))
+        raw = await api_request.get(self._api, what, resource.path(self._namespace))
         return sorted(each.metadata.name for each in _decoded(what, raw, _Page[_Named]).items)
 
     async def snapshot(self, name: str) -> Snapshot:
@@ -141,7 +133,7 @@ class Cluster:
                     what = f"read the metrics of the agent in {pod.name}"
                     target = f"{pod.name}:{pod.metrics_port}"
                     path = PODS.path(self._namespace, target, "proxy", "metrics")
-                    raw = await get(self._api, what, path)
+                    raw = await api_request.get(self._api, what, path)
             except (CannotReach, NotFound) as error:
                 return Processes(unknown=str(error))
             return read(raw[:MOST_PAGE_BYTES].decode(errors="replace"))
@@ -158,7 +150,7 @@ class Cluster:
         """A workload of apps/v1, as the API server returns it."""
         what = f"read {ref.kind} {ref.name} in namespace {self._namespace}"
         resource = workloads(ref.kind)
-        return await get(self._api, what, resource.path(self._namespace, ref.name))
+        return await api_request.get(self._api, what, resource.path(self._namespace, ref.name))
 
     async def read_workload(self, ref: WorkloadRef) -> Workload:
         try:
@@ -172,7 +164,7 @@ class Cluster:
         for name in workload.writable_claims(container).difference(claims):
             what = f"read PersistentVolumeClaim {name} in namespace {self._namespace}"
             try:
-                raw = await get(self._api, what, CLAIMS.path(self._namespace, name))
+                raw = await api_request.get(self._api, what, CLAIMS.path(self._namespace, name))
             except (NotFound, Refused):
                 return workload
             claims[name] = _decoded(what, raw, Claim).spec.access_modes
@@ -182,12 +174,14 @@ class Cluster:
         """Changes the pod template of a workload of apps/v1. Containers are merged by name."""
         what = f"patch {ref.kind} {ref.name} in namespace {self._namespace}"
         path = workloads(ref.kind).path(self._namespace, ref.name)
-        await merge(self._api, what, path, {"spec": {"template": template}}, STRATEGIC_MERGE)
+        await api_request.merge(
+            self._api, what, path, {"spec": {"template": template}}, api_request.STRATEGIC_MERGE
+        )
 
     async def route_object(self, resource: Resource, name: str) -> bytes:
         """A route, or an object that it refers to, as the API server returns it."""
         what = f"read {resource.plural} {name} in namespace {self._namespace}"
-        return await get(self._api, what, resource.path(self._namespace, name))
+        return await api_request.get(self._api, what, resource.path(self._namespace, name))
 
     async def pods(self, name: str) -> list[Pod]:
         """The pods with the HotUpgrade's label."""
@@ -210,14 +204,14 @@ class Cluster:
 
     async def log(self, pod: str, query: Mapping[str, str]) -> bytes:
         what = f"read the log of {pod} in namespace {self._namespace}"
-        return await get(self._api, what, PODS.path(self._namespace, pod, "log"), query)
+        return await api_request.get(self._api, what, PODS.path(self._namespace, pod, "log"), query)
 
     async def events(self, name: str) -> list[Event]:
         """The oldest first."""
         what = f"list the events in namespace {self._namespace}"
         selector = f"involvedObject.kind={KIND},involvedObject.name={name}"
         query = {"fieldSelector": selector}
-        raw = await get(self._api, what, EVENTS.path(self._namespace), query)
+        raw = await api_request.get(self._api, what, EVENTS.path(self._namespace), query)
         events = _decoded(what, raw, _Page[Event]).items
         return sorted(events, key=lambda event: event.last_timestamp or "")
 
@@ -230,7 +224,7 @@ class Cluster:
         query = {**selector, "limit": str(PAGE)}
         found: list[T] = []
         while True:
-            page = _decoded(what, await get(self._api, what, path, query), kind)
+            page = _decoded(what, await api_request.get(self._api, what, path, query), kind)
             found += page.items
             if not page.metadata.continue_:
                 return found
@@ -238,7 +232,7 @@ class Cluster:
 
     async def _read_hot_upgrade(self, name: str, kind: type[T]) -> T:
         what = f"read HotUpgrade {name} in namespace {self._namespace}"
-        raw = await get(self._api, what, HOT_UPGRADES.path(self._namespace, name))
+        raw = await api_request.get(self._api, what, HOT_UPGRADES.path(self._namespace, name))
         return _decoded(what, raw, kind)
 
 

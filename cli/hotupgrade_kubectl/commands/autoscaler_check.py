@@ -10,16 +10,7 @@ from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run_answer
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint.template import Object
-from hotupgrade_operator.for_plugin.features import (
-    LIMIT_RANGES,
-    FuturePod,
-    ResourceAutoscaler,
-    StoredAutoscaler,
-    StoredHorizontal,
-    StoredScaledObject,
-    misled_autoscalers,
-    pod_for_dry_run,
-)
+from hotupgrade_operator.for_plugin import features
 from hotupgrade_operator.for_plugin.objects import PODS
 
 UNCHECKED = "The condition Preflight will show whether the added containers mislead an autoscaler."
@@ -45,24 +36,24 @@ async def warnings(cluster: Cluster, enabled: Enabled) -> list[str]:
         return lines
     ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, enabled)
     template = enabled.workload["spec"]["template"]
-    pod = FuturePod(template, admitted, ranges, enabled.stops_first)
-    for each in misled_autoscalers(found, enabled.spec, pod):
+    pod = features.FuturePod(template, admitted, ranges, enabled.stops_first)
+    for each in features.misled_autoscalers(found, enabled.spec, pod):
         lines += [f"Warn: {each.advice}", *[f"    {each.command}"] * bool(each.command)]
     return lines
 
 
 async def _autoscalers(
     cluster: Cluster, ref: WorkloadRef
-) -> tuple[list[ResourceAutoscaler], list[str]]:
+) -> tuple[list[features.ResourceAutoscaler], list[str]]:
     """Those of the workload that measure CPU or memory, and a warning if some are unknown."""
-    horizontal, scaled = list[StoredAutoscaler](), list[StoredAutoscaler]()
+    horizontal, scaled = list[features.StoredAutoscaler](), list[features.StoredAutoscaler]()
     lines = list[str]()
     try:
-        horizontal = await _stored(cluster, StoredHorizontal, ref)
+        horizontal = await _stored(cluster, features.StoredHorizontal, ref)
     except CannotReach as error:
         lines = [f"Warn: {error}. {UNCHECKED}"]
     try:
-        scaled = await _stored(cluster, StoredScaledObject, ref)
+        scaled = await _stored(cluster, features.StoredScaledObject, ref)
     except CannotReach as error:
         # Few roles name this kind, and the API server refuses it also where KEDA is not installed.
         if any(each.metadata.is_of_keda for each in horizontal):
@@ -71,8 +62,8 @@ async def _autoscalers(
 
 
 async def _stored(
-    cluster: Cluster, kind: type[StoredAutoscaler], ref: WorkloadRef
-) -> list[StoredAutoscaler]:
+    cluster: Cluster, kind: type[features.StoredAutoscaler], ref: WorkloadRef
+) -> list[features.StoredAutoscaler]:
     """Those that scale the workload. Raises CannotReach."""
     found = []
     with suppress(NotFound):  # KEDA is not installed
@@ -85,7 +76,7 @@ async def _stored(
 async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
     """A pod as the API server would create it, with the sidecars of other webhooks, and with an
     agent as the chart's values make it. None if that is refused, as to a user who may only read."""
-    pod = pod_for_dry_run(enabled.name, enabled.spec, enabled.workload)
+    pod = features.pod_for_dry_run(enabled.name, enabled.spec, enabled.workload)
     what = f"try a pod in namespace {cluster.namespace}"
     try:
         raw = await dry_run_answer(cluster.api, what, PODS.path(cluster.namespace), pod)
@@ -97,6 +88,6 @@ async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
 async def _limit_ranges(cluster: Cluster) -> list[Object]:
     """Empty if the user may not list them."""
     try:
-        return await cluster.objects(LIMIT_RANGES, everywhere=False)
+        return await cluster.objects(features.LIMIT_RANGES, everywhere=False)
     except (NotFound, CannotReach):
         return []

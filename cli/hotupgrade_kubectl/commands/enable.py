@@ -33,19 +33,14 @@ from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
 from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
+from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.manifests import (
     OVERLAPPING,
     NotInjected,
     plan_release,
     scope_of,
 )
-from hotupgrade_operator.for_plugin.objects import (
-    Container,
-    Template,
-    Workload,
-    kernels_for,
-    read_workload,
-)
+from hotupgrade_operator.for_plugin.objects import Container, Template, Workload
 
 ARCHITECTURE = "kubernetes.io/arch"
 NAME = re.compile(r"[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?")  # of an object, and a label's value
@@ -93,12 +88,12 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
     raw = await cluster.workload(ref)
     try:
         whole_images = await allows_scope_image(cluster, ref)
-        whole, workload = decode(raw, Object), read_workload(raw, ref.kind)
+        whole, workload = decode(raw, Object), objects.read_workload(raw, ref.kind)
         changes = await _find_changes(cluster, asked, workload.spec.template)
         if workload.owner and not (asked.ignores_owner or changes.has_label):
             raise CannotEnable(OWNED.format(owner=workload.owner, label=LABEL_NAME))
         workload = await cluster.with_claims(workload, changes.spec["container"])
-        kernels = kernels_for(whole["spec"]["template"]["spec"], await cluster.nodes())
+        kernels = objects.kernels_for(whole["spec"]["template"]["spec"], await cluster.nodes())
         workload = replace(workload, kernels=kernels)
         changes = replace(changes, is_releasing=await _is_releasing(cluster, changes, workload))
         if _must_ask(asked, changes, workload, whole_images) and not _confirms(console):

@@ -11,13 +11,7 @@ from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.for_plugin.logs import (
-    BEFORE,
-    LAST_LINE,
-    NOT_STARTED,
-    last_line,
-    read_lines,
-)
+from hotupgrade_operator.for_plugin import logs
 from hotupgrade_operator.for_plugin.objects import format_time
 from hotupgrade_operator.for_plugin.statuses import entry
 
@@ -32,14 +26,16 @@ async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
         status = (await cluster.hot_upgrade(name)).status
         rejected = entry(status, status.rejected_revision)
         if rejected and (line := await _read(cluster, name, status, rejected)):
-            return message.replace(rejected.message, f"{rejected.message}; {LAST_LINE}{line}", 1)
+            return message.replace(
+                rejected.message, f"{rejected.message}; {logs.LAST_LINE}{line}", 1
+            )
     return message
 
 
 async def _read(
     cluster: Cluster, name: str, status: HotUpgradeStatus, rejected: HistoryEntry
 ) -> str:
-    if rejected.reason not in NOT_STARTED or status.failure_log.lines or not status.upgrades:
+    if rejected.reason not in logs.NOT_STARTED or status.failure_log.lines or not status.upgrades:
         return ""
     failed = rejected.pod or older_status.failed_pod(rejected)
     if (pod := next((p for p in await cluster.pods(name) if p.name == failed), None)) is None:
@@ -47,7 +43,7 @@ async def _read(
     since, twin = status.upgrades[-1].started_at, pod.record.twin
     period = {
         "timestamps": "true",
-        "sinceTime": format_time(datetime.fromisoformat(since) - BEFORE),
+        "sinceTime": format_time(datetime.fromisoformat(since) - logs.BEFORE),
     }
     # The twin restarts after a rollback.
     places = [{"container": twin}, {"container": twin, "previous": "true"}] if twin else []
@@ -58,6 +54,6 @@ async def _read(
         for place in places:
             with suppress(CannotReach):
                 raw = await cluster.log(pod.name, {**place, **period, **LIMITS})
-                if line := last_line(read_lines(raw), since, is_alone):
+                if line := logs.last_line(logs.read_lines(raw), since, is_alone):
                     return line
     return ""

@@ -16,19 +16,14 @@ from hotupgrade_kubectl.lint.finding import Severity
 from hotupgrade_kubectl.lint.scan import Note, Scan, Scanned, scan
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
 from hotupgrade_kubectl.output.tables import new_table
+from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.features import POLICIES
-from hotupgrade_operator.for_plugin.objects import (
-    CLAIMS,
-    HOLD_FIELDS,
-    HOT_UPGRADES,
-    Resource,
-    workloads,
-)
+from hotupgrade_operator.for_plugin.objects import Resource
 
 KINDS = {
-    **{kind: workloads(kind) for kind in HOLD_FIELDS},
-    "PersistentVolumeClaim": CLAIMS,
-    KIND: HOT_UPGRADES,
+    **{kind: objects.workloads(kind) for kind in objects.HOLD_FIELDS},
+    "PersistentVolumeClaim": objects.CLAIMS,
+    KIND: objects.HOT_UPGRADES,
     "NetworkPolicy": POLICIES,
     "Rollout": Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
 }
@@ -67,7 +62,7 @@ async def of_cluster(cluster: Cluster, everywhere: bool) -> Scan:
             continue
         found += [Document.without_text({**each, **named}) for each in items]
     refused.pop("Rollout", None)  # RBAC also refuses a kind that does not exist
-    if refused.keys() >= HOLD_FIELDS.keys():
+    if refused.keys() >= objects.HOLD_FIELDS.keys():
         raise next(iter(refused.values()))
     return scan(found, [str(error) for error in refused.values()], await cluster.nodes())
 

@@ -9,12 +9,7 @@ from hotupgrade_kubectl.commands.request import RequestFailed, new_request, requ
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_operator.for_plugin.objects import app_container, follows_workload
-from hotupgrade_operator.for_plugin.statuses import (
-    StableVersion,
-    named,
-    stable_images,
-    stable_revisions,
-)
+from hotupgrade_operator.for_plugin.statuses import stable_versions
 
 
 async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: float) -> None:
@@ -30,11 +25,11 @@ async def undo(cluster: Cluster, console: Console, name: str, to: str, seconds: 
         await request(cluster, console, name, new_request(Verb.UNDO), seconds)
 
 
-def stable_versions_of(found: HotUpgrade) -> list[StableVersion]:
+def stable_versions_of(found: HotUpgrade) -> list[stable_versions.StableVersion]:
     """What `undo` can go back to, the newest first."""
     if follows_workload(found.spec.artifact):
-        return stable_images(found.status)
-    return stable_revisions(found.status)
+        return stable_versions.stable_images(found.status)
+    return stable_versions.stable_revisions(found.status)
 
 
 async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: str) -> None:
@@ -64,8 +59,8 @@ async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: 
     show_line(console, f"{found.name}: undo has set the image of {workload} to {image}")
 
 
-def _named(versions: list[StableVersion], name: str) -> str:
+def _named(versions: list[stable_versions.StableVersion], name: str) -> str:
     try:
-        return named(versions, name).key
+        return stable_versions.named(versions, name).key
     except LookupError as error:
         raise RequestFailed(f"cannot undo: {error}") from None

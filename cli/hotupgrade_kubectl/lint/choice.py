@@ -10,28 +10,14 @@ import msgspec
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
+from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.document import Document, Index
-from hotupgrade_kubectl.lint.enabling import (
-    CannotEnable,
-    Object,
-    UnknownContainer,
-    find_container,
-    new_spec,
-    warnings,
-    what_goes_hot,
-    with_overlap,
-    with_scope,
-)
+from hotupgrade_kubectl.lint.enabling import CannotEnable, Object, UnknownContainer
 from hotupgrade_kubectl.lint.linter import hot_upgrades
 from hotupgrade_kubectl.lint.pods import workload_of
+from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.manifests import Delivery, NotInjected, Planned, plan_release
-from hotupgrade_operator.for_plugin.objects import (
-    APPS,
-    HOLD_FIELDS,
-    Template,
-    Workload,
-    without_nulls,
-)
+from hotupgrade_operator.for_plugin.objects import Template, Workload
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
@@ -74,7 +60,7 @@ def revised(spec: Object, workload: Workload, options: Options, former: Overlap)
     A new scope replaces the pods. So it is chosen again only if the user changes whether the app
     stops first, and a scope that the spec names stays unless the other has fewer obstacles.
     """
-    before = _delivered({**spec, "handoff": with_overlap(spec, former)}, workload, options)
+    before = _delivered({**spec, "handoff": enabling.with_overlap(spec, former)}, workload, options)
     after = _delivered(spec, workload, options)
     if options.scope or before.may_overlap == after.may_overlap:
         return _for_a_stop(spec, workload, options)
@@ -118,7 +104,7 @@ def _delivered(spec: Object, workload: Workload, options: Options) -> Delivery:
 
 
 def is_workload(document: Document) -> bool:
-    return document.api_version == APPS and document.kind in HOLD_FIELDS
+    return document.api_version == objects.APPS and document.kind in objects.HOLD_FIELDS
 
 
 def workloads_with_specs(
@@ -128,7 +114,7 @@ def workloads_with_specs(
     specs = {}
     for each in hot_upgrades(found):
         with suppress(msgspec.ValidationError):
-            spec = msgspec.convert(without_nulls(each.value.get("spec")), HotUpgradeSpec)
+            spec = msgspec.convert(objects.without_nulls(each.value.get("spec")), HotUpgradeSpec)
             specs[each.namespace, spec.workload_ref.kind, spec.workload_ref.name] = spec
     for each in filter(is_workload, found):
         yield each, specs.get((each.namespace, each.kind, each.name))
@@ -138,8 +124,8 @@ def planned(document: Document, spec: HotUpgradeSpec | None, index: Index) -> Pl
     """Without a spec, for the one that `enable` would write. Raises CANNOT_PLAN."""
     template = _template(document)
     if spec is None:
-        plain = new_spec(document.kind, document.name)
-        plain["container"] = find_container(template, document.name, "").name
+        plain = enabling.new_spec(document.kind, document.name)
+        plain["container"] = enabling.find_container(template, document.name, "").name
         workload = workload_of(document, msgspec.convert(plain, HotUpgradeSpec), index)
         spec = msgspec.convert(chosen(plain, workload, Options()), HotUpgradeSpec)
     return plan_release(spec, workload_of(document, spec, index), whole_images=True)
@@ -160,7 +146,7 @@ def for_workloads(found: Sequence[Document]) -> dict[str, list[str]]:
 
 
 def _template(document: Document) -> Template:
-    whole = msgspec.convert(without_nulls(document.value.get("spec")), Object)
+    whole = msgspec.convert(objects.without_nulls(document.value.get("spec")), Object)
     return msgspec.convert(whole.get("template"), Template)
 
 
@@ -170,13 +156,13 @@ def _explain(document: Document, spec: HotUpgradeSpec | None, index: Index) -> l
         return []
     found = planned(document, spec, index)
     if spec is not None:
-        return [] if found.delivery.obstacles else what_goes_hot(found)
+        return [] if found.delivery.obstacles else enabling.what_goes_hot(found)
     is_whole = found.delivery.scope is OciScope.IMAGE
     scope = "Image, if the chart has images.whole," if is_whole else "Path"
     choice = f"`enable` would choose scope {scope} and overlap {found.facts.spec.handoff.overlap}."
-    return [choice, *what_goes_hot(found), *warnings(found)]
+    return [choice, *enabling.what_goes_hot(found), *enabling.warnings(found)]
 
 
 def _with(spec: Object, scope: OciScope, overlap: Overlap | None) -> Object:
-    after = {**spec, "artifact": with_scope(spec.get("artifact"), scope)}
-    return {**after, "handoff": with_overlap(spec, overlap)} if overlap else after
+    after = {**spec, "artifact": enabling.with_scope(spec.get("artifact"), scope)}
+    return {**after, "handoff": enabling.with_overlap(spec, overlap)} if overlap else after

@@ -7,18 +7,14 @@ from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.resource import GROUP, TEMPLATE_KIND, HotUpgradeSpec
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Severity
-from hotupgrade_operator.for_plugin.features import (
-    expansion_problem,
-    template_names,
-    template_problem,
-)
+from hotupgrade_operator.for_plugin import features
 from hotupgrade_operator.for_plugin.objects import without_nulls
 
 
 def problem_of_use(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> str:
     """Empty also if a template is not in the files, or has an error of its own."""
     templates = {}
-    for name in template_names(spec):
+    for name in features.template_names(spec):
         if (found := rest.find(GROUP, TEMPLATE_KIND, hot_upgrade.namespace, name)) is None:
             return ""
         try:
@@ -26,9 +22,9 @@ def problem_of_use(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> 
             templates[name] = msgspec.convert(value, AnalysisTemplateSpec)
         except msgspec.ValidationError:
             return ""
-        if template_problem(templates[name]):
+        if features.template_problem(templates[name]):
             return ""
-    return expansion_problem(spec, templates) if templates else ""
+    return features.expansion_problem(spec, templates) if templates else ""
 
 
 def absent(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Finding]:
@@ -40,6 +36,6 @@ def absent(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fin
             "check both files together",
             Severity.WARNING,
         )
-        for index, name in enumerate(template_names(spec))
+        for index, name in enumerate(features.template_names(spec))
         if rest.find(GROUP, TEMPLATE_KIND, hot_upgrade.namespace, name) is None
     ]

@@ -7,16 +7,8 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.for_plugin.statuses import (
-    MOST_CHARACTERS,
-    UNREAD,
-    ConditionType,
-    accepted_spec,
-    decode_problem,
-    version_name,
-    wanted_artifact,
-    wanted_revision,
-)
+from hotupgrade_operator.for_plugin import statuses
+from hotupgrade_operator.for_plugin.statuses import ConditionType
 
 
 class _Annotations(msgspec.Struct, frozen=True):
@@ -53,18 +45,18 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     def open_request(self) -> str:
         """The request that the operator has not handled yet; empty if there is none. An annotation
         does not change the generation, so is_observed does not tell."""
-        text = self.metadata.annotations.request[:MOST_CHARACTERS]
+        text = self.metadata.annotations.request[: statuses.MOST_CHARACTERS]
         return "" if text == self.status.handled_request else text
 
     @property
     def artifact(self) -> Artifact | None:
         """The spec's; an image has its digest, as soon as the operator knows it."""
-        return wanted_artifact(self.spec.artifact, self.status)
+        return statuses.wanted_artifact(self.spec.artifact, self.status)
 
     @property
     def wanted(self) -> str:
         """The spec's revision."""
-        return wanted_revision(self.artifact, self.status)
+        return statuses.wanted_revision(self.artifact, self.status)
 
     @property
     def is_rejected(self) -> bool:
@@ -100,7 +92,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
         return self.status.is_true(condition)
 
     def name_of(self, revision: str, version: str) -> str:
-        return version_name(revision, version, self.status)
+        return statuses.version_name(revision, version, self.status)
 
     @property
     def stable(self) -> str:
@@ -126,9 +118,11 @@ class StoredHotUpgrade(msgspec.Struct, frozen=True):
         try:
             status = decode(self.status, HotUpgradeStatus)
         except msgspec.DecodeError as error:
-            return HotUpgrade(self.metadata, UNREAD, problem=f"cannot read status: {error}")
+            return HotUpgrade(
+                self.metadata, statuses.UNREAD, problem=f"cannot read status: {error}"
+            )
         try:
             return HotUpgrade(self.metadata, decode(self.spec, HotUpgradeSpec), status)
         except msgspec.DecodeError as error:
-            last = accepted_spec(status) or UNREAD
-            return HotUpgrade(self.metadata, last, status, decode_problem(error))
+            last = statuses.accepted_spec(status) or statuses.UNREAD
+            return HotUpgrade(self.metadata, last, status, statuses.decode_problem(error))

@@ -18,7 +18,7 @@ from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.age import age
 from hotupgrade_kubectl.output.progress import gap_text
 from hotupgrade_operator.for_plugin.objects import seconds_since
-from hotupgrade_operator.for_plugin.statuses import duration_text
+from hotupgrade_operator.for_plugin.statuses import upgrade_records
 
 MOST_PODS = 30  # so that the tree fits on a screen
 MOST_EVENTS = 8
@@ -107,7 +107,7 @@ def _last_upgrade(hot_upgrade: HotUpgrade, now: datetime) -> Text | None:
     by = f" by {last.author.text}" if last.author.text else ""
     text = f"upgrade to {last.name}: started {age(last.started_at, now)} ago{by}"
     if last.result:
-        text += f"; {last.result} after {duration_text(last)}"
+        text += f"; {last.result} after {upgrade_records.duration_text(last)}"
     return Text(f"{text}; {last.method.lower()}" if last.method else text)
 
 

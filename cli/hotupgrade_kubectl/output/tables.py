@@ -8,13 +8,7 @@ from rich.table import Table
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.age import age
-from hotupgrade_operator.for_plugin.statuses import (
-    duration_text,
-    measured_text,
-    records_of,
-    running,
-    why_text,
-)
+from hotupgrade_operator.for_plugin.statuses import records_of, upgrade_records
 
 
 def listing(found: Iterable[HotUpgrade], all_namespaces: bool, now: datetime) -> Table:
@@ -46,7 +40,7 @@ def history(hot_upgrade: HotUpgrade, now: datetime) -> Table:
     records = records_of(hot_upgrade.status)
     measured = any(each.metrics for each in records)
     table = new_table([*columns, *["MEASURED"] * measured, "WHY"])
-    stable = running(records)
+    stable = upgrade_records.running(records)
     for each in reversed(records):
         time = each.ended_at or each.started_at
         row = (
@@ -55,11 +49,11 @@ def history(hot_upgrade: HotUpgrade, now: datetime) -> Table:
             "Stable (now)" if each is stable else each.result or "UnderWay",
             age(time, now) if time else "",
             each.started_at,
-            duration_text(each),
+            upgrade_records.duration_text(each),
             each.method,
             each.author.text,
-            *[measured_text(each)] * measured,
-            without_secrets(why_text(each)),
+            *[upgrade_records.measured_text(each)] * measured,
+            without_secrets(upgrade_records.why_text(each)),
         )
         table.add_row(*(cell or "-" for cell in row))
     return table

@@ -16,13 +16,8 @@ from aiohttp.typedefs import Handler
 from hotupgrade_api import clock, tls
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_operator.admission.admission_review import (
-    Name,
-    Request,
-    allowed,
-    denied,
-    read_request,
-)
+from hotupgrade_operator.admission import admission_review
+from hotupgrade_operator.admission.admission_review import Name, Request
 from hotupgrade_operator.admission.holds.controller_webhook import ControllerWebhook
 from hotupgrade_operator.admission.holds.recreated_workload import RecreationWebhook
 from hotupgrade_operator.admission.holds.rollout_webhook import RolloutWebhook
@@ -118,7 +113,7 @@ class Webhook:
         return await handler(request)
 
     async def _review(self, incoming: web.Request) -> web.Response:
-        request = await read_request(incoming, _LabelledPod)
+        request = await admission_review.read_request(incoming, _LabelledPod)
         operations, warning = list[dict[str, Any]](), ""
         began = clock.monotonic()
         try:
@@ -128,7 +123,7 @@ class Webhook:
         except CommandUnknown as error:
             await asyncio.sleep(began + DENIAL_SECONDS - clock.monotonic())
             why = f"hotupgrade reads the command of {error.record.image}: try again in some seconds"
-            return denied(request, why)
+            return admission_review.denied(request, why)
         except asyncio.CancelledError:
             log.warning("cannot inject a pod of %s in time: the caller has gone", request.namespace)
             metrics.INJECTIONS.labels("error").inc()
@@ -139,7 +134,7 @@ class Webhook:
             result = "error"
         if not _is_trial(request):
             metrics.INJECTIONS.labels(result).inc()
-        return allowed(request, operations, warning)
+        return admission_review.allowed(request, operations, warning)
 
     async def _injected(self, request: Request) -> tuple[dict[str, Any], str]:
         """Returns the pod to store, and why it was not injected, or "" if it was.

@@ -9,13 +9,9 @@ from hotupgrade_api import clock
 from hotupgrade_api.log_lines import log_fields
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.cluster import Cluster
+from hotupgrade_operator.controller import idle
 from hotupgrade_operator.controller.act.executor import Executor
-from hotupgrade_operator.controller.idle import (
-    BLOCKED_SECONDS,
-    IdleTracker,
-    nothing_to_do,
-    waits_for_pods,
-)
+from hotupgrade_operator.controller.idle import IdleTracker
 from hotupgrade_operator.controller.observe.observer import Observer
 from hotupgrade_operator.features.analysis.measurements import due_queries
 from hotupgrade_operator.features.autoscalers.holding import with_held_autoscalers
@@ -110,7 +106,7 @@ class Reconciler:
             self._observer.injection.forget(seen.key)
         changing = await self._clean_up(seen.key)
         if changing is None:
-            return BLOCKED_SECONDS
+            return idle.BLOCKED_SECONDS
         return CHANGING_SECONDS if changing else self._idle.next_seconds(seen.key)
 
     async def _reconcile(self, resource: HotUpgradeObject) -> float:
@@ -152,7 +148,7 @@ class Reconciler:
     ) -> float:
         """Also notes whether the HotUpgrade is idle. With `are_watched`, no agent needs a call."""
         key, stages = wanted.seen.key, plan.stages
-        if not wanted.images.is_busy and nothing_to_do(wanted, plan, status, now):
+        if not wanted.images.is_busy and idle.nothing_to_do(wanted, plan, status, now):
             self._idle.record(wanted, views, plan)
             return self._idle.next_seconds(key)
         self._idle.reset(key)
@@ -161,7 +157,7 @@ class Reconciler:
             if command_is_due(wanted.seen.inspection_pods, now):
                 pause = min(pause, COMMAND_SECONDS + len(wanted.pods) * POD_SECONDS)
             return pause
-        if waits_for_pods(wanted, plan, status):
+        if idle.waits_for_pods(wanted, plan, status):
             return self._idle.next_seconds(key)
         changing = len(plan.actions) > len(stages.labels) + len(stages.short_lived_pods)
         reported = are_watched and plan.route is None  # nothing reports that proxies know a change

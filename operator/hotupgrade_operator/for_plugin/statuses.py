@@ -31,20 +31,9 @@ from hotupgrade_operator.release.model.revisions import (
     wanted_revision,
 )
 from hotupgrade_operator.release.model.wanted import Release, Wanted
+from hotupgrade_operator.release.rollout import stable_versions
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
-from hotupgrade_operator.release.rollout.stable_versions import (
-    StableVersion,
-    named,
-    stable_images,
-    stable_revisions,
-)
-from hotupgrade_operator.release.status.upgrade_records import (
-    duration_seconds,
-    duration_text,
-    measured_text,
-    running,
-    why_text,
-)
+from hotupgrade_operator.release.status import upgrade_records
 from hotupgrade_operator.release.validation.spec import decode_problem
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 

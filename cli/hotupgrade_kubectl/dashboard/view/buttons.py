@@ -11,7 +11,7 @@ from hotupgrade_kubectl.commands.undo import stable_versions_of
 from hotupgrade_kubectl.dashboard.view.words import Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.for_plugin.objects import follows_workload
-from hotupgrade_operator.for_plugin.statuses import StableVersion, previous_stable
+from hotupgrade_operator.for_plugin.statuses import previous_stable, stable_versions
 
 # The label, its tone, and the question before it is carried out.
 REQUESTS = {
@@ -73,7 +73,7 @@ def buttons(found: HotUpgrade, rights: Rights, now: datetime) -> list[Button]:
 
 
 def undo_button(
-    found: HotUpgrade, version: StableVersion, rights: Rights, now: datetime
+    found: HotUpgrade, version: stable_versions.StableVersion, rights: Rights, now: datetime
 ) -> Button | None:
     if follows_workload(found.spec.artifact):
         allowed = rights.set_image and version.key != found.status.image.ref
@@ -90,7 +90,7 @@ def undo_button(
     return Button(f"Undo to {name}", Tone.PLAIN, question, press) if allowed else None
 
 
-def _previous(found: HotUpgrade) -> StableVersion | None:
+def _previous(found: HotUpgrade) -> stable_versions.StableVersion | None:
     """What `undo` goes back to."""
     versions = stable_versions_of(found)
     if follows_workload(found.spec.artifact):

@@ -6,6 +6,7 @@ from datetime import datetime
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.resource import Step
 from hotupgrade_api.resource_status import PreflightLevel
+from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.buttons import Button, Rights, buttons
 from hotupgrade_kubectl.dashboard.view.listing import Summary, summary
 from hotupgrade_kubectl.dashboard.view.metrics import MetricRow, metrics
@@ -19,15 +20,7 @@ from hotupgrade_kubectl.dashboard.view.timeline import (
     failure_log,
     timeline,
 )
-from hotupgrade_kubectl.dashboard.view.words import (
-    Label,
-    Tone,
-    View,
-    condition,
-    counted,
-    duration,
-    is_upgrading,
-)
+from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output.progress import gap_text
@@ -79,9 +72,9 @@ def detail(
 def steps(found: HotUpgrade) -> list[StepRow]:
     """Empty unless the upgrade goes through them."""
     wanted, at = found.spec.strategy.steps, found.status.current_step_index
-    if not wanted or not is_upgrading(found) or found.status.going_back:
+    if not wanted or not words.is_upgrading(found) or found.status.going_back:
         return []
-    window = ("Rollback window", duration(found.spec.handoff.rollback_window_seconds))
+    window = ("Rollback window", words.duration(found.spec.handoff.rollback_window_seconds))
     return [
         StepRow(text, more, "now" if index == at else "done" if index < at else "next")
         for index, (text, more) in enumerate([*map(_step, wanted), window])
@@ -90,7 +83,7 @@ def steps(found: HotUpgrade) -> list[StepRow]:
 
 def _step(step: Step) -> tuple[str, str]:
     if isinstance(step.set_pods, int):
-        return "Upgrade", counted(step.set_pods, "pod")
+        return "Upgrade", words.counted(step.set_pods, "pod")
     if step.set_pods is not None:
         return "Upgrade", f"{step.set_pods.removesuffix('%')} % of the pods"
     if step.set_weight is not None:
@@ -98,13 +91,13 @@ def _step(step: Step) -> tuple[str, str]:
     if step.analysis is not None:
         return "Analysis", ", ".join(step.analysis.metrics)
     seconds = step.pause.duration_seconds if step.pause else None
-    return "Pause", "until promoted" if seconds is None else duration(seconds)
+    return "Pause", "until promoted" if seconds is None else words.duration(seconds)
 
 
 def _notices(found: HotUpgrade) -> list[Label]:
     """Problems that the sentence on top may not name, and the gap."""
     made = [
-        Label(kind.value, Tone.WAITS, without_secrets(condition(found, kind).message))
+        Label(kind.value, Tone.WAITS, without_secrets(words.condition(found, kind).message))
         for kind in (ConditionType.DEGRADED, ConditionType.SUPERSEDED)
         if found.is_true(kind)
     ]

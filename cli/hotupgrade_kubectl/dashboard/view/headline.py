@@ -4,18 +4,8 @@ from datetime import datetime
 
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.resource_status import MetricPhase, Phase
-from hotupgrade_kubectl.dashboard.view.words import (
-    Label,
-    Tone,
-    ago,
-    arriving,
-    condition,
-    counted,
-    duration,
-    is_restart,
-    is_upgrading,
-    since,
-)
+from hotupgrade_kubectl.dashboard.view import words
+from hotupgrade_kubectl.dashboard.view.words import Label, Tone
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.for_plugin.objects import seconds_since
 from hotupgrade_operator.for_plugin.statuses import PAUSING, ConditionType, Reason, entry
@@ -44,7 +34,7 @@ def needs_attention(found: HotUpgrade) -> bool:
     """Whether it will not get better without a person."""
     kinds = (ConditionType.STALLED, ConditionType.DEGRADED)
     waits = phase(found).tone in (Tone.WAITS, Tone.BAD)
-    blocked = condition(found, ConditionType.PREFLIGHT).status == "False"
+    blocked = words.condition(found, ConditionType.PREFLIGHT).status == "False"
     return waits or blocked or any(map(found.is_true, kinds))
 
 
@@ -55,7 +45,7 @@ def headline(found: HotUpgrade, now: datetime) -> Label:
 
 
 def _headline(found: HotUpgrade, now: datetime) -> tuple[str, str]:
-    status, ready = found.status, condition(found, ConditionType.READY)
+    status, ready = found.status, words.condition(found, ConditionType.READY)
     if found.problem:
         return "This HotUpgrade cannot be read", found.problem
     if not found.is_observed:
@@ -70,11 +60,11 @@ def _headline(found: HotUpgrade, now: datetime) -> tuple[str, str]:
         case Phase.STABLE if ready.reason != Reason.UPGRADED:
             return "No upgrade is under way", ready.message
         case Phase.STABLE:
-            return f"{_all_run(found)}, for {since(ready.last_transition_time, now)} now", ""
+            return f"{_all_run(found)}, for {words.since(ready.last_transition_time, now)} now", ""
         case Phase.ABORTED | Phase.ROLLING_BACK:
             return _rolled_back(found, now)
     why = "" if ready.reason in ORDINARY else ready.message
-    if not why and is_restart(found, status.update_revision):
+    if not why and words.is_restart(found, status.update_revision):
         why = f"Cause: {status.restart.cause}"
     if pausing := [each for each in status.analysis if each.phase in PAUSING]:
         why = pausing[0].message
@@ -92,9 +82,9 @@ def _rolled_back(found: HotUpgrade, now: datetime) -> tuple[str, str]:
     known = entry(status, status.rejected_revision)
     why = f"{known.reason}: {known.message}" if known else ""
     if status.phase == Phase.ROLLING_BACK:
-        back = f"{status.updated_pods:,} of {counted(status.pods, 'pod')}"
+        back = f"{status.updated_pods:,} of {words.counted(status.pods, 'pod')}"
         return f"Rolling back {name}: {found.stable} runs again in {back}", why
-    when = f" {ago(known.time, now)}" if known and known.time else ""
+    when = f" {words.ago(known.time, now)}" if known and known.time else ""
     if found.is_halted:
         stays = "It may have changed the data, so the pods that started it keep it"
         return f"Version {name} failed{when}. {stays}", why
@@ -103,19 +93,19 @@ def _rolled_back(found: HotUpgrade, now: datetime) -> tuple[str, str]:
 
 def _happens(found: HotUpgrade) -> str:
     status = found.status
-    if condition(found, ConditionType.READY).reason in REPLACING:
-        return f"A rolling update brings {status.wanted_name or arriving(found)}"
-    if not is_upgrading(found):
+    if words.condition(found, ConditionType.READY).reason in REPLACING:
+        return f"A rolling update brings {status.wanted_name or words.arriving(found)}"
+    if not words.is_upgrading(found):
         return f"Bringing the remaining pods to {found.stable}"
     verb = "Going back" if status.going_back else "Upgrading"
     share = f"{status.weights.update} % of new connections"
-    if is_restart(found, status.update_revision):
+    if words.is_restart(found, status.update_revision):
         return f"Restarting with new configuration, which gets {share}"
-    return f"{verb} to {arriving(found)}, which gets {share}"
+    return f"{verb} to {words.arriving(found)}, which gets {share}"
 
 
 def _waits(found: HotUpgrade, now: datetime) -> str:
-    status, paused = found.status, condition(found, ConditionType.PAUSED)
+    status, paused = found.status, words.condition(found, ConditionType.PAUSED)
     if paused.status == "True":
         what = {
             Reason.PAUSE_STEP.value: "you to promote it",
@@ -124,9 +114,9 @@ def _waits(found: HotUpgrade, now: datetime) -> str:
         }.get(paused.reason, "your decision on a metric")
         at_step = paused.reason == Reason.PAUSE_STEP  # the condition stays across two pauses
         began = status.step_started_at if at_step else paused.last_transition_time
-        return f"and has waited {since(began, now)} for {what}"
+        return f"and has waited {words.since(began, now)} for {what}"
     steps, index = found.spec.strategy.steps, status.current_step_index
-    step = steps[index] if is_upgrading(found) and index < len(steps) else None
+    step = steps[index] if words.is_upgrading(found) and index < len(steps) else None
     if (left := -seconds_since(status.wait_ends_at, now)) > 0:
         what = "the rollback window"
         if step is not None and step.pause is not None:
@@ -135,15 +125,17 @@ def _waits(found: HotUpgrade, now: datetime) -> str:
             what = "the first wave"
         elif status.updated_pods < status.pods and not status.window_started_at:
             what += " of this wave"
-        return f"and waits {duration(left)} more for the end of {what}"
+        return f"and waits {words.duration(left)} more for the end of {what}"
     running = [each.name for each in status.analysis if each.phase is MetricPhase.RUNNING]
     began = status.progressed_at or status.step_started_at
     if step is not None and step.analysis is not None:
         what = f"the analysis of {', '.join(step.analysis.metrics)}"
     elif running and status.window_started_at:
         what = f"the analysis of {', '.join(running)}"
-    elif condition(found, ConditionType.READY).reason in REPLACING:
+    elif words.condition(found, ConditionType.READY).reason in REPLACING:
         what = "the workload to replace its pods"
     else:
         what = f"its pods ({status.updated_pods:,} of {status.pods:,} have it)"
-    return f"and has waited {since(began, now)} for {what}" if began else f"and waits for {what}"
+    return (
+        f"and has waited {words.since(began, now)} for {what}" if began else f"and waits for {what}"
+    )

@@ -17,13 +17,8 @@ from hotupgrade_kubectl.dashboard.view.words import (
     duration,
     revision_tones,
 )
-from hotupgrade_kubectl.objects.agent_metrics import (
-    GAP_STATES,
-    Process,
-    Processes,
-    gap_state,
-    mebibytes,
-)
+from hotupgrade_kubectl.objects import agent_metrics
+from hotupgrade_kubectl.objects.agent_metrics import Process, Processes
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Snapshot
@@ -139,8 +134,8 @@ def _card(seen: Snapshot, pod: Pod, kind: str, now: datetime) -> Card:
     ]
     if measured.unknown:
         notes.append(Label("Processes not known", Tone.PLAIN, without_secrets(measured.unknown)))
-    if pod.name in seen.processes and (state := gap_state(measured)):
-        notes.append(Label(state.capitalize(), Tone.WAITS, GAP_STATES[state]))
+    if pod.name in seen.processes and (state := agent_metrics.gap_state(measured)):
+        notes.append(Label(state.capitalize(), Tone.WAITS, agent_metrics.GAP_STATES[state]))
     if restarts := pod.restarts + measured.app_restarts:
         notes.append(Label(counted(restarts, "restart"), Tone.WAITS))
     for each in found.status.connections:
@@ -169,7 +164,7 @@ def _row(found: HotUpgrade, process: Process) -> ProcessRow:
         state=process.state,
         share=process.weight,
         connections=process.connections,
-        memory=mebibytes(process.memory_bytes),
+        memory=agent_metrics.mebibytes(process.memory_bytes),
     )
 
 
@@ -178,10 +173,10 @@ def _memory(measured: Processes) -> Gauge | None:
     if not used:
         return None
     if not limit:
-        return Gauge(f"{mebibytes(used)}, no limit", None, Tone.PLAIN)
+        return Gauge(f"{agent_metrics.mebibytes(used)}, no limit", None, Tone.PLAIN)
     percent = min(100, round(100 * used / limit))
     tone = Tone.WAITS if percent >= TIGHT_PERCENT else Tone.PLAIN
-    text = f"{mebibytes(used)} of {mebibytes(limit)}"
+    text = f"{agent_metrics.mebibytes(used)} of {agent_metrics.mebibytes(limit)}"
     return Gauge(text, percent, Tone.BAD if percent >= FULL_PERCENT else tone)
 
 

@@ -10,13 +10,7 @@ from hotupgrade_kubectl.dashboard.view.headline import HALTED
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View, ago, duration
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.objects.snapshot import Snapshot
-from hotupgrade_operator.for_plugin.statuses import (
-    duration_seconds,
-    measured_text,
-    records_of,
-    running,
-    why_text,
-)
+from hotupgrade_operator.for_plugin.statuses import records_of, upgrade_records
 
 MOST_EVENTS = 12
 METHODS: dict[str, str] = {Method.HOT: "Hot", Method.ROLLED: "Replaced pods"}
@@ -50,7 +44,7 @@ class EventRow(View, frozen=True):
 
 def timeline(found: HotUpgrade, rights: Rights, now: datetime) -> list[Entry]:
     records = records_of(found.status)
-    stable, entries = running(records), []
+    stable, entries = upgrade_records.running(records), []
     versions = stable_versions_of(found)
     for record in reversed(records):
         result, button = RESULTS.get(record.result, Label(record.result)), None
@@ -63,20 +57,22 @@ def timeline(found: HotUpgrade, rights: Rights, now: datetime) -> list[Entry]:
             result = HALTED
         elif record is stable:
             result = Label("Stable", Tone.GOOD)
-        result = Label(result.text, result.tone, without_secrets(why_text(record)))
+        result = Label(result.text, result.tone, without_secrets(upgrade_records.why_text(record)))
         time = record.started_at or record.ended_at
         entries.append(Entry(record.name, result, time, ago(time, now), _facts(record), button))
     return entries
 
 
 def _facts(record: UpgradeRecord) -> list[str]:
-    seconds, author = duration_seconds(record), record.author.text
+    seconds, author = upgrade_records.duration_seconds(record), record.author.text
     how = (
         METHODS.get(record.method, ""),
         "" if seconds is None else f"took {duration(seconds)}",
         f"by {author}" if author else "",
     )
-    return list(filter(None, (" · ".join(filter(None, how)), measured_text(record))))
+    return list(
+        filter(None, (" · ".join(filter(None, how)), upgrade_records.measured_text(record)))
+    )
 
 
 def failure_log(found: HotUpgrade) -> Log | None:

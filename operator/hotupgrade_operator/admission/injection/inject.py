@@ -16,6 +16,8 @@ from hotupgrade_api.injection_record import InjectionRecord, SharedState
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission.injection import (
     container_resources,
+    containers,
+    eligibility,
     keeper_container,
     probe_gate,
     removal,
@@ -28,24 +30,7 @@ from hotupgrade_operator.admission.injection.app_command import (
     with_stop_signal,
 )
 from hotupgrade_operator.admission.injection.container_resources import LimitRangeTooLow
-from hotupgrade_operator.admission.injection.containers import (
-    CONTAINERS,
-    VOLUMES_ON_DISK,
-    boot_and_agent,
-    mounted_secrets,
-    volumes,
-    with_boot_apart,
-    with_boot_as_hook,
-    with_boot_config,
-    with_late_proxy_named,
-)
-from hotupgrade_operator.admission.injection.eligibility import (
-    NotInjected,
-    Suspended,
-    check_pod,
-    check_workload,
-    find_app,
-)
+from hotupgrade_operator.admission.injection.eligibility import NotInjected, Suspended
 from hotupgrade_operator.admission.injection.file_containers import with_image
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.admission.injection.launcher_command import with_launcher
@@ -114,7 +99,7 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
 
 def _spec_of_others(pod: Object) -> Object:
     """Returns the pod's spec without our containers."""
-    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in CONTAINERS]
+    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in containers.CONTAINERS]
     return {**pod["spec"], "initContainers": others}
 
 
@@ -126,18 +111,18 @@ def _agent(pod: Object) -> Object:
 def inject(pod: Object, injection: Injection) -> Object:
     """Adds boot, agent and launcher to a pod that has none of them. Raises NotInjected."""
     before, ports = pod["spec"], {injection.agent_port, injection.metrics_port}
-    check_pod(pod, ports)
-    check_workload(pod, injection.spec.workload_ref, injection.adopted)
-    app = find_app(before, injection.spec)
+    eligibility.check_pod(pod, ports)
+    eligibility.check_workload(pod, injection.spec.workload_ref, injection.adopted)
+    app = eligibility.find_app(before, injection.spec)
     restart = _restart_of(pod, app["name"], injection.restart)
     if injection.suspended:
         raise Suspended(injection.suspended, app, restart)
     command = chosen_command(app, injection) or command_of_image(app, injection, restart)
-    containers = [*before["containers"], *(before.get("initContainers") or [])]
+    every_container = [*before["containers"], *(before.get("initContainers") or [])]
     trusted = _trusted_probes(app, before, injection)
-    ready = default_probes.readiness(app, containers, trusted)
-    alive = default_probes.liveness(app, containers, trusted)
-    startup, startup_note = default_probes.startup(app, containers, trusted)
+    ready = default_probes.readiness(app, every_container, trusted)
+    alive = default_probes.liveness(app, every_container, trusted)
+    startup, startup_note = default_probes.startup(app, every_container, trusted)
     health = HealthDefault(health=ready.health, liveness=alive.health, startup=startup)
     try:
         allocation = container_resources.allocate(
@@ -153,14 +138,14 @@ def inject(pod: Object, injection: Injection) -> Object:
         else c
         for c in spec["containers"]
     ]
-    mounted = mounted_secrets(injection.spec, injection.boot)
-    own_volumes = volumes(allocation.store_limit_bytes, mounted)
+    mounted = containers.mounted_secrets(injection.spec, injection.boot)
+    own_volumes = containers.volumes(allocation.store_limit_bytes, mounted)
     watched = watches(app, before, injection.spec.restart_on)
     spec["volumes"] = [*(spec.get("volumes") or []), *own_volumes, *watched.volumes]
-    boot, agent = boot_and_agent(before, app, injection, health, allocation)
+    boot, agent = containers.boot_and_agent(before, app, injection, health, allocation)
     agent = watched.added_to(agent)
     if follows_workload(injection.spec.artifact):
-        own = [with_boot_as_hook(agent)]
+        own = [containers.with_boot_as_hook(agent)]
     else:
         own = [*with_image(pod, boot, injection.boot, app, _runner(app, command)), agent]
     others = service_mesh.exclude_ports_of_init(spec.get("initContainers") or [], ports)
@@ -197,7 +182,8 @@ def inject(pod: Object, injection: Injection) -> Object:
         objects_of_others=[each.name for each in watched.objects if each.of_others],
     )
     annotations = service_mesh.exclude_ports(_without_other_version(after, injection.boot), ports)
-    after = with_record(after, record, scale_down.add_volumes(annotations, VOLUMES_ON_DISK))
+    annotations = scale_down.add_volumes(annotations, containers.VOLUMES_ON_DISK)
+    after = with_record(after, record, annotations)
     support = injection.twin_support
     return _completed(after, support, is_whole_image(injection.spec.artifact), injection.stop_first)
 
@@ -222,7 +208,7 @@ def _completed(
 ) -> Object:
     """Adds what is derived from the pod's containers, which other webhooks may change. `last` is
     the pod with what an earlier call has derived."""
-    after = with_late_proxy_named(pod)
+    after = containers.with_late_proxy_named(pod)
     after = twin_container.with_twin(after, support, stop_first, last) if has_twin else after
     after = probe_gate.with_gate(after) if stop_first else after
     after = with_startup_in_gates(after)
@@ -242,9 +228,9 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
     """
     after = copy.deepcopy(_plain(pod))
     init = after["spec"]["initContainers"]
-    own = [c for c in init if c["name"] in CONTAINERS]
+    own = [c for c in init if c["name"] in containers.CONTAINERS]
     rest = {**pod, "spec": _spec_of_others(after)}
-    check_pod(rest, removal.agent_ports(init))
+    eligibility.check_pod(rest, removal.agent_ports(init))
     after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)
     record = record_of(pod)
     app = record.container
@@ -263,12 +249,12 @@ def with_version(pod: Object, config: BootConfig) -> Object:
         pod = _completed(_plain(pod), SUPPORTED, False, record.stop_first)
     init, record = pod["spec"]["initContainers"], record_of(pod)
     found = [each for each in init if each["name"] == layout.BOOT_CONTAINER]
-    boot, agent = [*found, _agent(pod)] if found else with_boot_apart(_agent(pod))
+    boot, agent = [*found, _agent(pod)] if found else containers.with_boot_apart(_agent(pod))
     plain = without_injection(pod)
     app = next(each for each in plain["spec"]["containers"] if each["name"] == record.container)
     runner = _runner(app, app.get("command") or record.command)
-    own = with_image(plain, with_boot_config(boot, config), config, app, runner)
-    own.append(with_boot_config(agent, config))
+    own = with_image(plain, containers.with_boot_config(boot, config), config, app, runner)
+    own.append(containers.with_boot_config(agent, config))
     spec = {**pod["spec"], "initContainers": _placed(_spec_of_others(pod)["initContainers"], own)}
     record = msgspec.structs.replace(record, revision=config.revision)
     return with_record({**pod, "spec": spec}, record, annotations_of(pod))

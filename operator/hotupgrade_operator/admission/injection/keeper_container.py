@@ -10,13 +10,9 @@ from collections.abc import Sequence
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_operator.admission.injection.launcher_command import APP_ENV, END, RUN
 from hotupgrade_operator.admission.injection.twin_resources import TwinResources
+from hotupgrade_operator.objects.kube import pod_resources
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
-from hotupgrade_operator.objects.kube.pod_resources import (
-    COMPUTE,
-    QosClass,
-    qos_class,
-    resource_names,
-)
+from hotupgrade_operator.objects.kube.pod_resources import QosClass
 from hotupgrade_operator.objects.kube.resource import Object
 
 POLICY, ALWAYS = "imagePullPolicy", "Always"
@@ -88,13 +84,13 @@ def allocate(spec: Object, ranges: Sequence[Range], given: Object) -> TwinResour
     """Chooses the keeper's resources so that the injected pod keeps its QoS class. It names only
     those that other containers name, because a quota or an autoscaler may demand them of each.
     Resources that other webhooks have `given` the keeper stay."""
-    limits = {n: v for n, v in LIMITS.items() if n in resource_names(spec, "limits")}
-    requested = {*resource_names(spec, "requests"), *limits}
+    limits = {n: v for n, v in LIMITS.items() if n in pod_resources.resource_names(spec, "limits")}
+    requested = {*pod_resources.resource_names(spec, "requests"), *limits}
     requests = {n: v for n, v in REQUESTS.items() if n in requested}
     if spec.get("resources"):  # they decide the class, and may have no room for more
         requests = dict.fromkeys(requests, "0")
-    elif qos_class(spec) is QosClass.GUARANTEED:
-        requests |= {name: limits[name] for name in COMPUTE}
+    elif pod_resources.qos_class(spec) is QosClass.GUARANTEED:
+        requests |= {name: limits[name] for name in pod_resources.COMPUTE}
     of_containers = [each for each in ranges if each.type == "Container"]
     fitting = fit_resources(given or {"requests": requests, "limits": limits}, spec, of_containers)
     return TwinResources(fitting, of_pod={}, shared_memory_bytes=0)

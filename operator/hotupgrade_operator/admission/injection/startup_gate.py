@@ -8,17 +8,8 @@ for the startup probe's whole time, and the readiness probe could pass too early
 import copy
 
 from hotupgrade_api import pod_layout as layout
+from hotupgrade_operator.admission.injection import probe_gate
 from hotupgrade_operator.admission.injection.launcher_command import END, gate_of
-from hotupgrade_operator.admission.injection.probe_gate import (
-    AFTER_KIND,
-    EXTRA_SECONDS,
-    STARTUP_OPTION,
-    add_probe_program,
-    as_json,
-    can_gate,
-    gate_words,
-    put_gate,
-)
 from hotupgrade_operator.admission.injection.twin_probes import (
     DELAY,
     LIVENESS,
@@ -48,23 +39,23 @@ def with_startup_in_gates(pod: Object) -> Object:
     spec = copy.deepcopy(pod["spec"])
     named = {each["name"]: each for each in (*spec["containers"], *spec["initContainers"])}
     app, agent = named[record.container], named[layout.AGENT_CONTAINER]
-    if not (can_gate({**app, **record.probes}) and can_gate(app) and can_gate(agent)):
+    if not all(map(probe_gate.can_gate, ({**app, **record.probes}, app, agent))):
         return pod
     if app.get(LIVENESS):
         if not record.stop_first:
-            put_gate(named, app, LIVENESS)
+            probe_gate.put_gate(named, app, LIVENESS)
         app[LIVENESS][DELAY] = record.probes.get(LIVENESS, {}).get(DELAY, 0)
     else:
         grace = {GRACE: startup[GRACE]} if GRACE in startup else {}
         app[LIVENESS] = {"exec": {"command": gate_of(LIVENESS)}, **ADDED, **grace}
     if not command_of(startup):
-        add_probe_program(named, app)
+        probe_gate.add_probe_program(named, app)
     _run_first(app[LIVENESS], startup, _option(startup, app, remote=False))
     hook = command_of((app.get("lifecycle") or {}).get("postStart"))
     hook = hook if hook[: len(READY)] == READY else []
     if READINESS in record.probes:
         if not record.stop_first:
-            put_gate(named, agent, READINESS)
+            probe_gate.put_gate(named, agent, READINESS)
         hook.insert(len(READY) + 1, _option(startup, app, remote=False))
     else:
         period = agent[READINESS].get("periodSeconds") or 10
@@ -79,11 +70,11 @@ def _shorten(hook: list[str], seconds_to_fail: int) -> None:
     """The postStart hook keeps the kubelet from reporting a restart. So it waits only until the
     readiness probe has failed, and not for the startup probe's whole time."""
     if at := next((at for at, word in enumerate(hook) if word.startswith(LIMIT)), 0):
-        hook[at] = f"{LIMIT}{min(seconds_to_fail + EXTRA_SECONDS, MAX_INT32)}"
+        hook[at] = f"{LIMIT}{min(seconds_to_fail + probe_gate.EXTRA_SECONDS, MAX_INT32)}"
 
 
 def _run_first(gated: Object, startup: Object, option: str) -> None:
-    command_of(gated).insert(AFTER_KIND + 1, option)
+    command_of(gated).insert(probe_gate.AFTER_KIND + 1, option)
     seconds = gated["timeoutSeconds"] + (startup.get("timeoutSeconds") or 1)
     gated["timeoutSeconds"] = min(seconds, MAX_INT32)
 
@@ -92,8 +83,8 @@ def _option(startup: Object, app: Object, remote: bool) -> str:
     """`remote` is for the agent's container, which cannot run a command of the app by itself."""
     options = [f"--socket={layout.SOCKET_PATH}", f"--delay={startup.get(DELAY) or 0}"]
     options.append(f"{LIMIT}{seconds_to_start(startup)}")
-    words = gate_words(STARTUP, startup, app)[AFTER_KIND:]
+    words = probe_gate.gate_words(STARTUP, startup, app)[probe_gate.AFTER_KIND :]
     if END in words:
         options += [f"--remote={startup.get('timeoutSeconds') or 1}"] * remote
         words = expanded(words, app)
-    return STARTUP_OPTION + as_json([*options, *words])
+    return probe_gate.STARTUP_OPTION + probe_gate.as_json([*options, *words])

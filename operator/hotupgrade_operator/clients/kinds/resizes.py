@@ -4,12 +4,9 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api import clock
+from hotupgrade_operator.clients.api import object_client
 from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError, decode_answer
-from hotupgrade_operator.clients.api.object_client import (
-    ObjectClient,
-    patch_containers,
-    read_pod,
-)
+from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
@@ -72,7 +69,7 @@ class Resizes:
         annotation. Does only what an earlier call has left to do."""
         uid = pod.metadata.uid
         self._recent.put(uid, True)
-        found = await read_pod(self._pods, pod, _Pod)
+        found = await object_client.read_pod(self._pods, pod, _Pod)
         if found is None:
             return pod
         record, version = found.enlargement, found.metadata.resource_version
@@ -103,7 +100,7 @@ class Resizes:
         self._recent.put(pod.metadata.uid, True)
         if refused:
             self._refusals.put(pod.metadata.uid, refused)
-        found = await read_pod(self._pods, pod, _Pod) or _Pod()
+        found = await object_client.read_pod(self._pods, pod, _Pod) or _Pod()
         record, version = found.enlargement, found.metadata.resource_version
         if record and same_memory(found.container(record.container).memory, record.enlarged):
             await self._resize(pod, version, record.container, record.original)
@@ -125,4 +122,4 @@ class Resizes:
             "metadata": {"resourceVersion": version},
             "spec": {"containers": [{"name": container, "resources": resources}]},
         }
-        return await patch_containers(self._pods, pod, body, "resize")
+        return await object_client.patch_containers(self._pods, pod, body, "resize")

@@ -6,11 +6,9 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.twin import ANNOTATION_CHANGES, annotation_of
+from hotupgrade_operator.clients.api import object_client
 from hotupgrade_operator.clients.api.call import MOST_REFUSALS, REFUSED_SECONDS, ApiError
-from hotupgrade_operator.clients.api.object_client import (
-    ObjectClient,
-    patch_containers,
-)
+from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
@@ -48,7 +46,7 @@ class Twins:
             spec["initContainers"] = [{"name": name, "image": change.image} for name in init]
         body = {"metadata": {"uid": meta.uid, "annotations": notes}, "spec": spec}
         try:
-            changed = await patch_containers(self._pods, pod, body)
+            changed = await object_client.patch_containers(self._pods, pod, body)
         except ApiError as error:
             self.note(meta.uid, error)
             raise
@@ -59,7 +57,7 @@ class Twins:
         """images: by the init container's name."""
         meta, changed = pod.metadata, [{"name": n, "image": to} for n, to in images.items()]
         body = {"metadata": {"uid": meta.uid}, "spec": {"initContainers": changed}}
-        return await patch_containers(self._pods, pod, body)
+        return await object_client.patch_containers(self._pods, pod, body)
 
     async def request_cpu(self, pod: Pod, millicores: Mapping[str, int]) -> Pod:
         """millicores: by the container's name."""
@@ -68,4 +66,4 @@ class Twins:
             for name, amount in millicores.items()
         ]
         body = {"spec": {"containers": containers}}
-        return await patch_containers(self._pods, pod, body, "resize")
+        return await object_client.patch_containers(self._pods, pod, body, "resize")

@@ -2,35 +2,9 @@
 
 from msgspec.structs import replace
 
-from hotupgrade_api.agent_messages import (
-    OwnerUpdate,
-    PermitRequest,
-    PromoteRequest,
-    RollbackRequest,
-    TrustUpdate,
-    UpgradeCommand,
-    WeightRequest,
-)
+from hotupgrade_api import agent_messages
 from hotupgrade_api.stop_first import ServicePorts
-from hotupgrade_operator.release.model.actions import (
-    AddImageContainer,
-    AddInitContainers,
-    Adopt,
-    ChangeImage,
-    ChangeInitImages,
-    CheckImage,
-    Enlarge,
-    GiveBack,
-    PodAction,
-    Promote,
-    PublishRevision,
-    PushTrust,
-    RequestCpu,
-    RollBack,
-    SetPermit,
-    SetWeight,
-    StartUpgrade,
-)
+from hotupgrade_operator.release.model import actions
 from hotupgrade_operator.release.model.image_process import stop_signal
 from hotupgrade_operator.release.model.memory_headroom import mebibytes
 from hotupgrade_operator.release.model.observation import Observation
@@ -38,11 +12,11 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.ways import init_runs
 
 
-def upgrade_command(action: StartUpgrade, wanted: Wanted) -> UpgradeCommand:
+def upgrade_command(action: actions.StartUpgrade, wanted: Wanted) -> agent_messages.UpgradeCommand:
     target, early = action.target, wanted.spec.strategy.early_start
     handoff = action.pod.termination.applied_to(wanted.spec.handoff)
     signal = stop_signal(wanted.image_facts, action.pod) or wanted.spec.handoff.stop_signal
-    return UpgradeCommand(
+    return agent_messages.UpgradeCommand(
         pod_uid=action.pod.uid,
         hot_upgrade_uid=wanted.seen.uid,
         revision=target.revision,
@@ -62,28 +36,28 @@ def upgrade_command(action: StartUpgrade, wanted: Wanted) -> UpgradeCommand:
     )
 
 
-def rollback_request(action: RollBack, seen: Observation) -> RollbackRequest:
-    return RollbackRequest(**_attempt(action, seen), message=action.message)
+def rollback_request(action: actions.RollBack, seen: Observation) -> agent_messages.RollbackRequest:
+    return agent_messages.RollbackRequest(**_attempt(action, seen), message=action.message)
 
 
-def weight_request(action: SetWeight, seen: Observation) -> WeightRequest:
+def weight_request(action: actions.SetWeight, seen: Observation) -> agent_messages.WeightRequest:
     count = _command_count(action)
-    return WeightRequest(
+    return agent_messages.WeightRequest(
         **_attempt(action, seen), weight=action.weight, seen=count, retire=action.retire
     )
 
 
 def permit_request(
-    action: SetPermit, seen: Observation, ports: ServicePorts | None = None
-) -> PermitRequest:
+    action: actions.SetPermit, seen: Observation, ports: ServicePorts | None = None
+) -> agent_messages.PermitRequest:
     count = _command_count(action)
-    return PermitRequest(
+    return agent_messages.PermitRequest(
         **_attempt(action, seen), permit=action.permit, seen=count, service_ports=ports
     )
 
 
-def promote_request(action: Promote, seen: Observation) -> PromoteRequest:
-    return PromoteRequest(
+def promote_request(action: actions.Promote, seen: Observation) -> agent_messages.PromoteRequest:
+    return agent_messages.PromoteRequest(
         **_attempt(action, seen),
         seen=_command_count(action),
         prove=action.prove,
@@ -91,60 +65,63 @@ def promote_request(action: Promote, seen: Observation) -> PromoteRequest:
     )
 
 
-def owner_update(action: Adopt, seen: Observation) -> OwnerUpdate:
+def owner_update(action: actions.Adopt, seen: Observation) -> agent_messages.OwnerUpdate:
     before = action.pod.agent.hot_upgrade_uid if action.pod.agent else None
-    return OwnerUpdate(pod_uid=action.pod.uid, hot_upgrade_uid=seen.uid, replaces=before)
+    return agent_messages.OwnerUpdate(
+        pod_uid=action.pod.uid, hot_upgrade_uid=seen.uid, replaces=before
+    )
 
 
-def trust_update(action: PushTrust, ca_bundle: str) -> TrustUpdate:
+def trust_update(action: actions.PushTrust, ca_bundle: str) -> agent_messages.TrustUpdate:
     before = action.pod.agent.trust if action.pod.agent else ""
-    return TrustUpdate(pod_uid=action.pod.uid, ca_bundle=ca_bundle, replaces=before)
+    return agent_messages.TrustUpdate(pod_uid=action.pod.uid, ca_bundle=ca_bundle, replaces=before)
 
 
-def audit_text(action: PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
+def audit_text(action: actions.PodAction, seen: Observation) -> str:  # noqa: PLR0912  (one for each kind)
     match action:
-        case StartUpgrade():
+        case actions.StartUpgrade():
             return f"upgrade to revision {action.target.revision}"
-        case RollBack():
+        case actions.RollBack():
             return f"roll back revision {action.revision}: {action.message}"
-        case SetWeight():
+        case actions.SetWeight():
             drain = ", and drain the old process" if action.retire else ""
             return f"{action.weight} % to revision {action.revision}{drain}"
-        case SetPermit():
+        case actions.SetPermit():
             return f"permit revision {action.revision} to {action.permit}"
-        case Promote():
+        case actions.Promote():
             return f"promote revision {action.revision}"
-        case Adopt():
+        case actions.Adopt():
             return f"adopt for HotUpgrade {seen.uid}"
-        case PushTrust():
+        case actions.PushTrust():
             return "push the CA bundle"
-        case PublishRevision():
+        case actions.PublishRevision():
             return f"publish revision {action.revision}"
-        case AddImageContainer() if action.comparison is not None:
+        case actions.AddImageContainer() if action.comparison is not None:
             return f"compare image {action.image} with {action.pod.first_image}"
-        case AddImageContainer() if action.settings:
+        case actions.AddImageContainer() if action.settings:
             return "read the values of its ConfigMaps and Secrets"
-        case AddImageContainer():
+        case actions.AddImageContainer():
             return f"{'copy' if action.copy else 'check'} {action.path} of image {action.image}"
-        case CheckImage():
+        case actions.CheckImage():
             return f"check image {action.image}"
-        case ChangeImage():
+        case actions.ChangeImage():
             return f"set the image of {action.change.container.name} to {action.change.image}"
-        case RequestCpu():
+        case actions.RequestCpu():
             each = (f"{amount}m for {name}" for name, amount in action.millicores.items())
             return f"request CPU: {', '.join(each)}"
-        case AddInitContainers():
+        case actions.AddInitContainers():
             return ", ".join(f"run init container {c.of} with {c.image}" for c in action.copies)
-        case ChangeInitImages():
+        case actions.ChangeInitImages():
             return ", ".join(f"set the image of {n} to {to}" for n, to in action.images.items())
-        case Enlarge():
+        case actions.Enlarge():
             return f"raise the memory limit to {mebibytes(action.limit_bytes)}"
-        case GiveBack():
+        case actions.GiveBack():
             return "restore the memory limit"
 
 
 def _attempt(
-    action: RollBack | SetPermit | SetWeight | Promote, seen: Observation
+    action: actions.RollBack | actions.SetPermit | actions.SetWeight | actions.Promote,
+    seen: Observation,
 ) -> dict[str, str]:
     return {
         "pod_uid": action.pod.uid,
@@ -154,7 +131,7 @@ def _attempt(
     }
 
 
-def _command_count(action: SetPermit | SetWeight | Promote) -> int | None:
+def _command_count(action: actions.SetPermit | actions.SetWeight | actions.Promote) -> int | None:
     """Returns how many commands of this upgrade the agent had when this one was decided."""
     progress = action.pod.agent.progress if action.pod.agent else None
     return progress.commands if progress else None

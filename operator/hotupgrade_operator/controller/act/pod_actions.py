@@ -28,26 +28,7 @@ from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import running_image, running_version
 from hotupgrade_operator.objects.records.inspection import ANNOTATION_CHECK
-from hotupgrade_operator.release.model.actions import (
-    AddImageContainer,
-    AddInitContainers,
-    Adopt,
-    ChangeImage,
-    ChangeInitImages,
-    CheckImage,
-    Enlarge,
-    GiveBack,
-    PodAction,
-    PodChange,
-    Promote,
-    PublishRevision,
-    PushTrust,
-    RequestCpu,
-    RollBack,
-    SetPermit,
-    SetWeight,
-    StartUpgrade,
-)
+from hotupgrade_operator.release.model import actions
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.ways.stop_first import version_to_restore
@@ -72,10 +53,12 @@ class PodActions:
         self._short_lived_pods = short_lived_pods
         self._refusals = Refusals()
 
-    async def execute(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
+    async def execute(
+        self, action: actions.PodAction, wanted: Wanted, address: str
+    ) -> AgentStatus | None:
         """Returns the status if the agent at `address` has answered with one. Raises nothing,
         because a failure is logged and counted."""
-        if isinstance(action, Enlarge | GiveBack) and action.pod.resizing:
+        if isinstance(action, actions.Enlarge | actions.GiveBack) and action.pod.resizing:
             return None  # it was sent, and the kubelet needs a moment
         answer, result, why = None, "ok", ""
         text = agent_commands.audit_text(action, wanted.seen)
@@ -100,28 +83,30 @@ class PodActions:
         metrics.COMMANDS.labels(action.command, result).inc()
         return answer
 
-    async def _send(self, action: PodAction, wanted: Wanted, address: str) -> AgentStatus | None:
+    async def _send(
+        self, action: actions.PodAction, wanted: Wanted, address: str
+    ) -> AgentStatus | None:
         agents, seen = self._agents, wanted.seen
         match action:
-            case StartUpgrade():
+            case actions.StartUpgrade():
                 command = agent_commands.upgrade_command(action, wanted)
                 return await agents.put_upgrade(address, command)
-            case RollBack():
+            case actions.RollBack():
                 return await agents.roll_back(
                     address, agent_commands.rollback_request(action, seen)
                 )
-            case SetWeight():
+            case actions.SetWeight():
                 return await agents.set_weight(address, agent_commands.weight_request(action, seen))
-            case SetPermit():
+            case actions.SetPermit():
                 return await agents.permit(address, await self._prepare_permit(wanted, action))
-            case Promote():
+            case actions.Promote():
                 return await agents.promote(address, agent_commands.promote_request(action, seen))
-            case Adopt():
+            case actions.Adopt():
                 await agents.adopt(address, agent_commands.owner_update(action, seen))
-            case PushTrust():
+            case actions.PushTrust():
                 ca_bundle = self._certificates.identity.bundle.decode()
                 await agents.push_trust(address, agent_commands.trust_update(action, ca_bundle))
-            case PublishRevision():
+            case actions.PublishRevision():
                 await self._publish_revision(wanted, action)
             case _:
                 pod = self._pods.find_same((seen.namespace, action.pod.name), action.pod.uid)
@@ -130,36 +115,36 @@ class PodActions:
                     self._pods.update(changed)
         return None
 
-    async def _change(self, seen: Observation, action: PodChange, pod: Pod) -> Pod | None:
+    async def _change(self, seen: Observation, action: actions.PodChange, pod: Pod) -> Pod | None:
         """Returns the pod after the change, or None if it was deleted or has not changed."""
         twins, resizes = self._cluster.twins, self._cluster.resizes
         containers, app = self._cluster.ephemeral_containers, action.pod.record.container
         match action:
-            case AddImageContainer():
+            case actions.AddImageContainer():
                 whole, volumes = Object(), set[str]()
                 if action.copy or action.comparison or action.settings:
                     whole, volumes = await containers.read(pod, app)
                 if (action.comparison or action.settings) and not whole:
                     return None
                 return await containers.add(pod, *_image_containers(action, pod, whole, volumes))
-            case AddInitContainers():
+            case actions.AddInitContainers():
                 found = await containers.read_init(pod)
                 added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
                 return await containers.add(pod, *added) if found else None
-            case ChangeInitImages():
+            case actions.ChangeInitImages():
                 return await twins.change_init_images(pod, action.images)
-            case CheckImage():
+            case actions.CheckImage():
                 return await self._check_image(seen, action, pod)
-            case ChangeImage():
+            case actions.ChangeImage():
                 return await twins.change_image(pod, action.change, action.init_containers)
-            case RequestCpu():
+            case actions.RequestCpu():
                 return await twins.request_cpu(pod, action.millicores)
-            case Enlarge():
+            case actions.Enlarge():
                 return await resizes.enlarge(pod, app, action.limit_bytes)
-            case GiveBack():
+            case actions.GiveBack():
                 return await resizes.give_back(pod, action.refused)
 
-    async def _prepare_permit(self, wanted: Wanted, action: SetPermit) -> PermitRequest:
+    async def _prepare_permit(self, wanted: Wanted, action: actions.SetPermit) -> PermitRequest:
         """Before a stop, it publishes the next image or named version: a backup must have that
         before the version can change the data. It reads the Services only now, because a release
         may change them."""
@@ -175,7 +160,7 @@ class PodActions:
             await self._annotate(action, pod, {running_version.ANNOTATION: named or None})
         return agent_commands.permit_request(action, wanted.seen, ports)
 
-    async def _annotate(self, action: PodAction, pod: Pod, notes: Object) -> None:
+    async def _annotate(self, action: actions.PodAction, pod: Pod, notes: Object) -> None:
         """Records a policy's refusal as an obstacle, as the upgrade needs these annotations."""
         cluster = self._cluster
         try:
@@ -186,7 +171,7 @@ class PodActions:
                 way.note(action.pod.uid, ApiError(f"cannot annotate it: {error}", error.status))
             raise
 
-    async def _publish_revision(self, wanted: Wanted, action: PublishRevision) -> None:
+    async def _publish_revision(self, wanted: Wanted, action: actions.PublishRevision) -> None:
         namespace, image, notes = wanted.seen.namespace, action.image, Object()
         if image is not None and (pod := self._pods.find(namespace, action.pod.name)):
             notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
@@ -198,7 +183,9 @@ class PodActions:
                 await self._cluster.publish_revision(namespace, name, revision, version, notes)
             )
 
-    async def _check_image(self, seen: Observation, action: CheckImage, pod: Pod) -> Pod | None:
+    async def _check_image(
+        self, seen: Observation, action: actions.CheckImage, pod: Pod
+    ) -> Pod | None:
         whole = await self._cluster.read_whole_pod(pod) if action.pod.twin else None
         if whole is None:
             return None
@@ -218,7 +205,7 @@ class PodActions:
 
 
 def _image_containers(
-    action: AddImageContainer, pod: Pod, app: Object, volumes: set[str]
+    action: actions.AddImageContainer, pod: Pod, app: Object, volumes: set[str]
 ) -> list[Object]:
     """`app` is the app's container in the pod, and `volumes` names the pod's volumes."""
     name, image, path, copy = action.name, action.image, action.path, action.copy

@@ -15,21 +15,7 @@ from hotupgrade_operator.objects.records import single_pod
 from hotupgrade_operator.objects.records.hold import HoldState
 from hotupgrade_operator.objects.template_image import HARMLESS_LABELS
 from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model.actions import (
-    AttachPods,
-    AutoscalerAction,
-    DeleteStuckPod,
-    HoldAutoscaler,
-    MoveTraffic,
-    ReleaseWorkload,
-    ReplaceMissed,
-    ReplacePods,
-    ReportHold,
-    SingleWay,
-    StartRollingUpdate,
-    StoreVersion,
-    WorkloadAction,
-)
+from hotupgrade_operator.release.model import actions
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.runtime import metrics
@@ -38,15 +24,18 @@ from hotupgrade_operator.runtime.tasks import for_each
 log = logging.getLogger("hotupgrade.operator")
 
 MAX_CONCURRENT_LABELS = 10  # pods of all HotUpgrades
+WRITES_WORKLOAD = (
+    actions.StartRollingUpdate | actions.ReleaseWorkload | actions.ReportHold | actions.StoreVersion
+)
 DESCRIPTIONS = {
-    StartRollingUpdate: "start a rolling update",
-    ReplacePods: "replace pods",
-    ReplaceMissed: "replace pods that missed their injection",
-    AttachPods: "attach pods to their ReplicaSet",
-    DeleteStuckPod: "delete a pod that cannot start",
-    StoreVersion: "store the version for new pods",
-    ReleaseWorkload: "release the held rollout",
-    ReportHold: "write the state of the held rollout",
+    actions.StartRollingUpdate: "start a rolling update",
+    actions.ReplacePods: "replace pods",
+    actions.ReplaceMissed: "replace pods that missed their injection",
+    actions.AttachPods: "attach pods to their ReplicaSet",
+    actions.DeleteStuckPod: "delete a pod that cannot start",
+    actions.StoreVersion: "store the version for new pods",
+    actions.ReleaseWorkload: "release the held rollout",
+    actions.ReportHold: "write the state of the held rollout",
 }
 
 
@@ -61,13 +50,13 @@ class WorkloadActions:
         self._label_limit = labels
         self._refusals = Refusals()
 
-    async def execute(self, action: WorkloadAction, wanted: Wanted) -> bool:
+    async def execute(self, action: actions.WorkloadAction, wanted: Wanted) -> bool:
         """Returns whether it has succeeded. Raises nothing: a failure is logged and counted."""
         seen, result = wanted.seen, "ok"
         what: object = action
-        if isinstance(action, ReplacePods | ReplaceMissed | AttachPods):
+        if isinstance(action, actions.ReplacePods | actions.ReplaceMissed | actions.AttachPods):
             what = type(action), [pod.uid for pod in action.pods]
-        elif isinstance(action, DeleteStuckPod):
+        elif isinstance(action, actions.DeleteStuckPod):
             what = type(action), action.pod.uid
         request = f"{seen.uid} {seen.generation} {seen.workload.generation} {what}"
         if self._refusals.is_refused(request, clock.monotonic()):
@@ -80,36 +69,36 @@ class WorkloadActions:
             log.warning("%s/%s: cannot %s: %s", *seen.key, _described(action), error)
             result = "error"
         metrics.COMMANDS.labels(action.command, result).inc()
-        if isinstance(action, StartRollingUpdate | ReleaseWorkload | ReportHold | StoreVersion):
+        if isinstance(action, WRITES_WORKLOAD):
             self._cluster.workloads.forget(seen.namespace, wanted.spec.workload_ref)
         return result == "ok"
 
-    async def _execute(self, action: WorkloadAction, wanted: Wanted) -> None:
+    async def _execute(self, action: actions.WorkloadAction, wanted: Wanted) -> None:
         seen, ref, held = wanted.seen, wanted.spec.workload_ref, self._cluster.held_rollouts
         match action:
-            case StartRollingUpdate():
+            case actions.StartRollingUpdate():
                 await self._start_rolling_update(action.token, wanted)
-            case ReplacePods():
+            case actions.ReplacePods():
                 pods = {pod.name: pod.uid for pod in action.pods}
                 await held[ref.kind].replace_pods(
                     seen.namespace, ref.name, seen.workload.hold, pods
                 )
-            case ReplaceMissed():
+            case actions.ReplaceMissed():
                 for pod in action.pods:
                     await self._replace_missed((seen.namespace, pod.name), pod.uid, action.way)
-            case AttachPods():
+            case actions.AttachPods():
                 for pod in action.pods:
                     await self.attach((seen.namespace, pod.name), pod.uid, pod.labels)
-            case DeleteStuckPod(pod):
+            case actions.DeleteStuckPod(pod):
                 log.info("audit: delete pod %s/%s, which cannot start", seen.namespace, pod.name)
                 await self._cluster.delete_pod((seen.namespace, pod.name), pod.uid)
-            case StoreVersion():
+            case actions.StoreVersion():
                 await self._store_version(action, wanted)
-            case ReleaseWorkload():
+            case actions.ReleaseWorkload():
                 await self._release_workload(action, wanted)
-            case ReportHold():
+            case actions.ReportHold():
                 await held[ref.kind].report(seen.namespace, ref.name, action.image, action.hold)
-            case MoveTraffic():
+            case actions.MoveTraffic():
                 await self._features.routes.apply(seen.namespace, action.patch)
             case _:
                 log.info("audit: %s/%s: %s", *seen.key, _described(action))
@@ -121,18 +110,18 @@ class WorkloadActions:
         log.info("audit: attach pod %s/%s to its ReplicaSet", *key)
         self._pods.update(await self._cluster.patch_pod(key, single_pod.attaching(uid, labels)))
 
-    async def _replace_missed(self, key: ObjectKey, uid: str, way: SingleWay) -> None:
+    async def _replace_missed(self, key: ObjectKey, uid: str, way: actions.SingleWay) -> None:
         log.info("audit: pod %s/%s missed its injection: %s", *key, way.value)
-        if way is SingleWay.DELETE:
+        if way is actions.SingleWay.DELETE:
             await self._cluster.delete_pod(key, uid)
-        elif way is SingleWay.OUTDATE:
+        elif way is actions.SingleWay.OUTDATE:
             self._pods.update(await self._cluster.patch_pod(key, single_pod.outdating(uid)))
         elif known := self._pods.find_same(key, uid):
             whole = await self._cluster.read_whole_pod(known)
             if whole and single_pod.can_detach(whole["metadata"].get("labels") or {}):
                 self._pods.update(await self._cluster.patch_pod(key, single_pod.detaching(whole)))
 
-    async def _store_version(self, action: StoreVersion, wanted: Wanted) -> None:
+    async def _store_version(self, action: actions.StoreVersion, wanted: Wanted) -> None:
         """Without the right to write, a rolling update brings the version."""
         seen, ref = wanted.seen, wanted.spec.workload_ref
         if not action.of_hold:
@@ -170,7 +159,7 @@ class WorkloadActions:
         else:
             await self._cluster.start_rolling_update(seen.namespace, ref, token)
 
-    async def _release_workload(self, action: ReleaseWorkload, wanted: Wanted) -> None:
+    async def _release_workload(self, action: actions.ReleaseWorkload, wanted: Wanted) -> None:
         seen, ref = wanted.seen, wanted.spec.workload_ref
         log.info("audit: release the held rollout of %s %s/%s", ref.kind, seen.namespace, ref.name)
         held = self._cluster.held_rollouts[ref.kind]
@@ -205,10 +194,10 @@ class WorkloadActions:
         return True
 
 
-def _described(action: WorkloadAction) -> str:
-    if isinstance(action, MoveTraffic):
+def _described(action: actions.WorkloadAction) -> str:
+    if isinstance(action, actions.MoveTraffic):
         return f"patch {action.patch.resource.plural} {action.patch.name}"
-    if isinstance(action, AutoscalerAction):
-        verb = "hold" if isinstance(action, HoldAutoscaler) else "release"
+    if isinstance(action, actions.AutoscalerAction):
+        verb = "hold" if isinstance(action, actions.HoldAutoscaler) else "release"
         return f"{verb} {action.kind} {action.name}"
     return DESCRIPTIONS[type(action)]

@@ -8,13 +8,8 @@ from hotupgrade_api import clock
 from hotupgrade_operator.admission.injection.inject import without_injection
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.objects.admitted_pod import (
-    NOT_ASKED,
-    Admission,
-    differences,
-    likely_differences,
-    read_admitted,
-)
+from hotupgrade_operator.objects import admitted_pod
+from hotupgrade_operator.objects.admitted_pod import Admission
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.objects.records.hold import hold_record
@@ -41,7 +36,7 @@ class AdmissionObserver:
         """The result stays the same once pods have begun a release. Raises ApiError."""
         workload, status = seen.workload, seen.status
         if not (app := workload.app(seen.spec.container).name):
-            return NOT_ASKED
+            return admitted_pod.NOT_ASKED
         of_workload = (workload.spec.template, workload.hold.record, workload.rolling)
         occasion = (seen.uid, seen.generation, status.restart.number, bool(seen.pods), *of_workload)
         is_under_way = workload.held or status.update_revision != status.stable_revision
@@ -63,13 +58,13 @@ class AdmissionObserver:
             self._running_pod(seen),
         )
         if workload is None or not image_of(workload["spec"]["template"], app):
-            return NOT_ASKED
+            return admitted_pod.NOT_ASKED
         new = plain_pod(workload, workload["spec"]["template"], running)
         old = plain_pod(workload, _former_template(seen, workload, app), running)
         before = await self._dry_run(seen, old)
         after = before if old == new else await self._dry_run(seen, new)
         pairs = ((new, after.admitted), (old, running))
-        pods = tuple(read_admitted(sent, pod, app) for sent, pod in pairs if pod)
+        pods = tuple(admitted_pod.read_admitted(sent, pod, app) for sent, pod in pairs if pod)
         found = Admission(pods, unknown="" if pods else after.refusal or after.error)
         found = replace(found, may_change=before.has_failed or after.has_failed)
         if after.admitted:
@@ -77,10 +72,10 @@ class AdmissionObserver:
         if before.passes_policies and after.refusal:
             return replace(found, refused=after.refusal, may_change=True)
         if not (before.admitted and after.admitted):
-            changed = likely_differences(old, new, running) if running else set()
-        elif changed := differences(before, after):
+            changed = admitted_pod.likely_differences(old, new, running) if running else set()
+        elif changed := admitted_pod.differences(before, after):
             again = await self._dry_run(seen, old)  # shows what is random, or a time
-            changed -= differences(before, again) if again.admitted else set()
+            changed -= admitted_pod.differences(before, again) if again.admitted else set()
         return replace(found, changed=tuple(sorted(changed)))
 
     async def _dry_run(self, seen: Observation, pod: Object) -> DryRun:

@@ -21,12 +21,7 @@ from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.objects.records.inspection import LABEL, STUCK_SECONDS, trial_label
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.model.observation import InjectionView, Observation
-from hotupgrade_operator.release.wanted.injection import (
-    CONFIRM_SECONDS,
-    lacks_pods,
-    refusal,
-    stuck_pods,
-)
+from hotupgrade_operator.release.wanted import injection
 from hotupgrade_operator.runtime.settings import Settings
 
 SHORTEST_SECONDS, REST_SECONDS = 0.5, 240.0  # the shortest and the longest wait for a dry run
@@ -65,7 +60,7 @@ class InjectionObserver:
             return None
         view = await self._after_dry_runs(seen)
         view = replace(view, stuck=_stuck(seen, self._memories[seen.key], clock.monotonic()))
-        if stuck := stuck_pods(seen.pods, view):
+        if stuck := injection.stuck_pods(seen.pods, view):
             pod = self._pods.find(seen.namespace, stuck[0].name)
             whole = await self._cluster.read_whole_pod(pod) if pod else None
             view = replace(view, failed_node=whole["spec"].get("nodeName", "") if whole else "")
@@ -93,7 +88,7 @@ class InjectionObserver:
             self._memories[seen.key] = memory
         is_due = not memory.checked_at or _seconds_left(seen, memory, now) <= 0
         # A slow webhook must not delay the commands of pods that are being upgraded.
-        if is_due and (lacks_pods(seen) or not seen.status.in_flight):
+        if is_due and (injection.lacks_pods(seen) or not seen.status.in_flight):
             try:
                 memory.view = await self._dry_runs(seen, memory)
             except ApiError as error:
@@ -121,7 +116,9 @@ class InjectionObserver:
         own = (selected or workload["spec"]["template"]["metadata"]["labels"], {LABEL: seen.uid})
         for labels in (*own, {LABEL: trial}) if quotas else ():
             replaced += await client.counted_pods(seen.namespace, labels)
-        why = refusal(seen, injected, await client.create(seen.namespace, pod), quotas, replaced)
+        why = injection.refusal(
+            seen, injected, await client.create(seen.namespace, pod), quotas, replaced
+        )
         return InjectionView(last.occasion, why, is_confirmed=bool(last.refused) or not why)
 
 
@@ -136,13 +133,13 @@ def _stuck(seen: Observation, memory: _Memory, now: float) -> frozenset[str]:
 def _seconds_left(seen: Observation, memory: _Memory, now: float) -> float:
     """Returns the time until the next dry run. Also notes since when one is urgent."""
     view = memory.view
-    if not (lacks_pods(seen) or view.refused or view.unknown):
+    if not (injection.lacks_pods(seen) or view.refused or view.unknown):
         memory.suspect_since = 0.0
         return REST_SECONDS if seen.workload.held else memory.checked_at + REST_SECONDS - now
     memory.suspect_since = memory.suspect_since or now
     lasted = memory.checked_at - memory.suspect_since if view.is_confirmed else 0.0
-    longest = MISSING_SECONDS if lacks_pods(seen) and not view.refused else REST_SECONDS
-    pause = min(max(lasted / 4, CONFIRM_SECONDS), longest)
+    longest = MISSING_SECONDS if injection.lacks_pods(seen) and not view.refused else REST_SECONDS
+    pause = min(max(lasted / 4, injection.CONFIRM_SECONDS), longest)
     return max(memory.checked_at, memory.suspect_since) + pause - now
 
 

@@ -8,13 +8,8 @@ from msgspec.structs import replace
 
 from hotupgrade_api.analysis import MAX_METRICS, Analysis, AnalysisTemplateSpec, Metric
 from hotupgrade_api.resource import HotUpgradeSpec
-from hotupgrade_operator.features.analysis.validation import (
-    ANY_HOSTS,
-    AnalysisHosts,
-    analysis_problem,
-    metrics_problem,
-    steps_problem,
-)
+from hotupgrade_operator.features.analysis import validation
+from hotupgrade_operator.features.analysis.validation import AnalysisHosts
 from hotupgrade_operator.release.model.features import CheckedAnalysis
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
@@ -29,9 +24,9 @@ def template_names(spec: HotUpgradeSpec) -> list[str]:
 
 
 def checked_analysis(
-    seen: Observation, templates: Templates, hosts: AnalysisHosts = ANY_HOSTS
+    seen: Observation, templates: Templates, hosts: AnalysisHosts = validation.ANY_HOSTS
 ) -> CheckedAnalysis:
-    problem = analysis_problem(seen.spec, hosts)
+    problem = validation.analysis_problem(seen.spec, hosts)
     if problem or not template_names(seen.spec):
         return CheckedAnalysis(problem=problem)
     try:
@@ -43,11 +38,11 @@ def checked_analysis(
         if not (before and upgrading and status.accepted_generation == seen.generation):
             return CheckedAnalysis(template_problem=str(error))
         spec = replace(seen.spec, analysis=before.analysis)
-    return CheckedAnalysis(spec.analysis, analysis_problem(spec, hosts))
+    return CheckedAnalysis(spec.analysis, validation.analysis_problem(spec, hosts))
 
 
 def expanded(
-    spec: HotUpgradeSpec, templates: Templates, hosts: AnalysisHosts = ANY_HOSTS
+    spec: HotUpgradeSpec, templates: Templates, hosts: AnalysisHosts = validation.ANY_HOSTS
 ) -> HotUpgradeSpec:
     """Raises TemplateError, whose message begins with the path of a field."""
     analysis = spec.analysis or Analysis()
@@ -57,7 +52,7 @@ def expanded(
             if isinstance(template := templates[use.name], str):
                 raise TemplateError(template)
             added = Analysis(provider=analysis.provider, metrics=metrics_of(template, use.args))
-            if problem := metrics_problem(added, hosts, [each.name for each in metrics]):
+            if problem := validation.metrics_problem(added, hosts, [each.name for each in metrics]):
                 raise TemplateError(problem)
         except TemplateError as error:
             where = f"spec.analysis.templates[{index}] names {use.name}"
@@ -70,7 +65,7 @@ def expanded(
         )
     whole = Analysis(provider=analysis.provider, metrics=metrics)
     spec = msgspec.structs.replace(spec, analysis=whole)
-    if problem := steps_problem(spec):
+    if problem := validation.steps_problem(spec):
         raise TemplateError(problem)
     return spec
 

@@ -12,20 +12,16 @@ from hotupgrade_operator.features.analysis.evaluation import variables
 from hotupgrade_operator.features.analysis.queries import VARIABLES, unknown_variables
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.release.model.metric_results import gates, provider_of
-from hotupgrade_operator.runtime.allowed_requests import (
-    ANY,
-    AllowedHosts,
-    HostRefused,
-    headers_problem,
-)
+from hotupgrade_operator.runtime import allowed_requests
+from hotupgrade_operator.runtime.allowed_requests import AllowedHosts, HostRefused
 
 
 @dataclass(frozen=True)
 class AnalysisHosts:
     """A webhook has its own list: it can send a POST to any path, such as Prometheus' /-/quit."""
 
-    prometheus: AllowedHosts = ANY
-    webhook: AllowedHosts = ANY
+    prometheus: AllowedHosts = allowed_requests.ANY
+    webhook: AllowedHosts = allowed_requests.ANY
 
 
 ANY_HOSTS = AnalysisHosts()
@@ -97,7 +93,7 @@ def _provider_problem(provider: AnalysisProvider | None, hosts: AnalysisHosts) -
             return f"{where}.address: {error}; must be {wanted}"
         wanted = "the URL of a host in analysis.webhook.allowedHosts of the operator's chart"
         return f"{where}.url: {error}; must be {wanted}"
-    problem = headers_problem(server.headers) if server else ""
+    problem = allowed_requests.headers_problem(server.headers) if server else ""
     return f"{where}.headers {problem}" if problem else ""
 
 

@@ -11,14 +11,8 @@ from typing import ClassVar
 
 import msgspec
 
-from hotupgrade_operator.features.autoscalers.autoscaler import (
-    Metadata,
-    Target,
-    held_for,
-    mark,
-    original,
-    unmark,
-)
+from hotupgrade_operator.features.autoscalers import autoscaler
+from hotupgrade_operator.features.autoscalers.autoscaler import Metadata, Target
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 
 DISABLED = "Disabled"
@@ -72,14 +66,16 @@ class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
 
     @property
     def is_resumed(self) -> bool:
-        resumed = original(self.metadata, OriginalPolicies).resumed
+        resumed = autoscaler.original(self.metadata, OriginalPolicies).resumed
         return resumed and self.spec.behavior == RESUMED_DEFAULT
 
     def resume(self) -> Object | None:
-        had_none = original(self.metadata, OriginalPolicies) == OriginalPolicies()
+        had_none = autoscaler.original(self.metadata, OriginalPolicies) == OriginalPolicies()
         if not had_none or self.spec.behavior != HELD_DEFAULT:
             return None
-        metadata = mark(self.metadata, held_for(self), OriginalPolicies(resumed=True))
+        metadata = autoscaler.mark(
+            self.metadata, autoscaler.held_for(self), OriginalPolicies(resumed=True)
+        )
         return {"metadata": metadata, "spec": {"behavior": RESUMED_DEFAULT}}
 
     def hold(self, hot_upgrade: str) -> Object:
@@ -89,13 +85,13 @@ class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
         held = {"selectPolicy": DISABLED}
         behavior = {"scaleUp": held, "scaleDown": held} if self.spec.behavior else HELD_DEFAULT
         return {
-            "metadata": mark(self.metadata, hot_upgrade, before),
+            "metadata": autoscaler.mark(self.metadata, hot_upgrade, before),
             "spec": {"behavior": behavior},
         }
 
     def release(self) -> Object:
-        before = original(self.metadata, OriginalPolicies)
-        metadata = unmark(self.metadata)
+        before = autoscaler.original(self.metadata, OriginalPolicies)
+        metadata = autoscaler.unmark(self.metadata)
         if self.is_resumed or self.resume():
             return {"metadata": metadata, "spec": {"behavior": None}}
         policies = {"scaleUp": before.scale_up, "scaleDown": before.scale_down}

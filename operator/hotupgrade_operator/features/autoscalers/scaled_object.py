@@ -9,13 +9,8 @@ from typing import ClassVar
 
 import msgspec
 
-from hotupgrade_operator.features.autoscalers.autoscaler import (
-    Metadata,
-    Target,
-    mark,
-    original,
-    unmark,
-)
+from hotupgrade_operator.features.autoscalers import autoscaler
+from hotupgrade_operator.features.autoscalers.autoscaler import Metadata, Target
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 
 PAUSED = "autoscaling.keda.sh/paused"
@@ -56,13 +51,13 @@ class ScaledObject(msgspec.Struct, frozen=True):
 
     def hold(self, hot_upgrade: str) -> Object:
         before = OriginalPause(self.metadata.annotations.get(PAUSED, ""))
-        metadata = mark(self.metadata, hot_upgrade, before)
+        metadata = autoscaler.mark(self.metadata, hot_upgrade, before)
         metadata["annotations"][PAUSED] = "true"
         return {"metadata": metadata}
 
     def release(self) -> Object:
-        metadata = unmark(self.metadata)
+        metadata = autoscaler.unmark(self.metadata)
         if self.metadata.annotations.get(PAUSED) == "true":
-            before = original(self.metadata, OriginalPause)
+            before = autoscaler.original(self.metadata, OriginalPause)
             metadata["annotations"][PAUSED] = before.paused or None
         return {"metadata": metadata}

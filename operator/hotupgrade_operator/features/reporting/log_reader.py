@@ -11,13 +11,8 @@ from hotupgrade_api.plain_text import plain
 from hotupgrade_api.upgrade_record import FailureLog
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
-from hotupgrade_operator.features.reporting.failure_log import (
-    BEFORE,
-    LATE_SECONDS,
-    Line,
-    read_lines,
-    with_lines,
-)
+from hotupgrade_operator.features.reporting import failure_log
+from hotupgrade_operator.features.reporting.failure_log import Line
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.kube.timestamps import format_time
 
@@ -36,7 +31,7 @@ class LogReader:
         """Returns the log with lines, or with a note why it has none. `container` is the app's."""
         name = log.twin or container
         query: Query = {"container": name} if name else {}
-        await asyncio.sleep(LATE_SECONDS)
+        await asyncio.sleep(failure_log.LATE_SECONDS)
         try:
             async with self._limit:
                 found = await self._read(namespace, query, log, most)
@@ -54,13 +49,13 @@ class LogReader:
             period = {"timestamps": "true", "sinceTime": format_time(since)}
             whole = {**query, **period, **more, "limitBytes": MAX_BYTES}
             raw = await self._pods.get_subresource(namespace, log.pod, "log", whole)
-            return await asyncio.to_thread(read_lines, raw), len(raw) >= MAX_BYTES
+            return await asyncio.to_thread(failure_log.read_lines, raw), len(raw) >= MAX_BYTES
 
         since, until = map(datetime.fromisoformat, (log.since, log.until))
-        before, is_cut = await lines(since - BEFORE)
+        before, is_cut = await lines(since - failure_log.BEFORE)
         during = before
         if is_cut and (not during or during[-1].time < until):
             during, is_cut = await lines(since)
         if is_cut and (not during or during[-1].time < until):
             during, _ = await lines(since, tailLines=TAIL_LINES)
-        return await asyncio.to_thread(with_lines, log, before, during, most)
+        return await asyncio.to_thread(failure_log.with_lines, log, before, during, most)

@@ -8,16 +8,12 @@ from kubernetes.aio import client
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.clients.api.call import ApiError
-from hotupgrade_operator.features.routes import original_weights, weights
+from hotupgrade_operator.features.routes import observed_route, original_weights, weights
 from hotupgrade_operator.features.routes.gateway.provider import GatewayProvider
 from hotupgrade_operator.features.routes.gateway.types import ROUTES
 from hotupgrade_operator.features.routes.istio.provider import IstioProvider
 from hotupgrade_operator.features.routes.istio.types import VIRTUAL_SERVICES
-from hotupgrade_operator.features.routes.observed_route import (
-    NO_TRAFFIC,
-    ObservedRoute,
-    TrafficView,
-)
+from hotupgrade_operator.features.routes.observed_route import ObservedRoute, TrafficView
 from hotupgrade_operator.features.routes.provider import (
     ChangeTimes,
     FoundRoute,
@@ -60,7 +56,7 @@ class RouteController:
         routing = seen.spec.traffic_routing
         key, now = seen.key, asyncio.get_running_loop().time()
         if routing is None and key in self._without_routes:
-            return NO_TRAFFIC
+            return observed_route.NO_TRAFFIC
         self._without_routes.discard(key)
         changes = ChangeTimes(self._last_changes.get(key, {}), now)
         found: list[FoundRoute] = []
@@ -84,7 +80,7 @@ class RouteController:
         if routing is None and not found:
             self._last_changes.pop(key, None)
             self._without_routes.add(key)
-            return NO_TRAFFIC
+            return observed_route.NO_TRAFFIC
         pods = frozenset(
             pod.name
             for pod in seen.pods

@@ -19,16 +19,8 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import one_line
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.records.image_container import (
-    MAY_NOT_PULL,
-    NOT_CREATED,
-    PREFIX,
-    STARTING,
-    EphemeralStatus,
-    ImageContainer,
-    image_containers,
-    pull_problem,
-)
+from hotupgrade_operator.objects.records import image_container
+from hotupgrade_operator.objects.records.image_container import EphemeralStatus, ImageContainer
 
 LABEL = "hotupgrade.io/inspects-for"  # the UID of the HotUpgrade
 LABEL_VALUE = "hotupgrade-inspection"  # of all other labels, so that no Service selects the pod
@@ -124,7 +116,10 @@ class InspectionPod(msgspec.Struct, frozen=True):
     def containers(self) -> tuple[_Container, ...]:
         """Omits other webhooks' containers, unless none is ours: anybody can set the label."""
         names, every = (PROGRAM, COMMAND, ENTRYPOINT, SIGNAL), self.spec.containers
-        return tuple(c for c in every if c.name in names or c.name.startswith(PREFIX)) or every
+        return (
+            tuple(c for c in every if c.name in names or c.name.startswith(image_container.PREFIX))
+            or every
+        )
 
     @property
     def statuses(self) -> list[EphemeralStatus]:
@@ -220,9 +215,9 @@ def check_of(pod: InspectionPod, now: datetime) -> ImageContainer | None:
     is_evicted = status.reason not in ("", DEADLINE_EXCEEDED)
     if is_evicted or any(each and each.exit_code == KILLED for each in ended):
         return None
-    found = next(iter(image_containers([name], status.container_statuses)), None)
+    found = next(iter(image_container.image_containers([name], status.container_statuses)), None)
     # The right to pull may come with the app's ServiceAccount.
-    return None if found and found.problem.startswith(MAY_NOT_PULL) else found
+    return None if found and found.problem.startswith(image_container.MAY_NOT_PULL) else found
 
 
 def _program(pod: InspectionPod) -> Program | None:
@@ -264,10 +259,10 @@ def _problem(pod: InspectionPod, age: float) -> str:
     if age < STUCK_SECONDS:
         return ""
     for waiting in (each.waiting for each in states if each.waiting):
-        if waiting.reason in NOT_CREATED:
+        if waiting.reason in image_container.NOT_CREATED:
             return waiting.message or waiting.reason
-        if waiting.reason not in (*STARTING, "PostStartHookError"):
-            return pull_problem(waiting.reason, waiting.message)
+        if waiting.reason not in (*image_container.STARTING, "PostStartHookError"):
+            return image_container.pull_problem(waiting.reason, waiting.message)
     why = next((c.message for c in status.conditions if c.type == "PodScheduled"), "")
     if why and age >= SCHEDULE_SECONDS:
         return f"no node takes a pod that inspects it: {why}"

@@ -6,13 +6,8 @@ Where Kubernetes gives something to one pod at a time, the program may rely on b
 from collections.abc import Iterator
 
 from hotupgrade_api.handoff import Overlap
-from hotupgrade_operator.objects.kube.pod_template import (
-    READ_ONLY_VOLUMES,
-    SCRATCH_VOLUMES,
-    Container,
-    Mount,
-    VolumeSource,
-)
+from hotupgrade_operator.objects.kube import pod_template
+from hotupgrade_operator.objects.kube.pod_template import Container, Mount, VolumeSource
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.fields import NETWORK_VOLUMES
 from hotupgrade_operator.release.model.delivery import Finding, Way
@@ -89,7 +84,7 @@ def lasting_mounts(facts: Facts) -> list[tuple[Mount, VolumeSource]]:
         (mount, source)
         for mount, source in facts.workload.spec.writable_mounts(facts.app)
         if source.type not in ("Socket", *DEVICE_FILES)
-        and source.kind not in (*READ_ONLY_VOLUMES, *SCRATCH_VOLUMES)
+        and source.kind not in (*pod_template.READ_ONLY_VOLUMES, *pod_template.SCRATCH_VOLUMES)
     ]
 
 
@@ -113,7 +108,7 @@ def scratch_volumes(facts: Facts) -> Iterator[Finding]:
     if not facts.spec.handoff.checks_overlap:
         return
     for mount, source in facts.workload.spec.writable_mounts(facts.app):
-        if source.kind in SCRATCH_VOLUMES:
+        if source.kind in pod_template.SCRATCH_VOLUMES:
             yield Finding(
                 f"{facts.app.path}.{_name(mount)}",
                 f"two processes write to {mount.mount_path} ({source.kind}) during an upgrade",

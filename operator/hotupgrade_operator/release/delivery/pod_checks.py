@@ -8,14 +8,9 @@ from collections.abc import Collection, Iterable, Mapping
 from hotupgrade_api.image_copy import image_digest
 from hotupgrade_api.resource import HotUpgradeSpec, StrategyType
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, reader_name
-from hotupgrade_operator.release.model import second_process
+from hotupgrade_operator.release.model import second_process, standing
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.observation import PodObservation
-from hotupgrade_operator.release.model.standing import (
-    failed_hand_over,
-    fetch_failed,
-    found_other_libraries,
-)
 from hotupgrade_operator.release.model.wanted import AssessedPod
 
 MAY_NOT_ADD = "the operator may not add a container to running pods"
@@ -58,9 +53,9 @@ def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
 
 def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Finds a failure that the pod or its old process has caused. The version may be good."""
-    failed = failed_hand_over(pod) or found_other_libraries(pod)
+    failed = standing.failed_hand_over(pod) or standing.found_other_libraries(pod)
     if failed is None and image_source(spec.artifact) is not None:
-        failed = fetch_failed(pod)
+        failed = standing.fetch_failed(pod)
     return f"{pod.name}: {failed.message}" if failed else ""
 
 

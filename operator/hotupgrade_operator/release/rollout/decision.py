@@ -16,15 +16,9 @@ from hotupgrade_operator.release.model.standings import find_rollback_standings,
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import steps
 from hotupgrade_operator.release.rollout.rejection import Rejection, find_rejection
-from hotupgrade_operator.release.ways import rolling_in_steps
+from hotupgrade_operator.release.ways import rolling, rolling_in_steps
 from hotupgrade_operator.release.ways.missed_injection import find_replacement
-from hotupgrade_operator.release.ways.rolling import (
-    BY_CONTROLLER,
-    Fallback,
-    Replacement,
-    find_fallback,
-    lacks_former_image,
-)
+from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 from hotupgrade_operator.release.ways.stop_first import created_with, keeps_failed_version
 
 
@@ -79,7 +73,7 @@ class UpgradeState:
     @property
     def is_rolling_update(self) -> bool:
         """Returns whether the workload's controller replaces the pods."""
-        return self.fallback is not None and self.fallback.state in BY_CONTROLLER
+        return self.fallback is not None and self.fallback.state in rolling.BY_CONTROLLER
 
     @property
     def in_steps(self) -> bool:
@@ -113,7 +107,7 @@ def advance_upgrade(
         or wanted.target.revision != memory.stable_revision
         or _must_replace_all(wanted, goal)
     ):
-        fallback = find_fallback(wanted, memory, target, standings, rollback, now)
+        fallback = rolling.find_fallback(wanted, memory, target, standings, rollback, now)
     elif goal is Goal.UPGRADE:
         fallback = find_replacement(wanted, memory, now)
     if goal is Goal.UPGRADE:
@@ -125,7 +119,7 @@ def _must_replace_all(wanted: Wanted, goal: Goal) -> bool:
     """One pod that cannot get the stable revision may be a reason to replace all. A held rollout
     would never end without it. If its first image is gone, no such pod could restart."""
     hold_waits = goal is Goal.UPGRADE and wanted.release.holds_rollout
-    return hold_waits or any(lacks_former_image(wanted, pod) for pod in wanted.pods)
+    return hold_waits or any(rolling.lacks_former_image(wanted, pod) for pod in wanted.pods)
 
 
 def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:

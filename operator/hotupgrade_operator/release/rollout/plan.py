@@ -8,14 +8,8 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import cached_property
 
-from hotupgrade_operator.release.model import route_state
+from hotupgrade_operator.release.model import features, route_state
 from hotupgrade_operator.release.model.actions import Action, PlanSoFar
-from hotupgrade_operator.release.model.features import (
-    NO_AUTOSCALER_REPORT,
-    AutoscalerReport,
-    DesiredTraffic,
-    NetworkCondition,
-)
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings
@@ -50,9 +44,9 @@ class Plan:
     waits_for_rollout: bool = False  # a rollout of another image comes first
     overdue: bool = False  # no progress for progressDeadlineSeconds
     request: requests.Handled | None = None
-    traffic: DesiredTraffic | None = None  # None: routes get their original weights back
-    autoscalers: AutoscalerReport = NO_AUTOSCALER_REPORT
-    network: NetworkCondition | None = None  # None: not checked
+    traffic: features.DesiredTraffic | None = None  # None: routes get their original weights back
+    autoscalers: features.AutoscalerReport = features.NO_AUTOSCALER_REPORT
+    network: features.NetworkCondition | None = None  # None: not checked
     route: int | None = None  # the new revision's share of requests; None: no route is changed
 
     @cached_property

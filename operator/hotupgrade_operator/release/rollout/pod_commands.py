@@ -16,13 +16,7 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing, Standings, holds_process
 from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.rollout import surge, users, waves
-from hotupgrade_operator.release.rollout.pod_counts import (
-    counted,
-    lost_in_flight,
-    upgradable,
-    weight_of,
-)
+from hotupgrade_operator.release.rollout import pod_counts, surge, users, waves
 from hotupgrade_operator.release.rollout.resizes import start_with_room
 from hotupgrade_operator.release.rollout.start_upgrade import may_start
 from hotupgrade_operator.release.rollout.step_share import StepShare, current_share, wave_size
@@ -45,7 +39,7 @@ def upgrade(
     share = current_share(wanted, memory, target, standings)
     promotes = window_is_over(wanted, memory, now) or not share.holds_processes
     obstacles = pod_obstacles(wanted, standings)
-    pods = counted(standings) - len(obstacles)
+    pods = pod_counts.counted(standings) - len(obstacles)
     free, reserved = _free_places(wanted, memory, share, standings, pods), 0
     dark = [
         pod for pod, standing in standings if standing is Standing.RUNNING and holds_process(pod)
@@ -82,7 +76,7 @@ def without_displaced_pods(
     if not _stop_in_order(wanted):
         return standings
     share = current_share(wanted, memory, target, standings)
-    if _free_places(wanted, memory, share, standings, upgradable(wanted, standings)) > 0:
+    if _free_places(wanted, memory, share, standings, pod_counts.upgradable(wanted, standings)) > 0:
         return standings
     first = takewhile(lambda each: each[1] not in BUSY, stop_first.in_order(wanted, standings))
     without_place = {pod.name for pod, standing in first if standing is Standing.WAITING}
@@ -140,7 +134,7 @@ def _free_places(
     counts as started: the upgrade may still go on. pods: how many can be upgraded hot."""
     at_once = memory.going_back or wanted.spec.strategy.early_start is not None
     most = pods if at_once or stop_first.stop_together(wanted) else wave_size(wanted.spec, pods)
-    lost = sum(lost_in_flight(memory, pod, standing) for pod, standing in standings)
+    lost = sum(pod_counts.lost_in_flight(memory, pod, standing) for pod, standing in standings)
     started = sum(standing in STARTED for _, standing in standings) + lost
     busy = sum(standing in BUSY for _, standing in standings) + lost
     return min(most - busy, share.pods - started)
@@ -164,6 +158,6 @@ def _set_weight(
         return []
     if users.must_drain(wanted, memory, pod, share):
         return [SetWeight(pod, progress.id, target.revision, 100, retire=True)]
-    if weight_of(pod) != share.weight:
+    if pod_counts.weight_of(pod) != share.weight:
         return [SetWeight(pod, progress.id, target.revision, share.weight)]
     return []

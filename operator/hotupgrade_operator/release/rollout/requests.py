@@ -12,18 +12,12 @@ from hotupgrade_api.request import Request, Verb, parse
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import EPOCH, format_time
-from hotupgrade_operator.release.model import metric_results
+from hotupgrade_operator.release.model import metric_results, revisions
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.history import became_stable, rejected, without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.resolution import Resolved
-from hotupgrade_operator.release.model.revisions import (
-    Target,
-    current_base,
-    from_history,
-    previous_stable,
-    version_name,
-)
+from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import steps, waves
 from hotupgrade_operator.release.rollout.stable_versions import named, stable_revisions
@@ -116,7 +110,7 @@ def _retry(memory: Memory, wanted: Wanted) -> Memory:
     """The upgrade begins again, with its first step."""
     # A followed image that a user rolled out in spite of its rejection is no longer the target.
     if not memory.rejected_revision or memory.rejected_generation != wanted.generation:
-        name = version_name(wanted.target.revision, wanted.target.version, memory)
+        name = revisions.version_name(wanted.target.revision, wanted.target.version, memory)
         raise CannotDo(f"cannot retry: version {name} was not rolled back")
     return replace(without_rejection(memory), update_revision="")
 
@@ -131,8 +125,10 @@ def _undo(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
         raise CannotDo("cannot undo: the spec's revision is not stable yet; `abort` it")
     if nothing := _no_undo(wanted, memory):
         raise CannotDo(f"cannot undo: {nothing}")
-    before = previous_stable(memory)
-    memory = _undone(memory, wanted, from_history(memory, before.revision, before.version), now)
+    before = revisions.previous_stable(memory)
+    memory = _undone(
+        memory, wanted, revisions.from_history(memory, before.revision, before.version), now
+    )
     return replace(memory, stable_revision=before.revision, stable_version=before.version)
 
 
@@ -141,13 +137,13 @@ def _undo_to(wanted: Wanted, memory: Memory, name: str, now: datetime) -> Memory
     if wanted.follows_workload:
         raise CannotDo(f"cannot undo: {_no_undo(wanted, memory)}")
     try:
-        target = from_history(memory, named(stable_revisions(memory), name).key)
+        target = revisions.from_history(memory, named(stable_revisions(memory), name).key)
     except LookupError as error:
         raise CannotDo(f"cannot undo: {error}") from None
     settled = not wanted.is_under_way(memory) and target.revision == memory.stable_revision
     if settled or program_of(target.revision) == program_of(wanted.target.revision):
         raise CannotDo(f"cannot undo: the pods run version {name} already, or are on their way")
-    base = current_base(wanted.seen)
+    base = revisions.current_base(wanted.seen)
     if target.artifact and base and target.base_image not in ("", base.image):
         raise CannotDo(
             f"cannot undo: version {name} ran with the image {target.base_image}, and the pods "
@@ -198,7 +194,7 @@ def _change(request: Request, wanted: Wanted, memory: Memory, now: datetime) -> 
 
 
 def _undone(memory: Memory, wanted: Wanted, back_to: Target, now: datetime) -> Memory:
-    name = version_name(back_to.revision, back_to.version, memory)
+    name = revisions.version_name(back_to.revision, back_to.version, memory)
     why = _reason(Reason.UNDONE, f"undone by request, back to version {name}", now)
     return rejected(memory, wanted.target.revision, wanted.generation, why)
 
@@ -212,15 +208,15 @@ def _no_undo(wanted: Wanted, memory: Memory) -> str:
             f"{wanted.seen.name}` or `kubectl rollout undo {workload}` sets the one before"
             f"{MIGRATED}"
         )
-    if program_of(previous_stable(memory).revision) == program_of(wanted.target.revision):
+    if program_of(revisions.previous_stable(memory).revision) == program_of(wanted.target.revision):
         return "there is no revision before it"
     return ""
 
 
 def _rolled_back(memory: Memory, target: Target) -> str:
     """Says that the version was rolled back already, and what can be done next."""
-    rejected_name = version_name(target.revision, target.version, memory)
-    stable_name = version_name(memory.stable_revision, memory.stable_version, memory)
+    rejected_name = revisions.version_name(target.revision, target.version, memory)
+    stable_name = revisions.version_name(memory.stable_revision, memory.stable_version, memory)
     return (
         f"{rejected_name} was rolled back already, and pods run {stable_name}; for another version "
         f"edit spec.artifact, for {rejected_name} again ask to `retry`"

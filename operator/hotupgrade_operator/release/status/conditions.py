@@ -31,12 +31,7 @@ from hotupgrade_operator.release.model.standing import (
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.completion import (
-    awaits_controller,
-    is_scaled_to_zero,
-    replaces_pods,
-    stall,
-)
+from hotupgrade_operator.release.status import completion
 from hotupgrade_operator.release.status.plain_messages import plain
 from hotupgrade_operator.release.status.pod_problems import (
     first_of,
@@ -65,11 +60,11 @@ def conditions(
     report a failure with the message of Stalled."""
     rejected = rejected_entry(wanted, after)
     ready = ready_condition(wanted, after, plan, complete)
-    stuck = stall(wanted, plan) is not None or (plan.overdue and not complete)
+    stuck = completion.stall(wanted, plan) is not None or (plan.overdue and not complete)
     refused = not (wanted.is_accepted or wanted.is_pulling)
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in MOVES_PODS and not (complete or stuck)
-    moving = (wanted.is_pulling or changes_pods) and not is_scaled_to_zero(wanted)
+    moving = (wanted.is_pulling or changes_pods) and not completion.is_scaled_to_zero(wanted)
     ends_rollout = complete and ready.reason in (Reason.WORKLOAD_ROLLING, Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
     progress, other = progress_text(wanted, after, plan), other_image(plan)
@@ -125,7 +120,9 @@ def delivery_status(
         way, why = DeliveryWay.BLOCKED, fallback.why_stuck
     elif last and last.method == Method.ROLLED:
         way, why = DeliveryWay.ROLLING, last.message
-    elif fallback or (replaces_pods(wanted) and not awaits_controller(wanted)):
+    elif fallback or (
+        completion.replaces_pods(wanted) and not completion.awaits_controller(wanted)
+    ):
         way, why = DeliveryWay.ROLLING, (fallback or found[ConditionType.READY]).message
     elif expected.obstacles and (
         expected.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused

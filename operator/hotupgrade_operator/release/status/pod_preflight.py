@@ -10,15 +10,9 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import PreflightFinding, PreflightLevel
 from hotupgrade_operator.release.delivery.lifecycle_checks import unhonoured_in_pod
 from hotupgrade_operator.release.delivery.pod_checks import MORE_MEMORY, missing_twin, no_cpu
+from hotupgrade_operator.release.model import second_process
 from hotupgrade_operator.release.model.condition import PreflightCheck
 from hotupgrade_operator.release.model.memory_headroom import mebibytes
-from hotupgrade_operator.release.model.second_process import (
-    can_enlarge,
-    shared_cpus,
-    start_costs,
-    why_not_enlarged,
-    why_throttled,
-)
 from hotupgrade_operator.release.model.standing import Standing, failed_hand_over, lacked_resources
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.plan import Plan
@@ -47,7 +41,7 @@ def pod_findings(wanted: Wanted, plan: Plan) -> Iterator[PreflightFinding]:
     if handoff.resources is not HandoffResources.IGNORE:
         text = "every memory limit leaves room for a second process"
         yield from _findings(PreflightCheck.MEMORY_HEADROOM, text, _short_of_memory(pods, handoff))
-    if limited := [pod for pod in pods if shared_cpus(pod, handoff)]:
+    if limited := [pod for pod in pods if second_process.shared_cpus(pod, handoff)]:
         text = "every CPU limit leaves room for the start of a second process"
         yield from _findings(PreflightCheck.CPU_HEADROOM, text, _short_of_cpu(limited, wanted.spec))
     if plan.target.artifact is not None and waiting and wanted.scope is not OciScope.IMAGE:
@@ -138,11 +132,11 @@ def _short_of_memory(pods: Sequence[AssessedPod], handoff: Handoff) -> Iterator[
     for pod in pods:
         room = pod.headroom
         if room is not None and (room.lacks or room.tight):
-            if can_enlarge(pod, handoff):
+            if second_process.can_enlarge(pod, handoff):
                 extra = mebibytes(room.enough - room.limit)
                 yield pod, PASSED, f"{room}; during an upgrade, the container gets {extra} more"
                 continue
-            why = why_not_enlarged(pod, handoff) or MORE_MEMORY
+            why = second_process.why_not_enlarged(pod, handoff) or MORE_MEMORY
             yield pod, BLOCK if room.lacks else WARN, f"{room}; {why}"
         elif (last := lacked_resources(pod)) and last.reason is FailureReason.MEMORY_HEADROOM:
             yield pod, WARN, f"the last upgrade did not start: {last.message}"
@@ -150,9 +144,9 @@ def _short_of_memory(pods: Sequence[AssessedPod], handoff: Handoff) -> Iterator[
 
 def _short_of_cpu(pods: Sequence[AssessedPod], spec: HotUpgradeSpec) -> Iterator[Problem]:
     for pod in pods:
-        if why := why_throttled(pod, spec.handoff):
+        if why := second_process.why_throttled(pod, spec.handoff):
             yield pod, BLOCK if no_cpu(spec, pod) else WARN, why
-        elif pod.hot_capable and None in start_costs(pod.launcher):
+        elif pod.hot_capable and None in second_process.start_costs(pod.launcher):
             why = "the CPU time of the app's start is unknown, and two processes share its limit"
             yield pod, WARN, f"{why}; a new pod measures it"
 

@@ -26,22 +26,11 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import users
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status.completion import (
-    awaits_controller,
-    is_scaled_to_zero,
-    last_ready_reason,
-    replaces_pods,
-    stall,
-)
+from hotupgrade_operator.release.status import completion
 from hotupgrade_operator.release.status.pod_problems import first_of
 from hotupgrade_operator.release.status.preflight import most_serious
 from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
-from hotupgrade_operator.release.ways import wrong_image
-from hotupgrade_operator.release.ways.missed_injection import (
-    missed,
-    why_kept,
-    why_wrong_image_stays,
-)
+from hotupgrade_operator.release.ways import missed_injection, wrong_image
 from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
 
 LAST_LINE = "its last line: "
@@ -63,7 +52,7 @@ def ready_condition(
         missing = _creation_failed(wanted.seen, progress) or _no_pods(wanted)
         return false(missing.reason, f"{missing.message}; {found.message}")
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
-    if arrived and plan.standings and not after.ready_pods and not replaces_pods(wanted):
+    if arrived and plan.standings and not after.ready_pods and not completion.replaces_pods(wanted):
         return false(_unless_rolling(wanted, Reason.NO_POD_READY), f"{progress}; no pod is ready")
     if complete:
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
@@ -75,11 +64,11 @@ def ready_condition(
     if plan.fallback and (plan.replacement in BY_CONTROLLER or takes_steps):
         text = f"{progress}; {plan.fallback.text}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
-    if (stalled := stall(wanted, plan)) is not None:
+    if (stalled := completion.stall(wanted, plan)) is not None:
         return false(stalled.reason, f"{progress}; {stalled.message}{_kept(wanted)}")
     if failed := _creation_failed(wanted.seen, progress) or _not_stored(wanted, plan, progress):
         return failed
-    if replaces_pods(wanted):
+    if completion.replaces_pods(wanted):
         return _rolling_out(wanted, plan)
     if plan.waits_for_rollout:
         text = "the workload is rolling out another image; the upgrade begins after that"
@@ -145,7 +134,7 @@ def _waits_for_first_pod(wanted: Wanted) -> bool:
 
 def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
     if wrong := wrong_image.pods(wanted):
-        why = why_wrong_image_stays(wanted)
+        why = missed_injection.why_wrong_image_stays(wanted)
         kept = f"{why}, so it stays: delete it, or set its image in the template"
         advice = kept if why else "it is to be replaced"
         return false(Reason.PODS_NOT_REPLACED, f"{first_of(len(wrong), *wrong[0])}; {advice}")
@@ -161,7 +150,7 @@ def _waits_for_workload(
 ) -> ConditionContent | None:
     """As for `kubectl rollout status`, a rolling update ends when its last pod is ready."""
     workload, before = wanted.seen.workload, wanted.seen.status
-    was = last_ready_reason(wanted)
+    was = completion.last_ready_reason(wanted)
     is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
     has_rolled = is_new or was in ROLLING
     starts = has_rolled and after.ready_pods < (workload.replicas or 0)
@@ -175,7 +164,9 @@ def _unless_rolling(wanted: Wanted, reason: Reason) -> Reason:
     """A Recreate rollout has no pod for a while, and then no ready one. If Ready gave that as its
     reason, it would forget the rollout, and succeed with the first of several pods."""
     has_several = (wanted.seen.workload.replicas or 0) > 1
-    has_rolled = last_ready_reason(wanted) in ROLLING and not wanted.release.holds_rollout
+    has_rolled = (
+        completion.last_ready_reason(wanted) in ROLLING and not wanted.release.holds_rollout
+    )
     is_rolling = wanted.follows_workload and has_several and has_rolled
     return Reason.WORKLOAD_ROLLING if is_rolling else reason
 
@@ -189,8 +180,8 @@ def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
         return false(
             Reason.IMAGE_UNAVAILABLE, f"{text}; `kubectl describe pod {pod.name}` says why"
         )
-    if awaits_controller(wanted):
-        ends_hold = last_ready_reason(wanted) == Reason.UPGRADING
+    if completion.awaits_controller(wanted):
+        ends_hold = completion.last_ready_reason(wanted) == Reason.UPGRADING
         reason = Reason.UPGRADING if ends_hold else Reason.WORKLOAD_ROLLING
         return false(reason, "the workload's controller has not seen its last change yet")
     text = "the workload is rolling out its image: its controller replaces the pods"
@@ -281,13 +272,13 @@ def _brought(wanted: Wanted, plan: Plan) -> str:
 
 
 def _missed(wanted: Wanted) -> str:
-    if not (pods := missed(wanted)):
+    if not (pods := missed_injection.missed(wanted)):
         return ""
     return f"; only a new pod gets all of the spec: {first_of(len(pods), *pods[0])}{_kept(wanted)}"
 
 
 def _kept(wanted: Wanted) -> str:
-    return f"; it is not replaced: {why}" if (why := why_kept(wanted)) else ""
+    return f"; it is not replaced: {why}" if (why := missed_injection.why_kept(wanted)) else ""
 
 
 def _gap(wanted: Wanted, after: HotUpgradeStatus) -> str:
@@ -324,7 +315,7 @@ def _in_progress(
 
 
 def _no_pods(wanted: Wanted) -> ConditionContent:
-    if is_scaled_to_zero(wanted):
+    if completion.is_scaled_to_zero(wanted):
         text = "the workload has no replicas; the upgrade begins with its next pods"
         return false(Reason.SCALED_TO_ZERO, text)
     ref, label = wanted.spec.workload_ref, f"{LABEL_NAME}: {wanted.seen.name}"

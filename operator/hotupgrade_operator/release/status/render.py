@@ -19,13 +19,7 @@ from hotupgrade_api.resource_status import (
 )
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.objects.kube.timestamps import format_time
-from hotupgrade_operator.release.model import history
-from hotupgrade_operator.release.model.actions import (
-    PlanSoFar,
-    ReplaceMissed,
-    StartRollingUpdate,
-    StartUpgrade,
-)
+from hotupgrade_operator.release.model import actions, history
 from hotupgrade_operator.release.model.condition import (
     ConditionContent,
     ConditionType,
@@ -45,11 +39,7 @@ from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
 from hotupgrade_operator.release.rollout.stable_versions import with_stable_image
-from hotupgrade_operator.release.status.completion import (
-    boots_new_revision,
-    is_complete,
-    is_scaled_to_zero,
-)
+from hotupgrade_operator.release.status import completion
 from hotupgrade_operator.release.status.conditions import conditions, delivery_status, phase
 from hotupgrade_operator.release.status.connections import connections
 from hotupgrade_operator.release.status.plain_messages import with_plain_messages
@@ -73,7 +63,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     follows = follows_workload(wanted.seen.spec.artifact)
     workload, is_halted = wanted.seen.workload, plan.goal is Goal.HALT
     is_update = plan.memory.update_revision == plan.target.revision
-    so_far = PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
+    so_far = actions.PlanSoFar(plan.memory, plan.target, plan.standings, plan.actions)
     is_rolled = plan.replacement in rolling.STARTED
     after = replace(
         plan.memory.written_to(before),
@@ -116,8 +106,8 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         after = history.tried(after, plan.target, time, wanted.spec.revision_history_limit)
     if plan.goal in (Goal.UPGRADE, Goal.WAIT):
         after = history.renamed(after, plan.target)
-    complete = is_complete(wanted, after, plan)
-    idle = complete or is_scaled_to_zero(wanted)
+    complete = completion.is_complete(wanted, after, plan)
+    idle = complete or completion.is_scaled_to_zero(wanted)
     moving = plan.goal in MOVES_PODS and not idle
     after = replace(after, progressed_at=_progressed_at(before, after, time, moving))
     replaces = plan.fallback or stop_first.misses_pods(wanted, after)
@@ -192,7 +182,7 @@ def _in_flight(plan: Plan) -> list[str]:
     A pod that tries a revision again is added when it has begun. Until then it reports the earlier
     failure, which would count as a new one.
     """
-    starts = (action for action in plan.actions if isinstance(action, StartUpgrade))
+    starts = (action for action in plan.actions if isinstance(action, actions.StartUpgrade))
     begun = {each.pod.uid for each in starts if not reports_failure(each.pod, each.target.revision)}
     return sorted(begun.union(pods_in_flight(plan.memory, plan.standings)))[:MAX_IN_FLIGHT]
 
@@ -220,7 +210,7 @@ def _fallback_revision(wanted: Wanted, plan: Plan) -> str:
     if plan.goal is Goal.KEEP:
         return before.fallback_revision
     target = plan.target.revision
-    if plan.goal is Goal.UPGRADE and boots_new_revision(wanted):
+    if plan.goal is Goal.UPGRADE and completion.boots_new_revision(wanted):
         return "" if target == before.stable_revision else target
     if plan.goal in AFTER_REJECTION or target == before.stable_revision:
         return ""
@@ -234,9 +224,9 @@ def _rollout(wanted: Wanted, plan: Plan, now: datetime) -> Rollout:
     """Includes the rolling update that begins now, because the status is written before it."""
     seen = wanted.seen
     for action in plan.actions:
-        if isinstance(action, StartRollingUpdate):
+        if isinstance(action, actions.StartRollingUpdate):
             return rolling.started(seen.workload, seen.status.rollout, action.token, now)
-        if isinstance(action, ReplaceMissed) and plan.fallback:
+        if isinstance(action, actions.ReplaceMissed) and plan.fallback:
             return missed_injection.started(plan.memory.rollout, plan.fallback.token, now)
     if missed_injection.has_helped(wanted):
         return Rollout()

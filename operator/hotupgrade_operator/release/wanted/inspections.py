@@ -15,12 +15,8 @@ from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.inspection import InspectionPod, Program, Question, outcome
-from hotupgrade_operator.release.model.image_process import (
-    ImageFacts,
-    image_command,
-    questions,
-    unknown_stop_signal,
-)
+from hotupgrade_operator.release.model import image_process
+from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.observation import Observation
 
@@ -38,9 +34,9 @@ def inspected(
     text = f"{seen.generation} {facts.app.image} {seen.request} {seen.memory.restart.number}"
     occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
     results = [*seen.shared_images, *results_of(seen.inspection_pods, now)]
-    view = _with_results(facts.images, questions(facts, image), results, occasion)
+    view = _with_results(facts.images, image_process.questions(facts, image), results, occasion)
     known = replace(facts, images=view)
-    command, unknown = image_command(known), unknown_stop_signal(known)
+    command, unknown = image_process.image_command(known), image_process.unknown_stop_signal(known)
     view = replace(view, image_command=command, unknown_stop_signal=unknown)
     return with_next_pods(view, seen.inspection_pods, now)
 

@@ -30,16 +30,9 @@ from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
-from hotupgrade_operator.release.ways import wrong_image
+from hotupgrade_operator.release.ways import rolling, wrong_image
 from hotupgrade_operator.release.ways.next_replacement import can_roll_all, next_pods, rules_of
-from hotupgrade_operator.release.ways.rolling import (
-    MOST_TRIES,
-    RETRY_SECONDS,
-    Fallback,
-    Replacement,
-    had_no_effect,
-    pauses,
-)
+from hotupgrade_operator.release.ways.rolling import Fallback, Replacement
 
 TOKEN = "injection."  # noqa: S105  (no secret)
 # The token of single pods is in no template. It goes on with the creation time of the newest pod
@@ -168,7 +161,7 @@ def has_helped(wanted: Wanted) -> bool:
 
 
 def _has_rolled(workload: Workload, last: Rollout) -> bool:
-    return last.token.startswith(TOKEN) and not had_no_effect(workload, last)
+    return last.token.startswith(TOKEN) and not rolling.had_no_effect(workload, last)
 
 
 def _is_of_single_pods(last: Rollout) -> bool:
@@ -200,8 +193,8 @@ def _why_given_up(wanted: Wanted, last: Rollout, now: datetime | None) -> str:
     if is_new or _has_rolled(wanted.seen.workload, last):
         return "pods were replaced once, and that did not help"
     is_left = _is_of_single_pods(last) and any(last.token.endswith(f"/{pod.uid}") for pod in pods)
-    is_over = now is None or seconds_since(last.time, now) >= RETRY_SECONDS
-    if is_left and is_over and last.count >= MOST_TRIES:
+    is_over = now is None or seconds_since(last.time, now) >= rolling.RETRY_SECONDS
+    if is_left and is_over and last.count >= rolling.MOST_TRIES:
         return "the API server did not accept the replacement: see the operator's log"
     return ""
 
@@ -211,8 +204,8 @@ def _is_too_early(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     workload, last = wanted.seen.workload, memory.rollout
     return (
         workload.rolling
-        or (last.token.startswith(TOKEN) and pauses(workload, last, now))
-        or (_is_of_single_pods(last) and seconds_since(last.time, now) < RETRY_SECONDS)
+        or (last.token.startswith(TOKEN) and rolling.pauses(workload, last, now))
+        or (_is_of_single_pods(last) and seconds_since(last.time, now) < rolling.RETRY_SECONDS)
         or bool(wanted.memory.injection.checking)
         or any(each.is_being_restored for each in wanted.pods)
         or wanted.images.awaits_command

@@ -14,6 +14,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
 from hotupgrade_operator.release.delivery.table import image_obstacle, may_roll
+from hotupgrade_operator.release.model import resolution
 from hotupgrade_operator.release.model.actions import (
     Action,
     AddImageContainer,
@@ -23,13 +24,7 @@ from hotupgrade_operator.release.model.actions import (
 from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull
 from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import (
-    Invalid,
-    Resolution,
-    Resolved,
-    Unresolved,
-    pinned_spec,
-)
+from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, Unresolved
 from hotupgrade_operator.release.model.revisions import Target, entry
 from hotupgrade_operator.release.model.standing import Standing, needs_no_copy
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
@@ -49,7 +44,7 @@ def resolve(
     may_still_roll = release.holds_rollout and may_roll(spec)
     if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
         return found
-    why = image_obstacle(pinned_spec(spec, found.image), seen.pods)
+    why = image_obstacle(resolution.pinned_spec(spec, found.image), seen.pods)
     return rolling.resolve(seen, spec, source, why) if why else found
 
 

@@ -47,16 +47,8 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
-from hotupgrade_operator.release.ways import keeper
-from hotupgrade_operator.release.ways.whole_image import (
-    Image,
-    add_check,
-    check_name,
-    checks_of,
-    image_of,
-    last_check,
-    unique_name,
-)
+from hotupgrade_operator.release.ways import keeper, whole_image
+from hotupgrade_operator.release.ways.whole_image import Image
 
 MOST_CHECKS = 3  # before the return: an image that has passed once fails only by accident
 FIRST_CHANGE_SECONDS = 30.0  # the other pods wait no longer for the first one: its node may be gone
@@ -71,12 +63,12 @@ def resolve(
         return Resolved(known)
     if release.holds_rollout and (why := image_obstacle(spec, seen.pods)):
         return Resolved(ResolvedImage(ref=ref, image=ref, refused=why))
-    tried = (each for pod in seen.pods for each in checks_of(pod, ref)[-1:])
+    tried = (each for pod in seen.pods for each in whole_image.checks_of(pod, ref)[-1:])
     cannot_start = release.holds_rollout and any(each.cannot_start for each in tried)
     if is_resolved(source, known):
         return Resolved(known, cannot_start=cannot_start)
     # A tag may have moved since an earlier upgrade to it.
-    name = check_name(ref, f"{seen.uid} {seen.generation} {seen.memory.attempt}")
+    name = whole_image.check_name(ref, f"{seen.uid} {seen.generation} {seen.memory.attempt}")
     found = [c for pod in seen.pods if not pod.terminating and (c := pod.image_container(name))]
     ended = next((each for each in found if each.finished_at or each.cannot_start), None)
     if ended is None:
@@ -152,7 +144,7 @@ def _change_images(seen: Observation, so_far: PlanSoFar, now: datetime) -> list[
             actions += _to_app(pod, progress, now)
             continue
         is_stable = progress.revision == stable_target(memory, pod).revision
-        image = image_of(pod, progress.revision, memory, target, by_tag)
+        image = whole_image.image_of(pod, progress.revision, memory, target, by_tag)
         if image and (is_stable or progress.revision == target.revision):  # else it is stopped
             planned = _to_twin(pod, progress, image, now)
             if not any(isinstance(each, ChangeImage) for each in planned):
@@ -173,7 +165,7 @@ def _start_problem(pod: PodObservation, target: Target, now: datetime) -> str:
         is_down = twin.status.reason in CANNOT_START
         return f"container {twin.name} cannot start: {twin.status.reason}" if is_down else ""
     source = image_source(target.artifact)
-    check = last_check(
+    check = whole_image.last_check(
         pod, Image(target.image, image_digest(source.ref) if source else ""), progress.id, now
     )
     return f"the image cannot start: {check.problem}" if check and check.cannot_start else ""
@@ -206,13 +198,15 @@ def _free_changes(pods: list[AssessedPod], now: datetime) -> int:
 def _to_twin(
     pod: PodObservation, progress: Progress, image: Image, now: datetime
 ) -> list[TwinAction]:
-    check, twin = last_check(pod, image, progress.id, now), pod.twin
+    check, twin = whole_image.last_check(pod, image, progress.id, now), pod.twin
     if check is None:
-        return add_check(pod, check_name(image.ref, progress.id), image.to_pull)
+        return whole_image.add_check(
+            pod, whole_image.check_name(image.ref, progress.id), image.to_pull
+        )
     digest = image.digest or image_digest(check.image)
     if twin is None or not (check.passed and digest):
         return []
-    unique = unique_name(image.ref, digest, progress.id)
+    unique = whole_image.unique_name(image.ref, digest, progress.id)
     final = with_image_digest(image.ref, digest)
     version = ContainerVersion(revision=program_of(progress.revision), upgrade=progress.id)
     # With its present name, the app's container would not restart.
@@ -227,9 +221,9 @@ def _to_app(pod: PodObservation, progress: Progress, now: datetime) -> list[Twin
         return []
     if change.container.pulls_always:  # so it needs the registry, although the node has the image
         for number in range(MOST_CHECKS):
-            name = check_name(change.image, f"{progress.id} {Role.APP} {number}")
+            name = whole_image.check_name(change.image, f"{progress.id} {Role.APP} {number}")
             if (check := pod.image_container(name)) is None:
-                return add_check(pod, name, change.image)
+                return whole_image.add_check(pod, name, change.image)
             if check.passed or not check.finished_at:
                 return [ChangeImage(pod, change)] if check.passed else []
         return []  # the agent gives up
@@ -261,11 +255,12 @@ def _restored(pod: PodObservation, now: datetime) -> list[TwinAction]:
     if twin.twin.version.revision == app.version.revision or twin.became_unready:
         return actions
     digest = image_digest(app.image) or twin.first_digest
-    image = unique_name(app.image, digest, last + Role.TWIN)
+    image = whole_image.unique_name(app.image, digest, last + Role.TWIN)
     if not image_digest(app.image) and not is_of_repository(app.status.image_id, app.image):
-        name = check_name(app.image, last)  # the node may know the digest only by another name
+        # The node may know the digest only by another name.
+        name = whole_image.check_name(app.image, last)
         if (check := pod.image_container(name)) is None:
-            return [*actions, *add_check(pod, name, image)]
+            return [*actions, *whole_image.add_check(pod, name, image)]
         if not check.passed:
             return actions
     version = ContainerVersion(revision=app.version.revision)

@@ -4,14 +4,8 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.clients.api.call import Items, decode_answer
 from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.istio import types
 from hotupgrade_operator.features.routes.istio.route import IstioRoute, revision_of
-from hotupgrade_operator.features.routes.istio.types import (
-    DESTINATION_RULES,
-    VIRTUAL_SERVICES,
-    DestinationRule,
-    OriginalWeights,
-    VirtualService,
-)
 from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 from hotupgrade_operator.release.model.observation import Observation
@@ -31,9 +25,9 @@ class IstioProvider:
         namespace, routing = seen.namespace, seen.spec.traffic_routing
         istio = routing.istio if routing else None
         found = []
-        raw = await self._client.list_raw(VIRTUAL_SERVICES, namespace)
-        for service in (await decode_answer(raw, Items[VirtualService])).items:
-            original = original_weights.read(service.metadata, OriginalWeights).get(seen.name)
+        raw = await self._client.list_raw(types.VIRTUAL_SERVICES, namespace)
+        for service in (await decode_answer(raw, Items[types.VirtualService])).items:
+            original = original_weights.read(service.metadata, types.OriginalWeights).get(seen.name)
             named = istio is not None and service.metadata.name == istio.virtual_service.name
             if original is None and not named:
                 continue
@@ -41,9 +35,9 @@ class IstioProvider:
             rule_name = original.destination_rule if original else named_rule
             rule = await self._rule(namespace, rule_name)
             bound_to = rule and (revision_of(rule, STABLE), revision_of(rule, CANARY))
-            key = (VIRTUAL_SERVICES, service.metadata.name)
+            key = (types.VIRTUAL_SERVICES, service.metadata.name)
             unchanged = changes.seconds_unchanged(key, service.spec)
-            bound = changes.seconds_unchanged((DESTINATION_RULES, *key), bound_to)
+            bound = changes.seconds_unchanged((types.DESTINATION_RULES, *key), bound_to)
             route = IstioRoute(
                 service,
                 rule,
@@ -56,6 +50,6 @@ class IstioProvider:
             found.append(FoundRoute(route, named))
         return found
 
-    async def _rule(self, namespace: str, name: str) -> DestinationRule | None:
-        raw = await self._client.get_raw(DESTINATION_RULES, namespace, name)
-        return decode(raw, DestinationRule) if raw else None
+    async def _rule(self, namespace: str, name: str) -> types.DestinationRule | None:
+        raw = await self._client.get_raw(types.DESTINATION_RULES, namespace, name)
+        return decode(raw, types.DestinationRule) if raw else None
