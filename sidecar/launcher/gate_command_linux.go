@@ -212,12 +212,7 @@ func (g gate) askLaunchers() (err error) {
 
 // runByLauncher returns no outcome if the launcher has not run the command. A zero deadline is none.
 func runByLauncher(socket string, command protocol.Command, deadline time.Time) (*protocol.ProbeOutcome, error) {
-	c, err := dialLauncher(socket)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	s, err := c.CallUntil(command, deadline)
+	s, err := callOnce(socket, command, deadline)
 	if err != nil {
 		return nil, err
 	}

@@ -130,13 +130,18 @@ func hasTwin() bool { return os.Getenv("HOTUPGRADE_ROLE") != "" }
 
 // askStatus returns nil if the launcher does not answer.
 func askStatus(socket string, deadline time.Time) *protocol.LauncherStatus {
+	s, _ := callOnce(socket, protocol.Command{Command: "status"}, deadline)
+	return s
+}
+
+// callOnce sends one command on a connection of its own.
+func callOnce(socket string, command protocol.Command, deadline time.Time) (*protocol.LauncherStatus, error) {
 	c, err := dialLauncher(socket)
 	if err != nil {
-		return nil
+		return nil, err
 	}
 	defer c.Close()
-	s, _ := c.Status(deadline)
-	return s
+	return c.CallUntil(command, deadline)
 }
 
 // partOf assumes that the container runs the app, unless its launcher says otherwise.

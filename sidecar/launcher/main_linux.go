@@ -37,37 +37,25 @@ const verbs = "run, upgrade, status, weight, promote, rollback, reopen, reexec, 
 // dispatchOwn runs a command that only this system has. It reports whether there is one with the name.
 func dispatchOwn(command string, rest []string) (code int, found bool) {
 	launcher.Version = version
-	switch command {
-	case reexec.CheckCommand:
-		return launcher.CheckMain(rest), true
-	case processone.StatusCommand:
-		return launcher.StatusMain(rest), true
-	case selftest.ChildCommand:
-		return selftest.ChildMain(rest), true
-	case "selftest":
-		return mainSelftest(rest, selftest.Print), true
-	case "run":
-		return mainRun(rest), true
-	case "supervise":
-		return supervise.Main(rest), true
-	case "exec":
-		return mainExec(rest), true
-	case "take":
-		return mainTake(rest), true
-	case "compare":
-		return mainCompare(rest), true
-	case inspectCommand:
-		return mainInspect(rest), true
-	case "fits":
-		return mainFits(rest), true
-	case "init":
-		return mainInit(rest), true
-	case "hook":
-		return mainHook(rest), true
-	case "gate":
-		return mainGate(rest), true
-	case "reopen":
-		return mainCommand(command, rest), true
+	commands := map[string]func(args []string) int{
+		reexec.CheckCommand:      launcher.CheckMain,
+		processone.StatusCommand: launcher.StatusMain,
+		selftest.ChildCommand:    selftest.ChildMain,
+		"selftest":               func(args []string) int { return mainSelftest(args, selftest.Print) },
+		"run":                    mainRun,
+		"supervise":              supervise.Main,
+		"exec":                   mainExec,
+		"take":                   mainTake,
+		"compare":                mainCompare,
+		inspectCommand:           mainInspect,
+		"fits":                   mainFits,
+		"init":                   mainInit,
+		"hook":                   mainHook,
+		"gate":                   mainGate,
+		"reopen":                 func(args []string) int { return mainCommand("reopen", args) },
+	}
+	if run, found := commands[command]; found {
+		return run(rest), true
 	}
 	return 0, false
 }

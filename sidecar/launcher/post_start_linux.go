@@ -41,12 +41,7 @@ func launcherTakesPostStart(socket string) bool {
 		deadline = began.Add(verifyTimeout)
 	}
 	for ; time.Now().Before(deadline); time.Sleep(describePause) {
-		c, err := dialLauncher(socket)
-		if err != nil {
-			continue
-		}
-		_, err = c.CallUntil(protocol.Command{Command: "postStart"}, began.Add(verifyTimeout))
-		_ = c.Close()
+		_, err := callOnce(socket, protocol.Command{Command: "postStart"}, began.Add(verifyTimeout))
 		refused, isRefused := errors.AsType[*protocol.LauncherError](err)
 		switch {
 		case err == nil:

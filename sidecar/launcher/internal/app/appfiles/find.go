@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 	"hotupgrade.io/launcher/internal/kernel/procfs"
 	"hotupgrade.io/launcher/internal/logging"
@@ -24,15 +25,13 @@ const (
 // FindPIDFiles returns the pid files that name one of the processes. It searches /run, /tmp, and the places where the first
 // process works, logs, or is told to write the file. A file system may hang, so it gives up after a short time.
 func FindPIDFiles(pids []int) []PIDFile {
-	found := make(chan []PIDFile, 1)
-	go func() { found <- search(pids, time.Now().Add(searchTimeout)) }()
-	select {
-	case files := <-found:
-		return files
-	case <-time.After(2 * searchTimeout):
+	var files []PIDFile
+	inTime := clock.Finishes(2*searchTimeout, func() { files = search(pids, time.Now().Add(searchTimeout)) })
+	if !inTime {
 		logging.Event("pid files are not known", "why", "a folder takes too long to read")
 		return nil
 	}
+	return files
 }
 
 func search(pids []int, deadline time.Time) (found []PIDFile) {

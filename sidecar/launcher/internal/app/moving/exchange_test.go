@@ -19,6 +19,7 @@ import (
 	"hotupgrade.io/launcher/internal/kernel/procfs"
 	"hotupgrade.io/launcher/internal/kernel/ptrace"
 	"hotupgrade.io/launcher/internal/sockets/connections"
+	"hotupgrade.io/launcher/internal/sockets/netfd"
 )
 
 // With this variable, the test binary is an app that echoes on descriptor 3, which it polls with epoll.
@@ -311,8 +312,8 @@ func TestKilledProcessEndsTheExchangeAtEachStep(t *testing.T) {
 func TestStandInHasTheAddressOfTheConnection(t *testing.T) {
 	a := startApp(t)
 	must(a.exchangeWithFault(a.round.taking(candidate{inode: a.inode}), 1000, nil))
-	if got, want := must(unix.Getpeername(a.relay().ours)), must(unix.Getsockname(a.relay().client)); addressOf(got) != addressOf(want) {
-		t.Errorf("got %v, want %v", addressOf(got), addressOf(want))
+	if got, want := must(unix.Getpeername(a.relay().ours)), must(unix.Getsockname(a.relay().client)); netfd.AddrPortOf(got) != netfd.AddrPortOf(want) {
+		t.Errorf("got %v, want %v", netfd.AddrPortOf(got), netfd.AddrPortOf(want))
 	}
 }
 

@@ -51,16 +51,16 @@ func endsFor(client int) (ends, error) {
 		return ends{}, err
 	}
 	peer := local
-	if addressOf(remote).Addr().IsLoopback() {
+	if netfd.AddrPortOf(remote).Addr().IsLoopback() {
 		peer = remote
-	} else if addressOf(local).Addr().IsLoopback() { // a firewall rule redirected the client
+	} else if netfd.AddrPortOf(local).Addr().IsLoopback() { // a firewall rule redirected the client
 		return ends{}, errNoStandIn
 	}
 	return ends{family, local, netfd.AnyPort(peer)}, nil
 }
 
 func (e ends) equals(other ends) bool {
-	return e.family == other.family && addressOf(e.local) == addressOf(other.local) && addressOf(e.peer) == addressOf(other.peer)
+	return e.family == other.family && netfd.AddrPortOf(e.local) == netfd.AddrPortOf(other.local) && netfd.AddrPortOf(e.peer) == netfd.AddrPortOf(other.peer)
 }
 
 func newStandIn(e ends) (s standIn, err error) {
@@ -72,7 +72,7 @@ func newStandIn(e ends) (s standIn, err error) {
 	if s.app, err = boundSocket(e.family, e.local, true); err != nil {
 		return s, err
 	}
-	if s.ours, err = connectTo(listener, s.app, addressOf(e.local)); err != nil {
+	if s.ours, err = connectTo(listener, s.app, netfd.AddrPortOf(e.local)); err != nil {
 		_ = unix.Close(s.app)
 		return s, err
 	}
@@ -155,7 +155,7 @@ func connectTo(listener, socket int, from netip.AddrPort) (int, error) {
 	}
 	_, _ = unix.Poll([]unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}, connectTimeoutMS)
 	end, peer, err := unix.Accept4(listener, unix.SOCK_CLOEXEC)
-	if err == nil && addressOf(peer) != from {
+	if err == nil && netfd.AddrPortOf(peer) != from {
 		netfd.CloseAll([]int{end})
 		return 0, errNoStandIn
 	}
@@ -180,14 +180,4 @@ func copySettings(to, from int) {
 	if value, err := unix.GetsockoptLinger(from, unix.SOL_SOCKET, unix.SO_LINGER); err == nil {
 		_ = unix.SetsockoptLinger(to, unix.SOL_SOCKET, unix.SO_LINGER, value)
 	}
-}
-
-func addressOf(a unix.Sockaddr) netip.AddrPort {
-	switch a := a.(type) {
-	case *unix.SockaddrInet4:
-		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
-	case *unix.SockaddrInet6:
-		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port))
-	}
-	return netip.AddrPort{}
 }

@@ -14,7 +14,7 @@ import (
 func acceptedAt(t *testing.T, ip string) *os.File {
 	listener := must(boundSocket(unix.AF_INET, &unix.SockaddrInet4{Addr: [4]byte(net.ParseIP(ip).To4())}, true))
 	client := must(boundSocket(unix.AF_INET, netfd.AnyPort(must(unix.Getsockname(listener))), false))
-	accepted := os.NewFile(uintptr(must(connectTo(listener, client, addressOf(must(unix.Getsockname(client)))))), "accepted")
+	accepted := os.NewFile(uintptr(must(connectTo(listener, client, netfd.AddrPortOf(must(unix.Getsockname(client)))))), "accepted")
 	t.Cleanup(func() {
 		netfd.CloseAll([]int{listener, client})
 		_ = accepted.Close()
@@ -30,7 +30,7 @@ func TestSpareStandInIsUsedOnlyForAConnectionWithItsAddresses(t *testing.T) {
 		spares.fill(3)
 		s := must(spares.take(c.client))
 		if got, want := must(endsFor(s.app)), must(endsFor(c.client)); !got.equals(want) || len(spares.ready) != c.left {
-			t.Errorf("connection %d: got %v and %d spares, want %v and %d", i, addressOf(got.local), len(spares.ready), addressOf(want.local), c.left)
+			t.Errorf("connection %d: got %v and %d spares, want %v and %d", i, netfd.AddrPortOf(got.local), len(spares.ready), netfd.AddrPortOf(want.local), c.left)
 		}
 		s.close()
 	}

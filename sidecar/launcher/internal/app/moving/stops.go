@@ -64,9 +64,9 @@ func (r *round) list() (found []candidate) {
 	server := r.target()
 	holders := holdersIn(server.PIDs)
 	for _, family := range []int{unix.AF_INET, unix.AF_INET6} {
-		r.err = cmp.Or(r.err, sockdiag.EachWithIdleTime(family, func(inode uint64, port uint16, idle time.Duration) {
+		r.err = cmp.Or(r.err, sockdiag.EachWithSilence(family, func(inode uint64, port uint16, silence sockdiag.Silence) {
 			if server.Endpoints[connections.Endpoint{Family: family, Port: port}] && len(holders[inode]) == 1 && !r.settled[inode] {
-				found = append(found, candidate{inode: inode, idle: idle})
+				found = append(found, candidate{inode: inode, idle: silence.Idle()})
 			}
 		}))
 	}
@@ -175,7 +175,7 @@ func (r *round) taking(from candidate) swap {
 			return netfd.None, false
 		}
 		if remote, err := unix.Getpeername(current); err == nil {
-			c.peer = addressOf(remote).Addr()
+			c.peer = netfd.AddrPortOf(remote).Addr()
 		}
 		s, err := r.spares.take(current)
 		if err == nil {

@@ -64,11 +64,6 @@ func (c *Client) Describe(deadline time.Time) (*protocol.Serving, error) {
 	return a.Serving, nil
 }
 
-// Status returns the launcher's status, or an error at the deadline.
-func (c *Client) Status(deadline time.Time) (*protocol.LauncherStatus, error) {
-	return c.CallUntil(protocol.Command{Command: "status"}, deadline)
-}
-
 // CallUntil sends a command once, and returns an error at the deadline.
 func (c *Client) CallUntil(command protocol.Command, deadline time.Time) (*protocol.LauncherStatus, error) {
 	if err := c.connection.SetDeadline(deadline); err != nil {

@@ -48,12 +48,7 @@ func (l *Launcher) weightOf(g *process.Generation) int {
 
 // isTraceable reports whether the self-test has shown that tracing works. It runs only for an app whose calls are trapped.
 func isTraceable(g *process.Generation) bool {
-	select {
-	case <-g.ExecDone:
-		return g.Calls.Listener() != netfd.None && g.Calls.WhyNoTrace == ""
-	default:
-		return false
-	}
+	return g.HasExecuted() && g.Calls.Listener() != netfd.None && g.Calls.WhyNoTrace == ""
 }
 
 // awaitResponses waits while a response that moves a connection is due, or a pool uses up its connections. It reports whether g

@@ -130,24 +130,22 @@ func newGroup(a sockaddr.Address) *group {
 	return &group{address: a, transport: &tcp{a, steer.Attach}}
 }
 
-// find returns the owner's slot with the given inode, or nil.
-func (g *group) find(owner *Owner, inode uint64) *slot {
-	for _, s := range g.slots {
-		if s.inode == inode && s.owner == owner {
-			return s
-		}
+// firstSlot returns the first slot that matches, or nil.
+func (g *group) firstSlot(matches func(*slot) bool) *slot {
+	if at := slices.IndexFunc(g.slots, matches); at >= 0 {
+		return g.slots[at]
 	}
 	return nil
 }
 
+// find returns the owner's slot with the given inode, or nil.
+func (g *group) find(owner *Owner, inode uint64) *slot {
+	return g.firstSlot(func(s *slot) bool { return s.inode == inode && s.owner == owner })
+}
+
 // listenerOf returns a slot on which the owner listens, or nil.
 func (g *group) listenerOf(owner *Owner) *slot {
-	for _, s := range g.slots {
-		if s.owner != nil && s.owner == owner && s.listening {
-			return s
-		}
-	}
-	return nil
+	return g.firstSlot(func(s *slot) bool { return s.owner != nil && s.owner == owner && s.listening })
 }
 
 func (g *group) hasSlotOf(owner *Owner) bool {

@@ -58,12 +58,7 @@ func (set *Set) AdmitLocked(own steer.Callers, open ...uint16) {
 }
 
 // callersSlot returns nil if the group has none.
-func (g *group) callersSlot() *slot {
-	if at := slices.IndexFunc(g.slots, (*slot).isForCallers); at >= 0 {
-		return g.slots[at]
-	}
-	return nil
-}
+func (g *group) callersSlot() *slot { return g.firstSlot((*slot).isForCallers) }
 
 func (s *slot) isForCallers() bool { return s.parking == parkingCallers }
 

@@ -49,12 +49,7 @@ func (s *slot) isForClients() bool { return s.isParking() && !s.isForCallers() }
 func (s *slot) isAdded() bool { return s.parking == parkingAdded || s.parking == parkingSink }
 
 // parkingSlot returns the one for clients, or nil if the group has none.
-func (g *group) parkingSlot() *slot {
-	if at := slices.IndexFunc(g.slots, (*slot).isForClients); at >= 0 {
-		return g.slots[at]
-	}
-	return nil
-}
+func (g *group) parkingSlot() *slot { return g.firstSlot((*slot).isForClients) }
 
 func (g *group) canPark() bool {
 	return g.address.Kind == sockaddr.TCP || g.address.Kind == sockaddr.UnixStream && g.address.IsPath()

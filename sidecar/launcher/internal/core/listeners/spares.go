@@ -112,13 +112,9 @@ func (g *group) openSocket(number int, options sockopt.Values, at procfs.Descrip
 type spares []int
 
 func isUnbound(fd int) bool {
-	switch name, _ := unix.Getsockname(fd); at := name.(type) {
-	case *unix.SockaddrInet4:
-		return at.Port == 0
-	case *unix.SockaddrInet6:
-		return at.Port == 0
-	}
-	return false
+	name, _ := unix.Getsockname(fd)
+	at := netfd.AddrPortOf(name)
+	return at.IsValid() && at.Port() == 0
 }
 
 // take returns netfd.None if there is no spare of the kind.

@@ -55,7 +55,7 @@ func (t *Table) FollowLocked() {
 func (t *Table) AwaitFollowingLocked(g *Generation) {
 	t.followLocked(g, false)
 	attached := g.following.attached
-	if attached == nil || !g.hasExecuted() {
+	if attached == nil || !g.HasExecuted() {
 		return
 	}
 	g.following.attached = nil
@@ -110,7 +110,7 @@ func (t *Table) followLocked(g *Generation, again bool) {
 	}
 	pids := []int{g.PID}
 	switch {
-	case !g.hasExecuted():
+	case !g.HasExecuted():
 	case phase.effort == ptrace.Always: // too slow for a daemon that may be another one's, and serve users
 		pids = g.PIDsIn(t.List())
 	default:
@@ -174,7 +174,8 @@ func (g *Generation) isRestarting() bool {
 
 func (g *Generation) restartTime() time.Duration { return max(g.ReadyTimeout, time.Minute) }
 
-func (g *Generation) hasExecuted() bool {
+// HasExecuted reports whether its exec has succeeded or failed. It does not block.
+func (g *Generation) HasExecuted() bool {
 	select {
 	case <-g.ExecDone:
 		return true

@@ -142,9 +142,7 @@ func (t *Table) SaveLocked(kept *savedstate.Descriptors, referenced []*Generatio
 }
 
 func (g *Generation) save(kept *savedstate.Descriptors) (GenerationState, error) {
-	select {
-	case <-g.ExecDone:
-	default:
+	if !g.HasExecuted() {
 		return GenerationState{}, savedstate.Busy(fmt.Sprintf("process generation %d is being started", g.Number))
 	}
 	s := GenerationState{

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"hotupgrade.io/launcher/internal/control/client"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -16,26 +17,19 @@ type commander func(protocol.Command) (*protocol.LauncherStatus, error)
 
 // commanderOf connects for each command, because a launcher closes idle connections, and all when it replaces itself.
 func commanderOf(socket string) commander {
-	type answer struct {
-		status *protocol.LauncherStatus
-		err    error
-	}
 	return func(command protocol.Command) (*protocol.LauncherStatus, error) {
-		answered := make(chan answer, 1)
-		go func() { // a pipe of Windows has no deadline
-			var a answer
-			a.err = withClient(socket, func(c *client.Client) (err error) {
-				a.status, err = c.Call(command)
+		var status *protocol.LauncherStatus
+		var err error
+		inTime := clock.Finishes(answerTimeout, func() { // a pipe of Windows has no deadline
+			err = withClient(socket, func(c *client.Client) (err error) {
+				status, err = c.Call(command)
 				return err
 			})
-			answered <- a
-		}()
-		select {
-		case a := <-answered:
-			return a.status, a.err
-		case <-time.After(answerTimeout):
+		})
+		if !inTime {
 			return nil, fmt.Errorf("the launcher did not answer the command %s within %v", command.Command, answerTimeout)
 		}
+		return status, err
 	}
 }
 

@@ -28,7 +28,7 @@ func Of(program, libraryPath string) (map[string]string, error) {
 	if found[first.interpreter], err = digest(first.interpreter); err != nil {
 		return nil, err
 	}
-	search := searchFor(first, libraryPath)
+	finder := search{program: first, before: filepath.SplitList(libraryPath), system: systemFolders(first)}
 	for waiting := []*object{first}; len(waiting) > 0; waiting = waiting[1:] {
 		for _, name := range waiting[0].needs {
 			if _, known := found[name]; known {
@@ -37,7 +37,7 @@ func Of(program, libraryPath string) (map[string]string, error) {
 			if len(found) == maxLibraries {
 				return nil, fmt.Errorf("%s needs more than %d libraries", program, maxLibraries)
 			}
-			library, err := search.find(name, waiting[0])
+			library, err := finder.find(name, waiting[0])
 			if err != nil {
 				return nil, err
 			}

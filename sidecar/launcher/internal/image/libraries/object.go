@@ -90,10 +90,6 @@ type search struct {
 	system  []string
 }
 
-func searchFor(program *object, libraryPath string) search {
-	return search{program, filepath.SplitList(libraryPath), systemFolders(program)}
-}
-
 // find returns nil if there is no such library for this architecture.
 func (s search) find(name string, user *object) (*object, error) {
 	if strings.Contains(name, "/") {

@@ -7,6 +7,8 @@ import (
 	"strconv"
 
 	"golang.org/x/sys/unix"
+
+	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 )
 
 // CountHidden returns the number of processes whose memory the launcher may not read.
@@ -37,4 +39,13 @@ func asOwner(pid uint32, inspect func() error) error {
 	SetFileUser(int(process.Uid), int(process.Gid))
 	defer func() { SetFileUser(os.Geteuid(), os.Getegid()) }()
 	return inspect()
+}
+
+// readAsOwner reads a file of a process in /proc; see asOwner.
+func readAsOwner(pid int, file string) (raw []byte, err error) {
+	err = asOwner(uint32(pid), func() (err error) {
+		raw, err = kernelfile.Read(file)
+		return err
+	})
+	return raw, err
 }

@@ -14,7 +14,7 @@ const atEntry = 9 // AT_ENTRY in getauxval(3)
 
 // EntryPoint returns the address at which a 64-bit program starts once its libraries are loaded; see proc_pid_auxv(5).
 func EntryPoint(pid int) (address uint64, found bool) {
-	raw := readAsOwner(pid, "auxv")
+	raw := readOfStopped(pid, "auxv")
 	for pair := range slices.Chunk(raw[:len(raw)&^15], 16) {
 		if binary.NativeEndian.Uint64(pair) == atEntry {
 			return binary.NativeEndian.Uint64(pair[8:]), true
@@ -33,7 +33,7 @@ type Code struct {
 
 // CodeOf returns nothing if the process cannot be inspected; see proc_pid_maps(5).
 func CodeOf(pid int) (all []Code) {
-	for line := range strings.Lines(string(readAsOwner(pid, "maps"))) {
+	for line := range strings.Lines(string(readOfStopped(pid, "maps"))) {
 		addresses, rest, _ := strings.Cut(line, " ")
 		rest, executes := strings.CutPrefix(rest, "r-xp ")
 		pathAt := strings.IndexByte(rest, '/')
@@ -61,11 +61,8 @@ func OpenProgram(pid int) (file *os.File, err error) {
 	return file, err
 }
 
-func readAsOwner(pid int, name string) (raw []byte) {
+func readOfStopped(pid int, name string) []byte {
 	defer kernelfile.Hurry()() // the process has stopped, and waits for this
-	_ = asOwner(uint32(pid), func() (err error) {
-		raw, err = kernelfile.Read("/proc/" + strconv.Itoa(pid) + "/" + name)
-		return err
-	})
+	raw, _ := readAsOwner(pid, "/proc/"+strconv.Itoa(pid)+"/"+name)
 	return raw
 }

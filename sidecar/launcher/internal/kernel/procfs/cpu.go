@@ -2,11 +2,8 @@ package procfs
 
 import (
 	"bytes"
-	"fmt"
 	"os"
 	"strconv"
-
-	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 )
 
 // clockTicks is USER_HZ, which is the same on all supported architectures; see proc_pid_stat(5).
@@ -18,9 +15,8 @@ var Self = os.Getpid()
 // CPUSeconds returns the processor time of the processes, including that of the children that they have reaped.
 func CPUSeconds(pids []int) float64 {
 	var ticks int64
-	var buffer [1024]byte
 	for _, pid := range pids {
-		ticks += cpuTicks(kernelfile.ReadStart(fmt.Sprintf("/proc/%d/stat", pid), buffer[:]))
+		ticks += cpuTicks(statOf(pid))
 	}
 	return float64(ticks) / clockTicks
 }

@@ -89,11 +89,7 @@ func protocolOf(file string) (string, error) {
 
 // DescriptorFlags reports whether a descriptor has O_NONBLOCK and O_CLOEXEC; see proc_pid_fdinfo(5).
 func DescriptorFlags(pid uint32, fd int) (nonblock, closeOnExec bool) {
-	var raw []byte
-	err := asOwner(pid, func() (err error) {
-		raw, err = kernelfile.Read(infoPath(int(pid), fd))
-		return err
-	})
+	raw, err := readAsOwner(int(pid), infoPath(int(pid), fd))
 	if err != nil {
 		return false, false
 	}
@@ -203,7 +199,7 @@ func Runs(pid int, file string) bool {
 // registeredSockets returns the sockets that are registered with an io_uring. They may have no descriptor; see
 // IORING_REGISTER_FILES in io_uring_register(2).
 func registeredSockets(tid, ring int) (inodes []uint64) {
-	info, _ := kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%d", tid, ring))
+	info, _ := kernelfile.Read(infoPath(tid, ring))
 	for line := range strings.Lines(string(info)) {
 		if at := strings.Index(line, "socket:["); at >= 0 {
 			if inode, err := parseSocketLink(strings.TrimSpace(line[at:])); err == nil {

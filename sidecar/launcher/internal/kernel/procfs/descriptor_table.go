@@ -107,11 +107,7 @@ const ringReads, ringPause = 20, time.Millisecond
 // Operations on regular files never wait in that list (io_uring/fdinfo.c). It is also true if the kernel does not tell.
 func RingMayUseSockets(pid, ring int) bool {
 	for range ringReads {
-		var info []byte
-		_ = asOwner(uint32(pid), func() (err error) {
-			info, err = kernelfile.Read(infoPath(pid, ring))
-			return err
-		})
+		info, _ := readAsOwner(pid, infoPath(pid, ring))
 		if files, polls, found := bytes.Cut(info, []byte("PollList:")); found {
 			return bytes.Contains(polls, []byte("op=")) || slices.ContainsFunc(socketNames, func(name string) bool {
 				return bytes.Contains(files, []byte(": "+name))

@@ -141,14 +141,11 @@ func registrations(pid int, epolls []int, fd int, inode uint64) (found []Registr
 		if !mayHold(pid, epoll, fd) {
 			continue
 		}
-		_ = asOwner(uint32(pid), func() error {
-			info, err := kernelfile.Read(fmt.Sprintf("/proc/%d/fdinfo/%d", pid, epoll))
-			if r, has := parseRegistration(info, fd, inode); has {
-				r.Epoll = epoll
-				found = append(found, r)
-			}
-			return err
-		})
+		info, _ := readAsOwner(pid, infoPath(pid, epoll))
+		if r, has := parseRegistration(info, fd, inode); has {
+			r.Epoll = epoll
+			found = append(found, r)
+		}
 	}
 	return found
 }

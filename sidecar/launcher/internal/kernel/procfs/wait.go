@@ -9,8 +9,6 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
-
-	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 )
 
 // A Wait is the system call in which a thread sleeps.
@@ -31,11 +29,7 @@ type call struct {
 
 // callOf returns false if the thread runs, or may not be inspected; see proc_pid_syscall(5).
 func callOf(tid int) (c call, found bool) {
-	var raw []byte
-	_ = asOwner(uint32(tid), func() (err error) {
-		raw, err = kernelfile.Read("/proc/" + strconv.Itoa(tid) + "/syscall")
-		return err
-	})
+	raw, _ := readAsOwner(tid, "/proc/"+strconv.Itoa(tid)+"/syscall")
 	words := strings.Fields(string(raw))
 	if len(words) <= len(c.args) {
 		return c, false
@@ -84,11 +78,7 @@ func (w *Wait) add(fd int, reads, writes bool) {
 
 func epollWait(tid, epoll int, timeout bool) (Wait, bool) {
 	w := Wait{Timeout: timeout}
-	var info []byte
-	err := asOwner(uint32(tid), func() (err error) {
-		info, err = kernelfile.Read(infoPath(tid, epoll))
-		return err
-	})
+	info, err := readAsOwner(tid, infoPath(tid, epoll))
 	for line := range bytes.Lines(info) {
 		if fd, _, ok := parseTarget(line); ok {
 			events, _ := hexAfter(line, "events:")

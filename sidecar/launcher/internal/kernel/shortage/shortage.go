@@ -29,10 +29,7 @@ var causes = map[unix.Errno]string{
 
 // Cause returns what was lacking, or "" if the error is no shortage.
 func Cause(err error) string {
-	var errno unix.Errno
-	if !errors.As(err, &errno) {
-		return ""
-	}
+	errno, _ := errors.AsType[unix.Errno](err)
 	return causes[errno]
 }
 

@@ -50,31 +50,22 @@ func ConnectOnBehalf(client, fd int) error {
 func Ends(client int) (source, destination netip.AddrPort) {
 	from, _ := unix.Getpeername(client)
 	to, _ := unix.Getsockname(client)
-	return endOf(from), endOf(to)
+	return AddrPortOf(from), AddrPortOf(to)
 }
 
-func endOf(a unix.Sockaddr) netip.AddrPort {
-	port := 0
+// AddrPortOf returns the IP address and port of a socket address, with a mapped IPv4 address as IPv4. For any other family the
+// result is not valid.
+func AddrPortOf(a unix.Sockaddr) netip.AddrPort {
 	switch a := a.(type) {
 	case *unix.SockaddrInet4:
-		port = a.Port
+		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))
 	case *unix.SockaddrInet6:
-		port = a.Port
+		return netip.AddrPortFrom(netip.AddrFrom16(a.Addr).Unmap(), uint16(a.Port))
 	}
-	return netip.AddrPortFrom(ipOf(a), uint16(port))
+	return netip.AddrPort{}
 }
 
-func isLoopback(a unix.Sockaddr) bool { return ipOf(a).IsLoopback() }
-
-func ipOf(a unix.Sockaddr) netip.Addr {
-	switch a := a.(type) {
-	case *unix.SockaddrInet4:
-		return netip.AddrFrom4(a.Addr)
-	case *unix.SockaddrInet6:
-		return netip.AddrFrom16(a.Addr).Unmap()
-	}
-	return netip.Addr{}
-}
+func isLoopback(a unix.Sockaddr) bool { return AddrPortOf(a).Addr().IsLoopback() }
 
 // AnyPort returns the address with port 0, so that bind chooses a free port.
 func AnyPort(a unix.Sockaddr) unix.Sockaddr {

@@ -41,7 +41,7 @@ func BindLoopbackSource(fd int, to sockaddr.Address) {
 	if !ip.Is4() || !ip.IsLoopback() || ip.As4() == [4]byte{127, 0, 0, 1} {
 		return
 	}
-	if from, err := unix.Getsockname(fd); err == nil && ipOf(from).IsUnspecified() {
+	if from, err := unix.Getsockname(fd); err == nil && AddrPortOf(from).Addr().IsUnspecified() {
 		_ = bindSource(fd, to)
 	}
 }

@@ -37,11 +37,7 @@ func SegmentsIn(info *unix.TCPInfo) Segments {
 func EachFlow(family int, fn func(inode uint64, port uint16, f Flow)) error {
 	request := diagRequest(byte(family), tcpEstablished)
 	request[extensionsAt] = 1 << (diagInfo - 1)
-	return query(func(message []byte) {
-		if len(message) >= diagMessageBytes {
-			fn(inodeIn(message), sourceIn(message).Port(), flowIn(message))
-		}
-	}, request)
+	return queryInet(func(message []byte) { fn(inodeIn(message), sourceIn(message).Port(), flowIn(message)) }, request)
 }
 
 func flowIn(message []byte) Flow {

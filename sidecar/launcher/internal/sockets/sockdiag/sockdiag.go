@@ -44,16 +44,9 @@ const (
 // EachEstablished calls fn for each established TCP connection of the family (AF_INET or AF_INET6) in this network
 // namespace. The kernel filters them, because a full table would include all connections in TIME_WAIT.
 func EachEstablished(family int, fn func(inode uint64, port uint16)) error {
-	return query(func(message []byte) {
-		if len(message) >= diagMessageBytes {
-			fn(inodeIn(message), binary.BigEndian.Uint16(message[diagSourcePort:]))
-		}
+	return queryInet(func(message []byte) {
+		fn(inodeIn(message), binary.BigEndian.Uint16(message[diagSourcePort:]))
 	}, diagRequest(byte(family), tcpEstablished))
-}
-
-// EachWithIdleTime is like EachEstablished, and adds the time since the connection last carried data in either direction.
-func EachWithIdleTime(family int, fn func(inode uint64, port uint16, idle time.Duration)) error {
-	return EachWithSilence(family, func(inode uint64, port uint16, s Silence) { fn(inode, port, s.Idle()) })
 }
 
 // Silence is the time since a connection last sent data, and since it last received some.
@@ -62,7 +55,7 @@ type Silence struct{ Sent, Received time.Duration }
 // Idle returns the shorter one.
 func (s Silence) Idle() time.Duration { return min(s.Sent, s.Received) }
 
-// EachWithSilence is like EachWithIdleTime, for each direction.
+// EachWithSilence is like EachEstablished, and adds the time since the connection last carried data in each direction.
 func EachWithSilence(family int, fn func(inode uint64, port uint16, s Silence)) error {
 	return eachWithAttributes(family, func(c Connection, _ []byte) { fn(c.Inode, c.Local.Port(), c.Silence) })
 }
@@ -84,11 +77,7 @@ func EachConnection(fn func(Connection)) error {
 // EachClosed calls fn for each connection that this side has closed first, for about a minute. Its owner is no longer known.
 func EachClosed(fn func(Connection)) {
 	for _, family := range []byte{unix.AF_INET, unix.AF_INET6} {
-		_ = query(func(message []byte) {
-			if len(message) >= diagMessageBytes {
-				fn(closedIn(message))
-			}
-		}, diagRequest(family, tcpFinWait1, tcpFinWait2, tcpTimeWait))
+		_ = queryInet(func(message []byte) { fn(closedIn(message)) }, diagRequest(family, tcpFinWait1, tcpFinWait2, tcpTimeWait))
 	}
 }
 
@@ -104,11 +93,9 @@ func EachWithSegments(family int, fn func(inode uint64, port uint16, segments ui
 func eachWithAttributes(family int, fn func(c Connection, attributes []byte)) error {
 	request := diagRequest(byte(family), tcpEstablished)
 	request[extensionsAt] = 1 << (diagInfo - 1)
-	return query(func(message []byte) {
-		if len(message) >= diagMessageBytes {
-			attributes := message[diagMessageBytes:]
-			fn(Connection{inodeIn(message), sourceIn(message), addressIn(message, diagRemote, diagRemotePort), silenceIn(attributes)}, attributes)
-		}
+	return queryInet(func(message []byte) {
+		attributes := message[diagMessageBytes:]
+		fn(Connection{inodeIn(message), sourceIn(message), addressIn(message, diagRemote, diagRemotePort), silenceIn(attributes)}, attributes)
 	}, request)
 }
 
@@ -125,19 +112,7 @@ func silenceIn(attributes []byte) Silence {
 }
 
 // infoIn returns the struct tcp_info, or nil.
-func infoIn(attributes []byte) []byte {
-	for len(attributes) >= unix.SizeofRtAttr {
-		size := int(binary.NativeEndian.Uint16(attributes))
-		if size < unix.SizeofRtAttr || size > len(attributes) {
-			break
-		}
-		if binary.NativeEndian.Uint16(attributes[2:]) == diagInfo {
-			return attributes[unix.SizeofRtAttr:size]
-		}
-		attributes = attributes[min((size+3)&^3, len(attributes)):]
-	}
-	return nil
-}
+func infoIn(attributes []byte) []byte { return attribute(attributes, diagInfo) }
 
 // Listening returns the addresses of all listening TCP sockets, by inode.
 func Listening() map[uint64]netip.AddrPort {
@@ -153,11 +128,7 @@ func Datagrams() map[uint64]netip.AddrPort {
 
 func sources(requests ...[]byte) map[uint64]netip.AddrPort {
 	sockets := map[uint64]netip.AddrPort{}
-	_ = query(func(message []byte) {
-		if len(message) >= diagMessageBytes {
-			sockets[inodeIn(message)] = sourceIn(message)
-		}
-	}, requests...)
+	_ = queryInet(func(message []byte) { sockets[inodeIn(message)] = sourceIn(message) }, requests...)
 	return sockets
 }
 
@@ -170,8 +141,8 @@ func ListeningAt(at netip.AddrPort) (inodes []uint64) {
 	}
 	request := diagRequest(family, tcpListen)
 	binary.BigEndian.PutUint16(request[unix.SizeofNlMsghdr+diagRequestPort:], at.Port()) // the kernel filters by port
-	_ = query(func(message []byte) {
-		if len(message) >= diagMessageBytes && sourceIn(message) == at && binary.NativeEndian.Uint32(message[diagInterface:]) == 0 {
+	_ = queryInet(func(message []byte) {
+		if sourceIn(message) == at && binary.NativeEndian.Uint32(message[diagInterface:]) == 0 {
 			inodes = append(inodes, inodeIn(message))
 		}
 	}, request)
@@ -190,6 +161,15 @@ func addressIn(message []byte, ipAt, portAt int) netip.AddrPort {
 		ip = netip.AddrFrom4([4]byte(message[ipAt:]))
 	}
 	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(message[portAt:]))
+}
+
+// queryInet is query for TCP and UDP sockets. Each message begins with a whole struct inet_diag_msg.
+func queryInet(fn func(message []byte), requests ...[]byte) error {
+	return query(func(message []byte) {
+		if len(message) >= diagMessageBytes {
+			fn(message)
+		}
+	}, requests...)
 }
 
 // query sends the requests, and calls fn with each message of the responses.

@@ -24,12 +24,10 @@ func Connected() ([]Socket, error) { return socketsIn(tcpEstablished, tcpFinWait
 
 func socketsIn(states ...int) (all []Socket, err error) {
 	add := func(message []byte) {
-		if len(message) >= diagMessageBytes {
-			user := binary.NativeEndian.Uint32(message[diagUser:])
-			all = append(all, Socket{inodeIn(message), user, sourceIn(message), addressIn(message, diagRemote, diagRemotePort)})
-		}
+		user := binary.NativeEndian.Uint32(message[diagUser:])
+		all = append(all, Socket{inodeIn(message), user, sourceIn(message), addressIn(message, diagRemote, diagRemotePort)})
 	}
-	_ = query(add, diagRequest(unix.AF_INET6, states...)) // a kernel may lack IPv6
-	err = query(add, diagRequest(unix.AF_INET, states...))
+	_ = queryInet(add, diagRequest(unix.AF_INET6, states...)) // a kernel may lack IPv6
+	err = queryInet(add, diagRequest(unix.AF_INET, states...))
 	return all, err
 }

@@ -8,7 +8,6 @@ package steer
 import (
 	"errors"
 	"fmt"
-	"unsafe"
 
 	"golang.org/x/sys/unix"
 
@@ -165,11 +164,9 @@ func hash(a *bpf.Classic, port uint32, words ...uint32) {
 
 // Attach attaches the program to the whole group of the listening socket fd.
 func Attach(fd int, code []unix.SockFilter) error {
-	p := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
-	_, _, errno := unix.Syscall6(unix.SYS_SETSOCKOPT, uintptr(fd), unix.SOL_SOCKET,
-		unix.SO_ATTACH_REUSEPORT_CBPF, uintptr(unsafe.Pointer(&p)), unsafe.Sizeof(p), 0)
-	if errno != 0 {
-		return fmt.Errorf("cannot attach the program that picks a socket: %w", errno)
+	program := &unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
+	if err := unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_REUSEPORT_CBPF, program); err != nil {
+		return fmt.Errorf("cannot attach the program that picks a socket: %w", err)
 	}
 	return nil
 }

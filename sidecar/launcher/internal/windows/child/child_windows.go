@@ -15,6 +15,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/windows"
+
+	"hotupgrade.io/launcher/internal/kernel/clock"
 )
 
 const outputTimeout = time.Second // for the last output after the exit
@@ -136,17 +138,7 @@ func (p *Process) wait() {
 }
 
 // AwaitOutput returns when the output of an exited process is written, or after a second.
-func (p *Process) AwaitOutput() {
-	written := make(chan struct{})
-	go func() {
-		p.output.Wait()
-		close(written)
-	}()
-	select {
-	case <-written:
-	case <-time.After(outputTimeout):
-	}
-}
+func (p *Process) AwaitOutput() { clock.Finishes(outputTimeout, p.output.Wait) }
 
 // whileRunning calls f unless the process has exited. Its ID is not used again meanwhile.
 func (p *Process) whileRunning(f func()) {

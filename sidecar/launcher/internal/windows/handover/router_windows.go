@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"hotupgrade.io/handoff/winsock"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -91,17 +92,7 @@ func (r *Router) StopAccepting() {
 }
 
 // Flush waits until the relays have sent what the processes wrote before they exited.
-func (r *Router) Flush(timeout time.Duration) {
-	flushed := make(chan struct{})
-	go func() {
-		r.responses.Wait()
-		close(flushed)
-	}()
-	select {
-	case <-flushed:
-	case <-time.After(timeout):
-	}
-}
+func (r *Router) Flush(timeout time.Duration) { clock.Finishes(timeout, r.responses.Wait) }
 
 // route blocks while no process takes the client. Further connections wait in the backlog meanwhile.
 func (r *Router) route(c client) {

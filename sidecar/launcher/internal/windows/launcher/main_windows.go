@@ -20,6 +20,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/control/cmdpipe"
 	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/host/store"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
@@ -107,7 +108,7 @@ func start(c config.Config, setup Setup) (*system, *core.Launcher, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s := newSystem(c, setup.Store, handover.NewRouter(listeners))
+	s := &system{config: c, store: store.Store{Root: setup.Store}, router: handover.NewRouter(listeners)}
 	version, superseded, err := s.committed()
 	if err != nil {
 		return nil, nil, err

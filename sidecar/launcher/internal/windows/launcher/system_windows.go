@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"hotupgrade.io/launcher/internal/control/config"
 	"hotupgrade.io/launcher/internal/host/store"
 	"hotupgrade.io/launcher/internal/image/artifact"
+	"hotupgrade.io/launcher/internal/kernel/environ"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
@@ -31,10 +31,6 @@ type system struct {
 	store     store.Store
 	router    *handover.Router
 	processes sync.WaitGroup // until their output is written
-}
-
-func newSystem(c config.Config, root string, router *handover.Router) *system {
-	return &system{config: c, store: store.Store{Root: root}, router: router}
 }
 
 // committed returns the version to start. If that is not the one in the store, it also returns why. A file that is locked
@@ -139,7 +135,7 @@ func (s *system) Start(v core.Version) (_ core.Process, err error) {
 	}
 	words, own := p.receiver.Command(argv[1:])
 	// The command removes earlier variables of the same name, in any letter case.
-	env := exec.Cmd{Env: slices.Concat(os.Environ(), s.libraryPath(), pairsOf(v.Program.Variables), own)}
+	env := exec.Cmd{Env: slices.Concat(os.Environ(), s.libraryPath(), environ.FromMap(v.Program.Variables), own)}
 	if p.child, err = child.Start(child.Command{File: argv[0], Argv: append(argv[:1], words...), Env: env.Environ()}); err != nil {
 		return nil, fmt.Errorf("cannot start %s: %w", cmp.Or(v.Program.Replaces, filepath.Base(argv[0])), err)
 	}
@@ -158,13 +154,6 @@ func (s *system) libraryPath() []string {
 		return nil
 	}
 	return []string{"PATH=" + filepath.Dir(program) + string(filepath.ListSeparator) + os.Getenv("PATH")}
-}
-
-func pairsOf(variables map[string]string) (pairs []string) {
-	for _, name := range slices.Sorted(maps.Keys(variables)) {
-		pairs = append(pairs, name+"="+variables[name])
-	}
-	return pairs
 }
 
 // process implements core.Process.

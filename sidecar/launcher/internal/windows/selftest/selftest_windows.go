@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/windows"
 
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/windows/child"
 	"hotupgrade.io/launcher/internal/windows/service"
 )
@@ -79,18 +80,12 @@ func Run() error {
 // tryInTime abandons a check that hangs. Its children end with this process.
 func (c check) tryInTime() (string, error) {
 	var detail string
-	done := make(chan error, 1)
-	go func() {
-		var err error
-		detail, err = c.try()
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		return detail, err
-	case <-time.After(checkTimeout):
+	var err error
+	inTime := clock.Finishes(checkTimeout, func() { detail, err = c.try() })
+	if !inTime {
 		return "", fmt.Errorf("no result within %v", checkTimeout)
 	}
+	return detail, err
 }
 
 // remove is os.RemoveAll, which needs a call that Wine 8 does not have.

@@ -13,6 +13,7 @@ import (
 
 	"hotupgrade.io/launcher/internal/control/client"
 	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 	"hotupgrade.io/launcher/internal/windows/child"
 )
@@ -65,21 +66,15 @@ func (s *installed) awaitServing(timeout time.Duration) error {
 
 // serves gives up after some seconds. The host holds a command back while it has no launcher.
 func serves(name string) bool {
-	answer := make(chan bool, 1)
-	go func() {
-		var status *protocol.LauncherStatus
+	var status *protocol.LauncherStatus
+	inTime := clock.Finishes(5*time.Second, func() {
 		if launcher, err := client.Dial(name); err == nil {
 			status, _ = launcher.Call(protocol.Command{Command: "status"})
 			_ = launcher.Close()
 		}
-		answer <- status != nil && slices.ContainsFunc(status.Generations, func(g protocol.ProcessGeneration) bool { return g.State == protocol.ProcessServing })
-	}()
-	select {
-	case does := <-answer:
-		return does
-	case <-time.After(5 * time.Second):
-		return false
-	}
+	})
+	isServing := func(g protocol.ProcessGeneration) bool { return g.State == protocol.ProcessServing }
+	return inTime && status != nil && slices.ContainsFunc(status.Generations, isServing)
 }
 
 func stop(name string) error {
