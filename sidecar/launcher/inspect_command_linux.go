@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/control/cli"
+	"hotupgrade.io/launcher/internal/image/mountpoints"
 	"hotupgrade.io/launcher/internal/kernel/sigsource"
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -90,4 +91,21 @@ func mainInspect(args []string) int {
 		err = os.WriteFile(*to, own, 0o755)
 	}
 	return conclude("", err)
+}
+
+// mainFits checks that the app's container could start with the image that it runs in. Success leaves no termination
+// message, because all containers of a pod share 12 KiB for them.
+func mainFits(args []string) int {
+	var mounts mountpoints.Mounts
+	words, err := cli.ParseMixed(cli.NewFlags("fits"), args)
+	if err == nil && (len(words) != 1 || json.Unmarshal([]byte(words[0]), &mounts) != nil) {
+		err = errors.New(`cannot check the image: fits '{"files": [PATH...], "folders": [PATH...]}' is right`)
+	}
+	if err != nil {
+		return cli.UsageError(err)
+	}
+	if err := mountpoints.Check("/", mounts); err != nil {
+		return conclude("", fmt.Errorf("cannot start a container with this image: %w", err))
+	}
+	return 0
 }

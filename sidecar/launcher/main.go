@@ -6,8 +6,11 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
+
+	"hotupgrade.io/launcher/internal/control/cli"
 )
 
 // version is set when the binary is built: -ldflags "-X main.version=...".
@@ -43,4 +46,20 @@ func dispatch(args []string) int {
 	}
 	fmt.Fprintf(os.Stderr, "hotupgrade-launcher: cannot do %q: %s are the verbs\n", command, verbs)
 	return 2
+}
+
+// mainSelftest prints the version, and calls the system's own test.
+func mainSelftest(args []string, test func() error) int {
+	words, err := cli.ParseMixed(cli.NewFlags("selftest"), args)
+	if err == nil && len(words) > 0 {
+		err = errors.New("cannot selftest: it takes no arguments")
+	}
+	if err != nil {
+		return cli.UsageError(err)
+	}
+	fmt.Println(cli.Program, version)
+	if err := test(); err != nil {
+		return cli.Fail(err)
+	}
+	return 0
 }

@@ -1,11 +1,19 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/control/supervise"
 	"hotupgrade.io/launcher/internal/core/launcher"
 	"hotupgrade.io/launcher/internal/core/processone"
 	"hotupgrade.io/launcher/internal/core/reexec"
 	"hotupgrade.io/launcher/internal/core/selftest"
+	"hotupgrade.io/launcher/internal/image/initrun"
 )
 
 const usage = `hotupgrade-launcher runs a server and replaces it without refusing a connection.
@@ -58,4 +66,38 @@ func dispatchOwn(command string, rest []string) (code int, found bool) {
 		return run(rest), true
 	}
 	return 0, false
+}
+
+const (
+	bootPendingFile = "boot.pending" // in a pod's store; see api/hotupgrade_api/store_records.py
+	bootPause       = 100 * time.Millisecond
+)
+
+// mainRun starts the launcher when the store has the pod's first version. Boot leaves that fetch to the agent if it
+// needs a mesh's proxy, which starts beside this container.
+func mainRun(args []string) int {
+	if store := os.Getenv("HOTUPGRADE_STORE"); store != "" && isBootPending(store) {
+		fmt.Fprintln(os.Stderr, "hotupgrade-launcher: waits until the agent has fetched the version; its log says more")
+		for isBootPending(store) {
+			time.Sleep(bootPause)
+		}
+	}
+	return launcher.Main(args)
+}
+
+func isBootPending(store string) bool {
+	_, err := os.Stat(filepath.Join(store, bootPendingFile))
+	return err == nil
+}
+
+// mainInit runs the command of an init container in an ephemeral container. The store is the folder above this file's.
+func mainInit(args []string) int {
+	if len(args) < 3 || args[1] != "--" || args[0] != filepath.Base(args[0]) {
+		return cli.UsageError(errors.New("cannot run an init container: init NAME -- COMMAND [ARG...] is right"))
+	}
+	code, err := initrun.Run(filepath.Dir(filepath.Dir(os.Args[0])), args[0], args[2:])
+	if err != nil {
+		return conclude("", err)
+	}
+	return code
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 
+	"golang.org/x/sys/unix"
+
 	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 	"hotupgrade.io/launcher/internal/kernel/procfs"
 )
@@ -136,4 +138,14 @@ func (s Snapshot) PIDs() map[int]bool {
 func Executes(pid int) FileID {
 	id, _ := FileAt("/proc/" + strconv.Itoa(pid) + "/exe")
 	return id
+}
+
+// FileID identifies a file independently of its name.
+type FileID struct{ Device, Inode uint64 }
+
+// FileAt returns the ID of the file at path.
+func FileAt(path string) (FileID, error) {
+	var stat unix.Stat_t
+	err := unix.Stat(path, &stat)
+	return FileID{stat.Dev, stat.Ino}, err
 }

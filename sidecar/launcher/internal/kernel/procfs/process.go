@@ -5,9 +5,12 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
+
+	"golang.org/x/sys/unix"
 
 	"hotupgrade.io/launcher/internal/kernel/kernelfile"
 )
@@ -225,4 +228,39 @@ func statNumber(stat []byte, field int) uint64 {
 	}
 	value, _ := strconv.ParseUint(string(fields[field]), 10, 64)
 	return value
+}
+
+// Layout holds the addresses of a process's stack, arguments and environment. Each exec randomizes them, and a fork
+// keeps them. Without address randomization, an exec with the same arguments and environment looks like a fork. Layout
+// is zero if the process cannot be inspected.
+type Layout struct{ Stack, Arguments, Environment uint64 }
+
+// LayoutOf returns the current layout of a process.
+func LayoutOf(pid int) Layout {
+	stat := statOf(pid)
+	return Layout{statNumber(stat, statStartStack), statNumber(stat, statArgStart), statNumber(stat, statEnvStart)}
+}
+
+// ParentOf returns the parent of a process. It returns 0 if there is none, or if the process cannot be a descendant of
+// this one. /proc may hide processes (hidepid, systemd's ProtectProc=), so ParentOf falls back to a pidfd, which
+// reports the parent since Linux 6.13.
+func ParentOf(pid int) (int, error) {
+	s, statErr := parseStat(statOf(pid))
+	if statErr == nil {
+		return s.Parent, nil
+	}
+	fd, err := unix.PidfdOpen(pid, 0)
+	if err != nil {
+		return 0, err // the process has exited
+	}
+	defer unix.Close(fd)
+	info := unix.PidfdInfo{Mask: unix.PIDFD_INFO_PID}
+	if unix.IoctlPidfdInfo(fd, &info) == nil {
+		return int(info.Ppid), nil
+	}
+	// A non-root process has no descendants of another user, except through a set-user-ID program.
+	if os.Geteuid() != 0 && errors.Is(unix.Kill(pid, 0), unix.EPERM) {
+		return 0, nil
+	}
+	return 0, statErr
 }

@@ -194,3 +194,27 @@ func isDatagrams(fd int) bool {
 	kind, err := unix.GetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TYPE)
 	return err == nil && kind == unix.SOCK_DGRAM
 }
+
+// RequiredCapabilities returns the capabilities of which a process needs one to set the option to the value. It returns
+// nil if none is needed. The launcher may be permitted to set these options while the app is not. See socket(7), ip(7) and
+// tcp(7).
+func RequiredCapabilities(o Option, value []byte) []int {
+	switch o {
+	case Option{unix.SOL_SOCKET, unix.SO_RCVBUFFORCE}, Option{unix.SOL_SOCKET, unix.SO_SNDBUFFORCE}:
+		return []int{unix.CAP_NET_ADMIN}
+	case Option{unix.SOL_SOCKET, unix.SO_MARK}, Option{unix.IPPROTO_IP, unix.IP_TRANSPARENT}, Option{unix.IPPROTO_IPV6, unix.IPV6_TRANSPARENT}:
+		return []int{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW}
+	case Option{unix.IPPROTO_TCP, unix.TCP_CONGESTION}:
+		if !slices.Contains(allowedAlgorithms(), unix.ByteSliceToString(value)) {
+			return []int{unix.CAP_NET_ADMIN}
+		}
+	}
+	return nil
+}
+
+// allowedAlgorithms returns the congestion control algorithms that need no privilege; see
+// tcp_allowed_congestion_control in tcp(7).
+func allowedAlgorithms() []string {
+	raw, _ := kernelfile.Read("/proc/sys/net/ipv4/tcp_allowed_congestion_control")
+	return strings.Fields(string(raw))
+}
