@@ -7,7 +7,6 @@ The modules and packages. Each may import only those listed before it (`make lin
     install      puts the launcher into the store; boot as a hook
     certificate  the agent's own key and certificate
     settings     the environment, parsed once
-    own_callers  tells the launcher the agent's ports, so that it can admit the pod's own callers
     watched_objects  whether the app's ConfigMaps and Secrets have changed
     folders      programs that are folders, on the store's volume
     stored_settings  the values of ConfigMaps and Secrets, in memory if the pod allows it

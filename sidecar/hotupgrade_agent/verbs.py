@@ -2,6 +2,7 @@
 
 import argparse
 import asyncio
+import ipaddress
 import logging
 import signal
 import socket
@@ -17,12 +18,12 @@ from hotupgrade_agent.boot import (
 from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.install import program
-from hotupgrade_agent.own_callers import announce_ports
 from hotupgrade_agent.settings import Settings, SettingsError, start_logging
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import OF_OTHERS
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.watched_objects import versions_now
+from hotupgrade_api import pod_layout as layout
 from hotupgrade_api import program_version
 from hotupgrade_api.plain_text import plain
 from hotupgrade_api.store_records import LAUNCHER
@@ -37,6 +38,22 @@ def _note_watched_objects(store: Store, settings: Settings) -> None:
     # After an upgrade, a missing file was damaged. Then every object counts as changed.
     if settings.watched_of_others and not (store.journal() or store.settings.versions(OF_OTHERS)):
         store.settings.write_versions(versions_now(settings.watched_of_others), OF_OTHERS)
+
+
+def announce_ports(settings: Settings) -> None:
+    """Lets the launcher admit the pod's own callers to a new process while the clients wait.
+
+    The launcher does that only if no other container listens, because it might relay clients. So it
+    must know which listeners are the agent's. A pod without an address of its own announces none,
+    because its clients come from loopback, too.
+    """
+    file = settings.socket.with_name(layout.AGENT_PORTS_FILE)
+    try:
+        if settings.pod_ip and not ipaddress.ip_address(settings.pod_ip).is_loopback:
+            file.write_text(f"{settings.agent_port} {settings.metrics_port}\n")
+            file.chmod(0o644)  # the app may have another user
+    except (OSError, ValueError) as error:
+        log.warning("the pod's own callers will wait in a gap: cannot write %s: %s", file, error)
 
 
 async def serve(settings: Settings, listener: socket.socket | None) -> None:

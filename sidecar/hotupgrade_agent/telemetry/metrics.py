@@ -9,8 +9,11 @@ from prometheus_client import (
     disable_created_metrics,
 )
 
-from hotupgrade_agent.telemetry.launcher_metrics import LauncherInfo
-from hotupgrade_agent.telemetry.process_metrics import PodConnections, ProcessGenerations
+from hotupgrade_agent.telemetry.process_metrics import (
+    LauncherInfo,
+    PodConnections,
+    ProcessGenerations,
+)
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 

@@ -1,4 +1,4 @@
-"""Metrics of each running process generation, including those that drain.
+"""Metrics of the launcher and of each running process generation, including those that drain.
 
 The label `generation` is the launcher's number of the process. The kernel counts accepted
 connections for the whole pod; the launcher divides them among the processes by their weights.
@@ -11,11 +11,12 @@ from prometheus_client import Metric
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily
 from prometheus_client.registry import Collector
 
-from hotupgrade_api.launcher_messages import ProcessGeneration, ProcessState
+from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 
 SNMP = Path("/proc/net/snmp")
 PREFIX = "hotupgrade_agent_process"
 LABELS = ["generation"]
+MOST_CHARACTERS = 64  # of the launcher's version, an untrusted text that becomes a label
 GAUGES: dict[str, tuple[str, Callable[[ProcessGeneration], float]]] = {
     "weight_ratio": (
         "The process generation's share of new connections: 0 to 1.",
@@ -80,6 +81,29 @@ class ProcessGenerations(Collector):
             if found.accepted is not None:
                 accepted.add_metric([str(found.number)], found.accepted)
         return accepted
+
+
+class LauncherInfo(Collector):
+    """The version and mode of the launcher, whose version can differ from the agent's. It has no
+    series if the launcher does not respond."""
+
+    def __init__(self) -> None:
+        self._version, self._mode = "", ""
+
+    def update(self, launcher: LauncherStatus | None) -> None:
+        self._version = launcher.launcher_version[:MOST_CHARACTERS] if launcher else ""
+        self._mode = launcher.mode.value if launcher else ""
+
+    def collect(self) -> Iterator[Metric]:
+        info = GaugeMetricFamily(
+            "hotupgrade_agent_launcher_info",
+            "1 for the launcher in the app's container, with its version and the mode in which it "
+            "hands over (transparent, activation, signal; plain: it cannot).",
+            labels=["version", "mode"],
+        )
+        if self._mode:
+            info.add_metric([self._version, self._mode], 1)
+        yield info
 
 
 class PodConnections(Collector):

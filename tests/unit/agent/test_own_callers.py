@@ -2,8 +2,8 @@
 
 import pytest
 
-from hotupgrade_agent.own_callers import announce_ports
 from hotupgrade_agent.settings import Settings
+from hotupgrade_agent.verbs import announce_ports
 from hotupgrade_api import pod_layout as layout
 
 
