@@ -1,11 +1,7 @@
 """What the end of a held rollout needs of the controller of Deployments."""
 
-from typing import Any
-
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_demo.object_store import ObjectStore
-
-Object = dict[str, Any]
+from hotupgrade_demo.object_store import Object, ObjectStore
 
 
 class DeploymentController:

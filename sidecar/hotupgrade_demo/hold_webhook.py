@@ -4,14 +4,12 @@ import base64
 import json
 import ssl
 from collections.abc import Callable
-from typing import Any
 
 import aiohttp
 from aiohttp import web
 
 from hotupgrade_demo.manifests import OPERATOR
-
-Object = dict[str, Any]
+from hotupgrade_demo.object_store import Object
 
 SERVICE = "hotupgrade-operator.hotupgrade-system.svc"
 TIMEOUT = aiohttp.ClientTimeout(total=30)  # the longest that Kubernetes allows

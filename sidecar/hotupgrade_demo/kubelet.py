@@ -3,15 +3,12 @@
 import asyncio
 from collections.abc import Sequence
 from datetime import UTC, datetime
-from typing import Any
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_demo.images import Images
 from hotupgrade_demo.kinds import kind_of
-from hotupgrade_demo.object_store import ObjectStore
+from hotupgrade_demo.object_store import Object, ObjectStore
 from hotupgrade_demo.pods import NAMESPACE, DemoPod
-
-Object = dict[str, Any]
 
 
 class Kubelet:

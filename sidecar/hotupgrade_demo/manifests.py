@@ -1,15 +1,12 @@
 """What the demo applies: Deployment and HotUpgrade, and the kubeconfigs for the embedded API
 server."""
 
-from typing import Any
-
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_demo.app import LEDGER
 from hotupgrade_demo.images import PROGRAM
+from hotupgrade_demo.object_store import Object
 from hotupgrade_demo.pods import command
 from hotupgrade_demo.ports import Ports
-
-Object = dict[str, Any]
 
 NAME = "web"
 OPERATOR, USER = "operator", "demo"  # the tokens
