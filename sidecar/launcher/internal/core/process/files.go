@@ -82,13 +82,7 @@ type sharedFiles struct {
 func (s sharedFiles) AreShared() bool {
 	s.table.Lock.Lock()
 	defer s.table.Lock.Unlock()
-	running := 0
-	for _, g := range s.table.All {
-		if g.Alive() {
-			running++
-		}
-	}
-	return running > 1 && !s.table.Stopping
+	return s.table.countAliveLocked() > 1 && !s.table.Stopping
 }
 
 // Unlink protects a readiness file from a process generation without weight, because the kubelet would take the whole pod for
