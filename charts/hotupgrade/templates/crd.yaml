@@ -1443,6 +1443,9 @@ spec:
                   ended:
                     type: boolean
                     description: Every pod was replaced.
+              awaitsLastPod:
+                type: boolean
+                description: Whether a followed workload has begun a rolling update whose last pod is not ready yet.
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'

@@ -43,6 +43,19 @@ def is_complete(wanted: Wanted, after: HotUpgradeStatus, plan: Plan) -> bool:
     return 0 < plan.count(Standing.DONE, Standing.SUPERSEDED) == plan.present
 
 
+def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> bool:
+    """As for `kubectl rollout status`, a rolling update ends when its last pod is ready. The
+    workload does not show one whose old pods are gone, as with Recreate. If it were forgotten then,
+    a pipeline would succeed with the first of several pods."""
+    before, was = wanted.seen.status, last_ready_reason(wanted)
+    is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
+    has_begun = (complete and bool(is_new)) or was in (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
+    has_old_pods = replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
+    goes_on = (before.awaits_last_pod or has_old_pods) and not wanted.release.holds_rollout
+    has_ended = complete and after.ready_pods >= (wanted.seen.workload.replicas or 0)
+    return wanted.follows_workload and (has_begun or goes_on) and not has_ended
+
+
 def replaces_pods(wanted: Wanted) -> bool:
     """Returns whether the followed image comes to new pods, in a normal rolling update."""
     return wanted.follows_workload and wanted.seen.workload.rolling

@@ -36,7 +36,6 @@ from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
 LAST_LINE = "its last line: "
 # With these reasons, the old process may have been the cause.
 NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
-ROLLING = (Reason.WORKLOAD_ROLLING, Reason.ROLLING_OUT)
 
 
 def ready_condition(
@@ -53,7 +52,7 @@ def ready_condition(
         return false(missing.reason, f"{missing.message}; {found.message}")
     arrived = complete or (0 < plan.count(Standing.DONE) == plan.present and not plan.overdue)
     if arrived and plan.standings and not after.ready_pods and not completion.replaces_pods(wanted):
-        return false(_unless_rolling(wanted, Reason.NO_POD_READY), f"{progress}; no pod is ready")
+        return false(Reason.NO_POD_READY, f"{progress}; no pod is ready")
     if complete:
         waits = _waits_for_image(wanted, progress) or _waits_for_workload(wanted, after, progress)
         otherwise = Reason.SUPERSEDED if plan.standings else Reason.SCALED_TO_ZERO
@@ -148,27 +147,10 @@ def _waits_for_image(wanted: Wanted, progress: str) -> ConditionContent | None:
 def _waits_for_workload(
     wanted: Wanted, after: HotUpgradeStatus, progress: str
 ) -> ConditionContent | None:
-    """As for `kubectl rollout status`, a rolling update ends when its last pod is ready."""
-    workload, before = wanted.seen.workload, wanted.seen.status
-    was = completion.last_ready_reason(wanted)
-    is_new = after.image.refused and (before.image != after.image or was != Reason.UPGRADED)
-    has_rolled = is_new or was in ROLLING
-    starts = has_rolled and after.ready_pods < (workload.replicas or 0)
-    if wanted.follows_workload and (wanted.release.holds_rollout or starts):
-        reason = Reason.WORKLOAD_ROLLING if starts else Reason.UPGRADING
+    if after.awaits_last_pod or (wanted.follows_workload and wanted.release.holds_rollout):
+        reason = Reason.WORKLOAD_ROLLING if after.awaits_last_pod else Reason.UPGRADING
         return false(reason, f"{progress}; the workload's rollout has not ended yet")
     return None
-
-
-def _unless_rolling(wanted: Wanted, reason: Reason) -> Reason:
-    """A Recreate rollout has no pod for a while, and then no ready one. If Ready gave that as its
-    reason, it would forget the rollout, and succeed with the first of several pods."""
-    has_several = (wanted.seen.workload.replicas or 0) > 1
-    has_rolled = (
-        completion.last_ready_reason(wanted) in ROLLING and not wanted.release.holds_rollout
-    )
-    is_rolling = wanted.follows_workload and has_several and has_rolled
-    return Reason.WORKLOAD_ROLLING if is_rolling else reason
 
 
 def _rolling_out(wanted: Wanted, plan: Plan) -> ConditionContent:
@@ -322,7 +304,6 @@ def _no_pods(wanted: Wanted) -> ConditionContent:
     text = f"no pod of {ref.kind} {ref.name} has the label {label}: add it to the pod template"
     if wanted.seen.is_labelled:
         text = f"{ref.kind} {ref.name} has not created a pod yet; if that lasts, see its Events"
-        return false(_unless_rolling(wanted, Reason.NO_PODS), text)
     return false(Reason.NO_PODS, text)
 
 

@@ -109,7 +109,11 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     complete = completion.is_complete(wanted, after, plan)
     idle = complete or completion.is_scaled_to_zero(wanted)
     moving = plan.goal in MOVES_PODS and not idle
-    after = replace(after, progressed_at=_progressed_at(before, after, time, moving))
+    after = replace(
+        after,
+        progressed_at=_progressed_at(before, after, time, moving),
+        awaits_last_pod=completion.awaits_last_pod(wanted, after, complete),
+    )
     replaces = plan.fallback or stop_first.misses_pods(wanted, after)
     if plan.goal not in AFTER_REJECTION and not replaces and is_stable(after, plan.standings):
         target = _with_base_digest(plan)

@@ -58,25 +58,29 @@ def labelled(w):
 
 @pytest.mark.parametrize("start", [settled, upgraded])
 @pytest.mark.parametrize("sees_no_pods", [True, False])
-def test_a_recreate_rollout_ends_with_its_last_ready_pod(start, sees_no_pods):
+@pytest.mark.parametrize("refusal", ["", "exceeded quota"])
+def test_a_recreate_rollout_ends_with_its_last_ready_pod(start, sees_no_pods, refusal):
     w = start()
     w.change_workload(replicas=3, spec=labelled(w))
-    w.roll_out("app:2")
+    w.roll_out("app:3")
     w.reconcile()
-    w.change_workload(rolling=False)
+    w.change_workload(rolling=False, creation_failure=refusal)
     if sees_no_pods:
         w.seen = replace(w.seen, pods=())
         w.reconcile()
-    new = [pod(f"new-{number}", "app:2") for number in range(3)]
+    new = [pod(f"new-{number}", "app:3") for number in range(3)]
     pending = [msgspec.structs.replace(p, started=False, ready=False, agent=None) for p in new]
     w.seen = replace(w.seen, pods=tuple(pending))
     for each in new:
         for ready in (False, True):
             w.settle()
-            assert w.condition("Ready") == ("False", "WorkloadRolling")
+            assert w.condition("Ready")[0] == "False"
+            assert w.seen.status.upgrades[-1].result == ""
             w.put(msgspec.structs.replace(each, ready=ready))
+    w.change_workload(creation_failure="")
     w.settle()
     assert w.condition("Ready")[0] == "True"
+    assert w.seen.status.upgrades[-1].result == "Stable"
 
 
 def test_an_outage_between_releases_is_no_rollout():
