@@ -27,20 +27,6 @@ type upgradeOptions struct {
 	hold    bool
 }
 
-// pairs collects K=V options.
-type pairs map[string]string
-
-func (p pairs) String() string { return "" }
-
-func (p pairs) Set(text string) error {
-	name, value, found := strings.Cut(text, "=")
-	if !found || name == "" {
-		return fmt.Errorf("%q is not NAME=VALUE", text)
-	}
-	p[name] = value
-	return nil
-}
-
 func parseUpgrade(args []string, getenv func(string) string) (upgradeOptions, error) {
 	o := upgradeOptions{command: protocol.Command{Command: "start", Env: map[string]string{}}}
 	var exec, replace, sum string
@@ -49,7 +35,14 @@ func parseUpgrade(args []string, getenv func(string) string) (upgradeOptions, er
 	flags.StringVar(&exec, "exec", "", "`FILE`: what to run in place of the command's program")
 	flags.StringVar(&replace, "replace", "", "`WORD=FILE`: put the file in the place of this word of the command; or a folder in the place of /FOLDER in all words")
 	flags.StringVar(&sum, "sha256", "", "`HEX`: the digest that the file must have; without it, what it has now")
-	flags.Var(pairs(o.command.Env), "env", "`NAME=VALUE`: for the new process; may be given several times")
+	flags.Func("env", "`NAME=VALUE`: for the new process; may be given several times", func(text string) error {
+		name, value, found := strings.Cut(text, "=")
+		if !found || name == "" {
+			return fmt.Errorf("%q is not NAME=VALUE", text)
+		}
+		o.command.Env[name] = value
+		return nil
+	})
 	flags.Func("probe", "`URL`: what the new process must answer with 200 to 399 before it gets a user", func(text string) error {
 		u, err := client.ParseProbe(text)
 		o.probe = &u
@@ -58,7 +51,7 @@ func parseUpgrade(args []string, getenv func(string) string) (upgradeOptions, er
 	flags.BoolVar(&o.command.IgnoreMemory, "ignore-memory", false, "start it also where the old one takes more than the container's limit leaves")
 	flags.BoolVar(&o.hold, "hold", false, "stop before the flip: weight, promote and rollback go on, and others may be held beside it")
 	flags.BoolVar(&o.command.StopFirst, "stop-first", false, "stop the old process before the new one starts, while new connections wait; on Linux")
-	flags.Var(cli.DurationFlag(0, func(d time.Duration) { seconds := d.Seconds(); o.command.Handoff.MaxWaitSeconds = &seconds }), "max-wait", "`TIME`: with --stop-first, reset clients once no process has served for so long; 1m unless given")
+	cli.SecondsFlag(flags, &o.command.Handoff.MaxWaitSeconds, "max-wait", "with --stop-first, reset clients once no process has served for so long; 1m unless given")
 	flags.BoolVar(&o.command.Handoff.ShortenGap, "shorten-gap", false, "with --stop-first, end the idle connections of an old process that still runs after its stop signal")
 	cli.HandoffFlags(flags, &o.command.Handoff)
 	words, err := cli.ParseMixed(flags, args)

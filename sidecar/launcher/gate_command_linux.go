@@ -75,10 +75,18 @@ func mainGate(args []string) int {
 	if code, decided := g.inGap(); decided { // it has begun meanwhile
 		return code
 	}
+	return exitCodeOf(err)
+}
+
+// exitCodeOf returns the exit code for the result of a probe or a hook.
+func exitCodeOf(err error) int {
 	if exit, is := errors.AsType[*exec.ExitError](err); is && exit.Exited() {
 		return exit.ExitCode() // the command has said why
 	}
-	return cli.Fail(err)
+	if err != nil {
+		return cli.Fail(err)
+	}
+	return 0
 }
 
 func parseGate(args []string) (g gate, err error) {

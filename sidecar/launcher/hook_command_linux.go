@@ -103,10 +103,7 @@ func parkAndRun(hook gate) int {
 	if outcome == nil {
 		return mainExec(hook.execArgs())
 	}
-	if err := failureOf(outcome); err != nil {
-		return cli.Fail(err)
-	}
-	return 0
+	return exitCodeOf(failureOf(outcome))
 }
 
 // stillServes is false once clients wait. A connection from this process would then wait with them.
@@ -168,13 +165,7 @@ func runPostStart(socket string) int {
 	}
 	command := exec.Command(self, append([]string{"exec"}, hook.execArgs()...)...)
 	command.Stdout, command.Stderr = os.Stdout, os.Stderr
-	err = command.Run()
-	if exit, is := errors.AsType[*exec.ExitError](err); is && exit.Exited() {
-		return exit.ExitCode() // the command has said why
-	} else if err != nil {
-		return cli.Fail(err)
-	}
-	return 0
+	return exitCodeOf(command.Run())
 }
 
 // launcherTakesPostStart waits until the launcher knows who starts the app. The hook starts at the same time as the launcher.

@@ -8,7 +8,7 @@ import (
 
 // This file is the counterpart of api/hotupgrade_api/twin.py.
 
-// ImageRevision is the revision of the program in the pod's first image.
+// ImageRevision is the revision of the program in the pod's first image. On a host, it is that of the launcher's command.
 const ImageRevision = "image"
 
 // ProgramOf returns a revision without the number of its restart; see api/hotupgrade_api/revision.py.

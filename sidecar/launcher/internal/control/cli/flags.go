@@ -91,34 +91,31 @@ func UsageError(err error) int {
 	return 2
 }
 
-// duration is a flag.Value for a duration such as 30s.
-type duration struct {
-	initial time.Duration
-	set     func(time.Duration)
+// DurationFlag defines an option that sets a duration. The help shows the field's present value as the default.
+func DurationFlag(flags *flag.FlagSet, field *time.Duration, name, usage string) {
+	timeFlag(flags, name, usage, func(d time.Duration) { *field = d })
+	if *field != 0 {
+		flags.Lookup(name).DefValue = field.String()
+	}
 }
 
-// DurationFlag returns a flag.Value that calls set with the parsed duration. The help shows initial as the default.
-func DurationFlag(initial time.Duration, set func(time.Duration)) *duration {
-	return &duration{initial, set}
+// SecondsFlag defines an option that sets a time in a command. Without the option, the field stays nil.
+func SecondsFlag(flags *flag.FlagSet, field **float64, name, usage string) {
+	timeFlag(flags, name, usage, func(d time.Duration) { *field = new(d.Seconds()) })
 }
 
-func (d *duration) String() string {
-	if d.set == nil || d.initial == 0 {
-		return "" // the zero value that package flag creates, or no default
-	}
-	return d.initial.String()
-}
-
-func (d *duration) Set(text string) error {
-	value, err := time.ParseDuration(text)
-	if err != nil {
-		return errors.New("not a duration; 500ms, 30s and 2m are")
-	}
-	if value < 0 || value > protocol.MaxTime {
-		return fmt.Errorf("not between 0s and %v", protocol.MaxTime)
-	}
-	d.set(value)
-	return nil
+func timeFlag(flags *flag.FlagSet, name, usage string, set func(time.Duration)) {
+	flags.Func(name, "`TIME`: "+usage, func(text string) error {
+		value, err := time.ParseDuration(text)
+		if err != nil {
+			return errors.New("not a duration; 500ms, 30s and 2m are")
+		}
+		if value < 0 || value > protocol.MaxTime {
+			return fmt.Errorf("not between 0s and %v", protocol.MaxTime)
+		}
+		set(value)
+		return nil
+	})
 }
 
 // SocketVariable is the environment variable that sets the default of --socket. Injection sets it.
@@ -139,10 +136,9 @@ func Fail(err error) int {
 func HandoffFlags(flags *flag.FlagSet, h *protocol.LauncherHandoff) {
 	flags.StringVar(&h.StopSignal, "stop-signal", "", "`SIGNAL`: as for run, whose value is the default")
 	flags.Func("kept-connections", "`WHAT`: leave or move, as for run, whose value is the default", h.KeptConnections.Set)
-	for name, field := range map[string]**float64{
-		"ready-timeout": &h.ReadyTimeoutSeconds, "drain": &h.DrainSeconds,
-		"lame-duck": &h.LameDuckSeconds, "rollback-window": &h.RollbackWindowSeconds,
-	} {
-		flags.Var(DurationFlag(0, func(d time.Duration) { seconds := d.Seconds(); *field = &seconds }), name, "`TIME`: as for run, whose value is the default")
-	}
+	const usage = "as for run, whose value is the default"
+	SecondsFlag(flags, &h.ReadyTimeoutSeconds, "ready-timeout", usage)
+	SecondsFlag(flags, &h.DrainSeconds, "drain", usage)
+	SecondsFlag(flags, &h.LameDuckSeconds, "lame-duck", usage)
+	SecondsFlag(flags, &h.RollbackWindowSeconds, "rollback-window", usage)
 }

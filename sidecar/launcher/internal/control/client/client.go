@@ -32,6 +32,16 @@ func Dial(socket string) (*Client, error) {
 	return &Client{socket, connection, bufio.NewReader(connection)}, nil
 }
 
+// Call sends one command on a connection of its own.
+func Call(socket string, command protocol.Command) (*protocol.LauncherStatus, error) {
+	c, err := Dial(socket)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Call(command)
+}
+
 // Call sends a command and returns the launcher's status after it. If the launcher refuses the command, the error is a
 // *protocol.LauncherError. Call retries a read-only command once if the connection ends, as it does when the launcher
 // replaces itself.

@@ -104,11 +104,11 @@ func (u ProbeURL) Get(s *protocol.LauncherStatus, number int, timeout time.Durat
 	return r.send(u)
 }
 
-// Host returns the value of the header Host.
-func (u ProbeURL) Host() string { return u.host }
-
-// Path returns the path with its query.
-func (u ProbeURL) Path() string { return u.path }
+// WithoutQuery returns the host and the path for a message. The query may be secret.
+func (u ProbeURL) WithoutQuery() string {
+	path, _, _ := strings.Cut(u.path, "?")
+	return u.host + path
+}
 
 // probe returns nil if the process generation with the given number is healthy.
 func (u ProbeURL) probe(s *protocol.LauncherStatus, number int) error {

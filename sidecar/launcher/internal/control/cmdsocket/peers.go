@@ -17,9 +17,7 @@ type Peers struct {
 	uids []uint32
 }
 
-func (p *Peers) String() string { return "" }
-
-// Set implements flag.Value. It reads "any", or UIDs that are separated by commas.
+// Set reads "any", or UIDs that are separated by commas.
 func (p *Peers) Set(text string) error {
 	for word := range strings.SplitSeq(text, ",") {
 		if word == "any" {

@@ -25,9 +25,7 @@ type Listen struct {
 // Listens collects the values of --listen.
 type Listens []Listen
 
-func (l *Listens) String() string { return "" }
-
-// Set implements flag.Value.
+// Set adds the value of one option.
 func (l *Listens) Set(text string) error {
 	listen, err := parseListen(text)
 	switch {

@@ -6,7 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"time"
 
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -23,15 +22,11 @@ var errNoCommand = errors.New("cannot run: no command; run [OPTIONS] -- COMMAND 
 // addSharedFlags defines the options that mean the same on all systems.
 func addSharedFlags(flags *flag.FlagSet, onExit *OnExit, h *protocol.Handoff) {
 	flags.Var(onExit, "on-exit", "`WHAT`: when the app ends, restart it with back-off, exit with its status, restart-once: exit where it would have to wait, or ended with status 0, or restart-in-upgrade: restart-once during an upgrade, and otherwise exit")
-	addDurationFlag(flags, &h.Ready, "ready-timeout", "within which a new version must be ready, or is taken back")
-	addDurationFlag(flags, &h.Window, "rollback-window", "how long the old process stays warm after the flip")
-	addDurationFlag(flags, &h.Drain, "drain", "from the stop signal until the process is killed")
-	addDurationFlag(flags, &h.LameDuck, "lame-duck", "how long a drained process may keep its connections unsignalled")
+	cli.DurationFlag(flags, &h.Ready, "ready-timeout", "within which a new version must be ready, or is taken back")
+	cli.DurationFlag(flags, &h.Window, "rollback-window", "how long the old process stays warm after the flip")
+	cli.DurationFlag(flags, &h.Drain, "drain", "from the stop signal until the process is killed")
+	cli.DurationFlag(flags, &h.LameDuck, "lame-duck", "how long a drained process may keep its connections unsignalled")
 	flags.StringVar(&h.Stop, "stop-signal", h.Stop, "`SIGNAL`: what stops the app gracefully")
-}
-
-func addDurationFlag(flags *flag.FlagSet, field *time.Duration, name, text string) {
-	flags.Var(cli.DurationFlag(*field, func(d time.Duration) { *field = d }), name, "`TIME`: "+text)
 }
 
 // OnExit says what happens when the serving process exits.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/kernel/ptrace"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
@@ -175,11 +176,4 @@ func (g *Generation) isRestarting() bool {
 func (g *Generation) restartTime() time.Duration { return max(g.ReadyTimeout, time.Minute) }
 
 // HasExecuted reports whether its exec has succeeded or failed. It does not block.
-func (g *Generation) HasExecuted() bool {
-	select {
-	case <-g.ExecDone:
-		return true
-	default:
-		return false
-	}
-}
+func (g *Generation) HasExecuted() bool { return clock.IsClosed(g.ExecDone) }

@@ -21,10 +21,7 @@ func commanderOf(socket string) commander {
 		var status *protocol.LauncherStatus
 		var err error
 		inTime := clock.Finishes(answerTimeout, func() { // a pipe of Windows has no deadline
-			err = withClient(socket, func(c *client.Client) (err error) {
-				status, err = c.Call(command)
-				return err
-			})
+			status, err = client.Call(socket, command)
 		})
 		if !inTime {
 			return nil, fmt.Errorf("the launcher did not answer the command %s within %v", command.Command, answerTimeout)
@@ -33,19 +30,11 @@ func commanderOf(socket string) commander {
 	}
 }
 
-func launcherPID(socket string) (pid int, err error) {
-	err = withClient(socket, func(c *client.Client) (err error) {
-		pid, err = c.LauncherPID()
-		return err
-	})
-	return pid, err
-}
-
-func withClient(socket string, use func(*client.Client) error) error {
+func launcherPID(socket string) (int, error) {
 	c, err := client.Dial(socket)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	defer c.Close()
-	return use(c)
+	return c.LauncherPID()
 }

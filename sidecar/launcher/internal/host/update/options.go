@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"os"
 	"strings"
-	"time"
 
 	"hotupgrade.io/launcher/internal/control/cli"
 	"hotupgrade.io/launcher/internal/control/client"
@@ -69,17 +68,10 @@ func (o *Options) newFlags(t *texts, getenv func(string) string) *flag.FlagSet {
 	flags.BoolVar(&o.retry, "retry", false, "try a version again that was rolled back last")
 	flags.StringVar(&o.audit, "audit", "", "`FILE`: append the audit line to it, too")
 	flags.StringVar(&t.webhook, "webhook", "", "`URL`: gets the audit line by POST ("+notify.Variable+")")
-	for name, option := range map[string]struct {
-		field *time.Duration
-		text  string
-	}{
-		"download-timeout": {&o.source.timeout, "for the whole download"},
-		"stall-timeout":    {&o.source.stall, "without a byte, after which the download fails"},
-		"probe-period":     {&o.health.period, "between two probes"},
-		"probe-timeout":    {&o.health.timeout, "after which a probe has failed"},
-	} {
-		flags.Var(cli.DurationFlag(*option.field, func(d time.Duration) { *option.field = d }), name, "`TIME`: "+option.text)
-	}
+	cli.DurationFlag(flags, &o.source.timeout, "download-timeout", "for the whole download")
+	cli.DurationFlag(flags, &o.source.stall, "stall-timeout", "without a byte, after which the download fails")
+	cli.DurationFlag(flags, &o.health.period, "probe-period", "between two probes")
+	cli.DurationFlag(flags, &o.health.timeout, "probe-timeout", "after which a probe has failed")
 	return flags
 }
 

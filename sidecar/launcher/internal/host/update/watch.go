@@ -3,7 +3,6 @@ package update
 import (
 	"cmp"
 	"context"
-	"strings"
 	"time"
 
 	"hotupgrade.io/launcher/internal/protocol"
@@ -44,7 +43,7 @@ func (u *updater) watch(ctx context.Context, state protocol.UpgradeState, length
 			case passed:
 				return ctx.Err()
 			case failed:
-				return fail(reasonProbe, "%s, %s: %v", when, u.health.url.Host()+pathOnly(u.health.url.Path()), problem)
+				return fail(reasonProbe, "%s, %s: %v", when, u.health.url.WithoutQuery(), problem)
 			}
 		}
 		if err := u.awaitChange(ctx, time.Until(next)); err != nil {
@@ -61,10 +60,4 @@ func (u *updater) watch(ctx context.Context, state protocol.UpgradeState, length
 func (u *updater) awaitChange(ctx context.Context, timeout time.Duration) error {
 	seconds := min(max(timeout, 0), longestWait).Seconds()
 	return cmp.Or(ctx.Err(), u.send(protocol.Command{Command: "wait", After: u.status.Sequence, Timeout: &seconds}))
-}
-
-// pathOnly leaves out the query, which may be secret.
-func pathOnly(target string) string {
-	path, _, _ := strings.Cut(target, "?")
-	return path
 }

@@ -33,6 +33,16 @@ func Finishes(timeout time.Duration, work func()) (inTime bool) {
 	}
 }
 
+// IsClosed reports whether a channel that only signals an end is closed. It does not block.
+func IsClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
 // System is the real clock.
 type System struct{}
 

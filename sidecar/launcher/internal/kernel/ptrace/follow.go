@@ -1,6 +1,7 @@
 package ptrace
 
 import (
+	"cmp"
 	"errors"
 	"runtime"
 	"slices"
@@ -329,9 +330,7 @@ func (f *follower) attachAll(p *Party, pids []int) (failed error) {
 			for _, tid := range procfs.Threads(pid) {
 				isNew, err := f.attach(tid, processes[pid])
 				found = found || isNew
-				if failed == nil {
-					failed = err
-				}
+				failed = cmp.Or(failed, err)
 			}
 		}
 		if found {

@@ -21,9 +21,6 @@ import (
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
-// OwnRevision is the revision of the program in the launcher's command. Linux has the same name for it.
-const OwnRevision = "image"
-
 const maxExited = 3 // process generations in the status
 
 // A Version is what a process generation runs. Without Program.File, that is the launcher's command as it is.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -91,7 +92,7 @@ func (s *fakeSystem) Prune(inUse []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.processes {
-		if !isClosed(p.exited) && !slices.Contains(inUse, p.version.Program.SHA256) {
+		if !clock.IsClosed(p.exited) && !slices.Contains(inUse, p.version.Program.SHA256) {
 			s.t.Errorf("%s is removed while it runs", p.version.Revision)
 		}
 	}
@@ -117,7 +118,7 @@ func inWorld(t *testing.T, test func(t *testing.T, w world)) {
 		l.EndLameDuck()
 		l.Stop()
 		time.Sleep(time.Hour)
-		if slices.ContainsFunc(s.processes, func(p *fakeProcess) bool { return !isClosed(p.exited) }) {
+		if slices.ContainsFunc(s.processes, func(p *fakeProcess) bool { return !clock.IsClosed(p.exited) }) {
 			t.Error("a process runs after the stop")
 		}
 	})
@@ -255,7 +256,7 @@ func TestRandomHistoriesEndWithTheCommittedVersionServing(t *testing.T) {
 			}
 			time.Sleep(time.Hour)
 			synctest.Wait()
-			running := slices.DeleteFunc(slices.Clone(w.processes), func(p *fakeProcess) bool { return isClosed(p.exited) })
+			running := slices.DeleteFunc(slices.Clone(w.processes), func(p *fakeProcess) bool { return clock.IsClosed(p.exited) })
 			if len(running) != 1 {
 				t.Fatalf("seed %d: %d processes run", seed, len(running))
 			}

@@ -209,8 +209,8 @@ func (l *Launcher) drainLocked(g *generation, h protocol.Handoff) {
 		hasQueue := func(s protocol.SocketStatus) bool { return s.Queued > 0 }
 		timers.Poll(g.exited, pollInterval, queueTimeout, func() bool { return !slices.ContainsFunc(g.process.Status().Sockets, hasQueue) })
 		clock.Sleep(timers, g.exited, settleTime)
-		timers.Poll(l.hurry, pollInterval, h.LameDuck, func() bool { return isClosed(g.exited) || g.process.Status().Connections == 0 })
-		if isClosed(g.exited) {
+		timers.Poll(l.hurry, pollInterval, h.LameDuck, func() bool { return clock.IsClosed(g.exited) || g.process.Status().Connections == 0 })
+		if clock.IsClosed(g.exited) {
 			return
 		}
 		l.mu.Lock()
@@ -224,13 +224,4 @@ func (l *Launcher) drainLocked(g *generation, h protocol.Handoff) {
 			g.process.Kill()
 		}
 	}()
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

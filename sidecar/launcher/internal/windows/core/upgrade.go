@@ -63,7 +63,7 @@ func (l *Launcher) start(c protocol.Command) *protocol.LauncherError {
 	if repeated, refused := l.checkStart(c); repeated || refused != nil {
 		return refused
 	}
-	v := Version{Revision: OwnRevision, Version: c.Version, Program: protocol.Program{Variables: c.Env}}
+	v := Version{Revision: protocol.ImageRevision, Version: c.Version, Program: protocol.Program{Variables: c.Env}}
 	if p := c.Program; p != nil {
 		v.Revision, v.Program.File, v.Program.SHA256, v.Program.Replaces = cmp.Or(c.Revision, p.SHA256), p.File, p.SHA256, p.Replaces
 	}

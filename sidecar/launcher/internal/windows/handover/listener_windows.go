@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/windows"
 
 	"hotupgrade.io/handoff/winsock"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/logging"
 )
 
@@ -94,13 +95,13 @@ func (l Listener) serve(stop <-chan struct{}, accepted func(windows.Handle)) {
 		_ = windows.SetEvent(stopped)
 		close(signaled)
 	}()
-	for failing := false; !isClosed(signaled); {
+	for failing := false; !clock.IsClosed(signaled); {
 		socket, err := l.accept(completed, stopped)
 		switch {
 		case err == nil:
 			failing = false
 			accepted(socket)
-		case isClosed(stop), errors.Is(err, windows.WSAECONNRESET), errors.Is(err, windows.ERROR_NETNAME_DELETED): // or the client has left
+		case clock.IsClosed(stop), errors.Is(err, windows.WSAECONNRESET), errors.Is(err, windows.ERROR_NETNAME_DELETED): // or the client has left
 		default:
 			if !failing {
 				logging.Event("cannot accept a connection", "address", l.Address, "error", err.Error())
@@ -143,13 +144,4 @@ func (l Listener) accept(completed, stopped windows.Handle) (windows.Handle, err
 		winsock.Close(socket)
 	}
 	return socket, err
-}
-
-func isClosed(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"hotupgrade.io/handoff/winsock"
 	"hotupgrade.io/launcher/internal/control/cmdpipe"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/logging"
 	"hotupgrade.io/launcher/internal/protocol"
 )
@@ -34,8 +35,7 @@ type passer struct {
 	listening chan struct{}
 	closed    chan struct{}
 
-	mu        sync.Mutex
-	announced bool // listening is closed
+	mu sync.Mutex // guards connected of each port, and the closing of listening
 }
 
 type passedPort struct {
@@ -170,8 +170,7 @@ func (p *passer) connect(index int) bool {
 		return false
 	}
 	p.ports[index].connected = true
-	if !p.announced && !slices.ContainsFunc(p.ports, func(port *passedPort) bool { return !port.connected }) {
-		p.announced = true
+	if !clock.IsClosed(p.listening) && !slices.ContainsFunc(p.ports, func(port *passedPort) bool { return !port.connected }) {
 		close(p.listening)
 	}
 	return true

@@ -15,6 +15,7 @@ import (
 
 	"hotupgrade.io/handoff/winsock"
 	"hotupgrade.io/launcher/internal/control/config"
+	"hotupgrade.io/launcher/internal/kernel/clock"
 	"hotupgrade.io/launcher/internal/protocol"
 )
 
@@ -91,7 +92,7 @@ func (l *relayer) Begin(func(uint32) bool) {
 				continue
 			}
 			time.Sleep(retryPause)
-			if isClosed(l.closed) {
+			if clock.IsClosed(l.closed) {
 				return
 			}
 		}
@@ -109,7 +110,7 @@ func (l *relayer) Status() (sockets []protocol.SocketStatus, open int) {
 }
 
 func (l *relayer) give(c client) bool {
-	if isClosed(l.closed) {
+	if clock.IsClosed(l.closed) {
 		return false
 	}
 	l.dialing[c.port].Add(1)

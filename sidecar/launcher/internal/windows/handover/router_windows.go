@@ -102,7 +102,7 @@ func (r *Router) route(c client) {
 				return
 			}
 		}
-		if isClosed(r.stop) {
+		if clock.IsClosed(r.stop) {
 			break
 		}
 		time.Sleep(retryPause)

@@ -45,7 +45,7 @@ func (s *system) committed() (v core.Version, superseded string, err error) {
 		superseded = err.Error()
 	}
 	if record == nil {
-		return core.Version{Revision: core.OwnRevision}, superseded, nil
+		return core.Version{Revision: protocol.ImageRevision}, superseded, nil
 	}
 	return *record, "", nil
 }
