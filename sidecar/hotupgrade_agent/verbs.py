@@ -8,13 +8,7 @@ import signal
 import socket
 import sys
 
-from hotupgrade_agent.boot import (
-    BootFailed,
-    boot,
-    finish_boot,
-    lost_revision,
-    stage_revision,
-)
+from hotupgrade_agent.boot import BootFailed, boot, finish_boot, lost_revision, stage_revision
 from hotupgrade_agent.certificate import pem_from_child
 from hotupgrade_agent.fetch.retry import AGENT_RETRIES
 from hotupgrade_agent.install import program

@@ -9,23 +9,12 @@ from hotupgrade_agent.driver.pod_upgrade import Interrupted, PodUpgrade, monoton
 from hotupgrade_agent.launcher.client import Launcher
 from hotupgrade_agent.probe.checks import MOST_REST_SECONDS
 from hotupgrade_agent.probe.health_checker import HealthChecker
-from hotupgrade_agent.upgrade import events, old_process, probation
+from hotupgrade_agent.upgrade import events, old_process, probation, start_times
 from hotupgrade_agent.upgrade.early_release import seconds_locked_out
 from hotupgrade_agent.upgrade.events import Event
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, rollback_window_left
 from hotupgrade_agent.upgrade.next_action import Action, next_action, with_adopted
-from hotupgrade_agent.upgrade.start_times import (
-    dark_age,
-    has_timeout,
-    hook_runs,
-    listen_timeout,
-    liveness_delay,
-    probe_period,
-    shortens_gap,
-    skips_timers,
-    successes_needed,
-)
 from hotupgrade_agent.upgrade.transition import transition
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.launcher_messages import LauncherStatus
@@ -56,9 +45,11 @@ class HealthSteps:
         deadline, healthy_since = monotonic() + early + timeout + startup.steady_seconds, 0.0
         while True:
             needed, steady, liveness = health.success_threshold, startup.steady_seconds, True
-            if skips_timers(journal, status):
-                needed, steady = successes_needed(health, startup), 0
-                liveness = (self._age(journal, status) or 0.0) >= liveness_delay(startup)
+            if start_times.skips_timers(journal, status):
+                needed, steady = start_times.successes_needed(health, startup), 0
+                liveness = (self._age(journal, status) or 0.0) >= start_times.liveness_delay(
+                    startup
+                )
             spent = self._health.command_seconds
             failure = await self._health.probe_once(journal, status, liveness=liveness)
             now = monotonic()
@@ -68,7 +59,7 @@ class HealthSteps:
                 return events.ProbePassed()
             wanted = f"{needed}{f' and for {steady} s' if steady else ''}"
             why = f"the new process was healthy {successes} times in a row, not {wanted}"
-            if now >= deadline and has_timeout(journal):
+            if now >= deadline and start_times.has_timeout(journal):
                 raise failure or Failed(FailureReason.PROBE_FAILED, why)
             await self._upgrade.report_wait(
                 f"a probe: {failure}" if failure else "the successThreshold of its readiness probe"
@@ -81,23 +72,23 @@ class HealthSteps:
         """For a process that does not listen yet after a stop. There the launcher has no timeout:
         it would end a process that may be migrating data."""
         age, startup = self._age(journal, status) or 0.0, self._health.startup
-        timeout = listen_timeout(journal.command.handoff, startup)
+        timeout = start_times.listen_timeout(journal.command.handoff, startup)
         limit = max(timeout, startup.limit_seconds) + seconds_locked_out(journal, status, startup)
-        is_late = age > limit and not hook_runs(status)
+        is_late = age > limit and not start_times.hook_runs(status)
         if is_late and (failure := await self._health.probe_startup(journal, status)):
             raise _not_started(journal, failure)
-        if age > timeout and has_timeout(journal):
+        if age > timeout and start_times.has_timeout(journal):
             why = f"the new process did not listen on the old one's addresses within {timeout} s"
             raise Failed(FailureReason.NOT_READY, why)
 
     def _age(self, journal: Journal, status: LauncherStatus) -> float | None:
-        return dark_age(with_adopted(journal, status), self._upgrade.clock())
+        return start_times.dark_age(with_adopted(journal, status), self._upgrade.clock())
 
     def _pause(self, journal: Journal, status: LauncherStatus, spent: float | None = None) -> float:
         """spent: `command_seconds` before a probe that has failed. A command takes its CPU time
         from a process that is starting. So an early one runs for at most half of the time."""
-        period = probe_period(journal.command, self._age(journal, status))
-        if spent is None or not skips_timers(journal, status):
+        period = start_times.probe_period(journal.command, self._age(journal, status))
+        if spent is None or not start_times.skips_timers(journal, status):
             return period
         return max(period, min(self._health.command_seconds - spent, MOST_REST_SECONDS))
 
@@ -114,7 +105,7 @@ class HealthSteps:
         first = max(now, began + startup.delay_seconds - age)
         deadline = max(first + timeout, now + startup.limit_seconds - age)
         while True:
-            if (left := first - monotonic()) > 0 and not skips_timers(journal, status):
+            if (left := first - monotonic()) > 0 and not start_times.skips_timers(journal, status):
                 what = f"the initialDelaySeconds of its probes, {startup.delay_seconds} s"
                 pause = min(left, self._pause(journal, status))
             else:
@@ -132,9 +123,9 @@ class HealthSteps:
     async def _await_hook(self, journal: Journal, status: LauncherStatus) -> LauncherStatus:
         """The kubelet probes nothing during a postStart hook, so that takes none of the startup
         probe's time. Raises Failed if the hook fails."""
-        timeout = listen_timeout(journal.command.handoff, self._health.startup)
-        while hook_runs(status):
-            if has_timeout(journal) and (self._age(journal, status) or 0.0) > timeout:
+        timeout = start_times.listen_timeout(journal.command.handoff, self._health.startup)
+        while start_times.hook_runs(status):
+            if start_times.has_timeout(journal) and (self._age(journal, status) or 0.0) > timeout:
                 why = f"the postStart hook of the new process did not end within {timeout} s"
                 raise Failed(FailureReason.NOT_READY, why)
             await self._upgrade.report_wait("its postStart hook")
@@ -228,7 +219,11 @@ class HealthSteps:
                 task.cancel()
 
     async def _keep_probing(self, journal: Journal, healthy: asyncio.Event) -> None:
-        age = self._age(journal, await self._launcher.status()) if shortens_gap(journal) else None
+        age = (
+            self._age(journal, await self._launcher.status())
+            if start_times.shortens_gap(journal)
+            else None
+        )
         await self._health.keep_probing(journal, healthy, math.inf if age is None else age)
 
 

@@ -18,15 +18,9 @@ from hotupgrade_agent.upgrade import stop_first
 from hotupgrade_agent.upgrade.events import Fact, noted
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
+from hotupgrade_api import init_run
 from hotupgrade_api.agent_messages import FailureReason, UpgradeCommand
-from hotupgrade_api.init_run import (
-    NAME_PREFIX,
-    RESULTS,
-    Consent,
-    InitResult,
-    InitRun,
-    container_name,
-)
+from hotupgrade_api.init_run import Consent, InitResult, InitRun
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.launcher_messages import LauncherStatus
 from hotupgrade_api.revision import program_of
@@ -41,7 +35,7 @@ class InitSteps:
     def __init__(self, upgrade: PodUpgrade, store: Store) -> None:
         self._upgrade = upgrade
         self._store = store
-        self._results = store.root / RESULTS
+        self._results = store.root / init_run.RESULTS
 
     async def prepare(self, journal: Journal, status: LauncherStatus) -> None:
         """Returns when all containers wait for their turn, or have run if they need no stop.
@@ -160,7 +154,7 @@ class InitSteps:
         return result
 
     def _started(self) -> list[str]:
-        return [each.name for each in self._results.glob(f"{NAME_PREFIX}*")]
+        return [each.name for each in self._results.glob(f"{init_run.NAME_PREFIX}*")]
 
     def _result(self, name: str) -> InitResult | None:
         """None while its container waits or runs. The file is of another user, and not trusted."""
@@ -190,7 +184,7 @@ def _containers(journal: Journal, back: bool = False) -> dict[str, InitRun]:
     if init is None or (back and not _is_in_gap(journal.command)):
         return {}
     runs = init.back if back else init.runs
-    return {container_name(upgrade, each.name, back): each for each in runs}
+    return {init_run.container_name(upgrade, each.name, back): each for each in runs}
 
 
 def _check_room(needed: int, status: LauncherStatus) -> None:

@@ -16,18 +16,10 @@ from hotupgrade_agent.upgrade.failure import Failed, check_base, conflict
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import next_action, serving_process, unfinished_upgrade
 from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_timeout
+from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.health import Startup
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    PromoteCommand,
-    RetireCommand,
-    RollbackCommand,
-    StartCommand,
-    StatusCommand,
-    UpgradeState,
-    WeightCommand,
-)
+from hotupgrade_api.launcher_messages import LauncherStatus, PromoteCommand, RollbackCommand
 from hotupgrade_api.store_records import RevisionRecord
 
 log = logging.getLogger("hotupgrade.agent")
@@ -56,7 +48,7 @@ class ProcessSteps:
         if command.stop_first is None:
             await self._await_listener(journal, status)
         if command.stop_first is None and command.handoff.checks_overlap:
-            found = await self._launcher.call(StatusCommand(find_lock=True))
+            found = await self._launcher.call(messages.StatusCommand(find_lock=True))
             if found.locked_file:
                 return events.LockFound(found.locked_file)
         await self._upgrade.apply(Fact.STARTING, journal)
@@ -81,13 +73,17 @@ class ProcessSteps:
         other = status.upgrade
         if other is None or unfinished_upgrade(status) in ("", own):
             return
-        if other.stop_first and other.state is UpgradeState.FLIPPED:  # no other process is left
+        if (
+            other.stop_first and other.state is messages.UpgradeState.FLIPPED
+        ):  # no other process is left
             await self.end(PromoteCommand(upgrade=other.id))
         else:
             log.warning("upgrade %s is not in the journal: rolled back", other.id)
             await self.end(commands.disown(other.id))
 
-    def start_command(self, journal: Journal, record: RevisionRecord | None) -> StartCommand:
+    def start_command(
+        self, journal: Journal, record: RevisionRecord | None
+    ) -> messages.StartCommand:
         """Raises Failed."""
         timeout = listen_timeout(journal.command.handoff, self._startup)
         if record is not None and is_lost(record.program.settings):
@@ -107,7 +103,7 @@ class ProcessSteps:
 
     async def set_weight(self, journal: Journal) -> Event:
         weight = journal.weight
-        await self._launcher.call(WeightCommand(upgrade=journal.command.id, weight=weight))
+        await self._launcher.call(messages.WeightCommand(upgrade=journal.command.id, weight=weight))
         first = journal.progress.weighted_at or (self._upgrade.clock() if weight else 0.0)
         return events.noted(weight=weight, weighted_at=first)
 
@@ -116,7 +112,7 @@ class ProcessSteps:
         if journal.command.stop_first is not None:
             return
         try:
-            await self._launcher.call(RetireCommand(upgrade=journal.command.id))
+            await self._launcher.call(messages.RetireCommand(upgrade=journal.command.id))
         except LauncherRefused:
             next_action(journal, await self._launcher.status())  # raises the reason of a rollback
             raise
@@ -124,7 +120,9 @@ class ProcessSteps:
     async def flip(self, journal: Journal) -> events.Flipped:
         if journal.adopted:
             return events.Flipped(None)
-        after = await self._launcher.call(WeightCommand(upgrade=journal.command.id, weight=100))
+        after = await self._launcher.call(
+            messages.WeightCommand(upgrade=journal.command.id, weight=100)
+        )
         return events.Flipped(after.upgrade)
 
     async def commit(self, journal: Journal) -> Event:

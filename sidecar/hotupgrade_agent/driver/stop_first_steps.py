@@ -11,28 +11,15 @@ from hotupgrade_agent.driver.process_steps import ProcessSteps
 from hotupgrade_agent.launcher import commands
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused, LauncherUnreachable
 from hotupgrade_agent.store import Store
-from hotupgrade_agent.upgrade import events, stop_first
+from hotupgrade_agent.upgrade import events, start_times, stop_first
 from hotupgrade_agent.upgrade.early_release import seconds_until_release
 from hotupgrade_agent.upgrade.events import Event, Fact
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.next_action import Action, serving_process
-from hotupgrade_agent.upgrade.start_times import (
-    hook_runs,
-    listens_for_clients,
-    liveness_delay,
-    new_process,
-    shortens_gap,
-)
 from hotupgrade_api.agent_messages import FailureReason, PodState
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    Mode,
-    PromoteCommand,
-    ResumeCommand,
-    RollbackCommand,
-    UpgradeState,
-)
+from hotupgrade_api.launcher_commands import PromoteCommand, ResumeCommand, RollbackCommand
+from hotupgrade_api.launcher_status import LauncherStatus, Mode, UpgradeState
 from hotupgrade_api.stop_first import Permit, Start
 
 if TYPE_CHECKING:
@@ -144,7 +131,7 @@ class StopFirstSteps:
         """A program may open its other ports only when it has got a call, such as its key."""
         await self._health.check_listening(journal, status)
         is_open = not self._seconds_until_release(journal, status, probed=0.0)
-        if is_open and listens_for_clients(status):
+        if is_open and start_times.listens_for_clients(status):
             return await self._probe(journal, status)
         await self._upgrade.report_wait("the new process to listen")
         await self._wait(journal, status, PORT_SECONDS if is_open else WAIT_SECONDS)
@@ -158,8 +145,8 @@ class StopFirstSteps:
         finally:
             early.cancel()
         journal = self._upgrade.latest(journal)
-        if shortens_gap(journal) and (new := new_process(status)):
-            seconds = liveness_delay(self._health.startup)
+        if start_times.shortens_gap(journal) and (new := start_times.new_process(status)):
+            seconds = start_times.liveness_delay(self._health.startup)
             self._store.write_start(Start(at=new.started_at, seconds=seconds))
         with suppress(LauncherUnreachable):  # also if that was an entrypoint's temporary server
             return events.ProbePassed((await self._process.flip(journal)).upgrade)
@@ -174,7 +161,7 @@ class StopFirstSteps:
                 if not seconds:
                     await self._process.flip(journal)
                     return
-                if hook_runs(status):
+                if start_times.hook_runs(status):
                     status = await self._launcher.wait(status.sequence, min(seconds, WAIT_SECONDS))
                     continue
             await asyncio.sleep(min(seconds, WAIT_SECONDS) or PORT_SECONDS)

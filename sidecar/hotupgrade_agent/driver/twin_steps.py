@@ -22,12 +22,8 @@ from hotupgrade_agent.upgrade.next_action import unfinished_upgrade
 from hotupgrade_agent.upgrade.pair import Pair
 from hotupgrade_agent.upgrade.transition import transition
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    PromoteCommand,
-    RollbackCommand,
-    WeightCommand,
-)
+from hotupgrade_api.launcher_commands import PromoteCommand, RollbackCommand, WeightCommand
+from hotupgrade_api.launcher_status import LauncherStatus
 from hotupgrade_api.twin import Role
 
 log = logging.getLogger("hotupgrade.agent")

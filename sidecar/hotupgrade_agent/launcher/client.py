@@ -7,18 +7,9 @@ from pathlib import Path
 
 import msgspec
 
+from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.artifact import IMAGE_REVISION
-from hotupgrade_api.launcher_messages import (
-    MAX_LINE,
-    LauncherAnswer,
-    LauncherCommand,
-    LauncherErrorCode,
-    LauncherStatus,
-    ProbeCommand,
-    StartCommand,
-    StatusCommand,
-    WaitCommand,
-)
+from hotupgrade_api.launcher_messages import LauncherCommand, LauncherErrorCode, LauncherStatus
 from hotupgrade_api.twin import Launchers
 
 ANSWER_SECONDS = 30.0
@@ -46,15 +37,15 @@ class Launcher(ABC):
         """Sends one command. Raises LauncherUnreachable or LauncherRefused."""
 
     async def status(self) -> LauncherStatus:
-        return await self.call(StatusCommand())
+        return await self.call(messages.StatusCommand())
 
     async def measure(self) -> LauncherStatus:
         """The status with a new count of the connections, which takes longer."""
-        return await self.call(StatusCommand(measure=True))
+        return await self.call(messages.StatusCommand(measure=True))
 
     async def wait(self, after: int, seconds: float) -> LauncherStatus:
         """Returns at the first change after that sequence, or after so many seconds."""
-        return await self.call(WaitCommand(after=after, timeout_seconds=seconds))
+        return await self.call(messages.WaitCommand(after=after, timeout_seconds=seconds))
 
 
 class LauncherClient(Launcher):
@@ -70,8 +61,8 @@ class LauncherClient(Launcher):
         The answer to a start has no timeout: the launcher hashes the file first, and would start it
         although nobody waits. If the launcher dies, the connection ends.
         """
-        seconds = None if isinstance(command, StartCommand) else self._answer_seconds
-        if isinstance(command, ProbeCommand):
+        seconds = None if isinstance(command, messages.StartCommand) else self._answer_seconds
+        if isinstance(command, messages.ProbeCommand):
             seconds = self._answer_seconds + command.timeout_seconds
         try:
             async with asyncio.timeout(seconds):
@@ -93,8 +84,8 @@ class LauncherClient(Launcher):
             raise LauncherUnreachable("cannot read the launcher's answer: it is empty")
         return answer.status
 
-    async def _exchange(self, line: bytes, link: socket.socket | None) -> LauncherAnswer:
-        reader, writer = await asyncio.open_unix_connection(self._socket, limit=MAX_LINE)
+    async def _exchange(self, line: bytes, link: socket.socket | None) -> messages.LauncherAnswer:
+        reader, writer = await asyncio.open_unix_connection(self._socket, limit=messages.MAX_LINE)
         try:
             if link is not None:  # a stream cannot send descriptors
                 with writer.get_extra_info("socket").dup() as raw_socket:
@@ -104,7 +95,7 @@ class LauncherClient(Launcher):
             raw = await reader.readuntil(b"\n")
         finally:
             writer.close()
-        return msgspec.json.decode(raw, type=LauncherAnswer)
+        return msgspec.json.decode(raw, type=messages.LauncherAnswer)
 
 
 def serving_revision(status: LauncherStatus) -> str:

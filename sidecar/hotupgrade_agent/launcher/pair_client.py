@@ -17,22 +17,16 @@ from hotupgrade_agent.launcher.client import (
 from hotupgrade_agent.upgrade import keeping
 from hotupgrade_agent.upgrade.journal import Journal
 from hotupgrade_agent.upgrade.pair import Pair, combined, obstacle, other
+from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.agent_messages import FINAL, PodState
 from hotupgrade_api.launcher_commands import GiveCommand
-from hotupgrade_api.launcher_messages import (
-    KeepCommand,
-    LauncherCommand,
-    LauncherErrorCode,
-    LauncherStatus,
-    PromoteCommand,
-    RollbackCommand,
-    StartCommand,
-    StatusCommand,
-)
+from hotupgrade_api.launcher_messages import LauncherCommand, LauncherStatus, StartCommand
 from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import Part, Role
 
 BEFORE_THE_MOVE = frozenset({PodState.FETCHING, PodState.STAGED, PodState.STARTING})
+# If a launcher does not respond to one of these, the status of the other one may be the answer.
+ANSWERED_BY_OTHER = (messages.StatusCommand, messages.PromoteCommand, messages.RollbackCommand)
 NOBODY_STEERS = "cannot reach the launcher that runs the app"
 STATUS_SECONDS = 0.25  # between two looks at the launcher that is not waited for
 RESTART_SECONDS = 0.02  # between two tries to reach a launcher that restarts
@@ -49,7 +43,7 @@ class BothLaunchers:
     async def read(self, measure: bool = False) -> Pair:
         async def status(client: LauncherClient) -> LauncherStatus | None:
             with suppress(LauncherUnreachable):
-                return await client.call(StatusCommand(measure=measure))
+                return await client.call(messages.StatusCommand(measure=measure))
             return None
 
         return Pair(*await asyncio.gather(status(self.app), status(self.twin)))
@@ -71,7 +65,7 @@ class BothLaunchers:
         has = status.pairing.container.revision if status.pairing else ""
         if has != program_of(command.revision):
             why = f"cannot start {command.revision}: the {to} container has the image of {has}"
-            raise LauncherRefused(LauncherErrorCode.CONFLICT, why)
+            raise LauncherRefused(messages.LauncherErrorCode.CONFLICT, why)
         try:
             return await _linked(giver, taker, command)
         except LauncherRefused as error:
@@ -84,7 +78,7 @@ class BothLaunchers:
                 raise
             return status
 
-    async def keep(self, command: KeepCommand) -> LauncherStatus:
+    async def keep(self, command: messages.KeepCommand) -> LauncherStatus:
         """Lets the twin's launcher keep the sockets of the app's."""
         return await _linked(self.app, self.twin, command)
 
@@ -120,7 +114,7 @@ class UpgradeLauncher(Launcher):
         try:
             return await self._both.of(role).call(command)
         except LauncherUnreachable:
-            if not isinstance(command, StatusCommand | PromoteCommand | RollbackCommand):
+            if not isinstance(command, ANSWERED_BY_OTHER):
                 raise
             # Without a link the upgrade has ended, which the other status shows. The container may
             # not be back for minutes.
@@ -137,7 +131,7 @@ class UpgradeLauncher(Launcher):
         try:
             return await self._both.app.call(command)
         except LauncherUnreachable:
-            if not isinstance(command, StatusCommand | PromoteCommand | RollbackCommand):
+            if not isinstance(command, ANSWERED_BY_OTHER):
                 raise
             if (status := keeping.in_place_of_app(await self._both.twin.status())) is None:
                 raise
@@ -160,7 +154,7 @@ class PodLauncher(Launcher):
         self._current = current
 
     async def call(self, command: LauncherCommand) -> LauncherStatus:
-        assert isinstance(command, StatusCommand), "only the driver commands a launcher"
+        assert isinstance(command, messages.StatusCommand), "only the driver commands a launcher"
         journal = self._journal()
         pair = await self._both.read(command.measure)
         self.launchers = pair.launchers()

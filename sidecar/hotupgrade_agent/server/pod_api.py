@@ -15,14 +15,8 @@ from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.settings import Settings
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.refusal import Refused
-from hotupgrade_api.agent_messages import (
-    AgentErrorCode,
-    OwnerUpdate,
-    ReachAnswer,
-    ReachRequest,
-    TrustUpdate,
-    trust_digest,
-)
+from hotupgrade_api import agent_messages
+from hotupgrade_api.agent_messages import AgentErrorCode, trust_digest
 
 log = logging.getLogger("hotupgrade.agent")
 
@@ -37,13 +31,13 @@ class PodApi:
     hosts: HostCheck
 
     async def reach(self, request: web.Request) -> web.Response:
-        wanted = await read(request, ReachRequest)
+        wanted = await read(request, agent_messages.ReachRequest)
         self.target.check_pod(wanted.pod_uid)
         error = await self.hosts.problem(wanted.artifact)
-        return answer(ReachAnswer(error=error))
+        return answer(agent_messages.ReachAnswer(error=error))
 
     async def trust(self, request: web.Request) -> web.Response:
-        update = await read(request, TrustUpdate)
+        update = await read(request, agent_messages.TrustUpdate)
         self.target.check_pod(update.pod_uid)
         try:
             server_context(self.listener.pem, update.ca_bundle)
@@ -58,7 +52,7 @@ class PodApi:
         return answer({})
 
     async def own(self, request: web.Request) -> web.Response:
-        update = await read(request, OwnerUpdate)
+        update = await read(request, agent_messages.OwnerUpdate)
         self.target.check_pod(update.pod_uid)
         current = self.target.hot_upgrade_uid
         if update.hot_upgrade_uid != current:

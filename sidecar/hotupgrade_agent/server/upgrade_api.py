@@ -14,14 +14,8 @@ from hotupgrade_agent.server.status_api import StatusApi
 from hotupgrade_agent.server.target import Target
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.refusal import Refused, is_known, is_new
-from hotupgrade_api.agent_messages import (
-    AgentErrorCode,
-    PermitRequest,
-    PromoteRequest,
-    RollbackRequest,
-    UpgradeCommand,
-    WeightRequest,
-)
+from hotupgrade_api import agent_messages
+from hotupgrade_api.agent_messages import AgentErrorCode, UpgradeCommand
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, revision_of
 
@@ -72,28 +66,28 @@ class UpgradeApi:
         return command
 
     async def set_weight(self, request: web.Request) -> web.Response:
-        command = self.target.checked(await read(request, WeightRequest))
+        command = self.target.checked(await read(request, agent_messages.WeightRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: weight %d for %s", command.weight, command.id)
             await self.upgrade.set_weight(command.weight, command.retire)
         return await self.status.answer(request)
 
     async def permit(self, request: web.Request) -> web.Response:
-        command = self.target.checked(await read(request, PermitRequest))
+        command = self.target.checked(await read(request, agent_messages.PermitRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: permit %s to %s", command.id, command.permit)
             await self.upgrade.permit(command.permit, command.service_ports)
         return await self.status.answer(request)
 
     async def promote(self, request: web.Request) -> web.Response:
-        command = self.target.checked(await read(request, PromoteRequest))
+        command = self.target.checked(await read(request, agent_messages.PromoteRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: promote %s", command.id)
             await self.upgrade.promote(command.prove, command.proven_ports)
         return await self.status.answer(request)
 
     async def roll_back(self, request: web.Request) -> web.Response:
-        command = self.target.checked(await read(request, RollbackRequest))
+        command = self.target.checked(await read(request, agent_messages.RollbackRequest))
         if is_new(command, self.upgrade.journal):
             log.info("audit: roll back %s: %s", command.id, command.message)
             await self.upgrade.roll_back(command.message)

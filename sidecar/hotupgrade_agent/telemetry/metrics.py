@@ -9,11 +9,7 @@ from prometheus_client import (
     disable_created_metrics,
 )
 
-from hotupgrade_agent.telemetry.process_metrics import (
-    LauncherInfo,
-    PodConnections,
-    ProcessGenerations,
-)
+from hotupgrade_agent.telemetry import process_metrics
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 
@@ -105,11 +101,11 @@ FLIPPED = Gauge(
     registry=REGISTRY,
 )
 
-PROCESSES = ProcessGenerations()
+PROCESSES = process_metrics.ProcessGenerations()
 REGISTRY.register(PROCESSES)
-LAUNCHER = LauncherInfo()
+LAUNCHER = process_metrics.LauncherInfo()
 REGISTRY.register(LAUNCHER)
-REGISTRY.register(PodConnections())
+REGISTRY.register(process_metrics.PodConnections())
 
 # Each series starts at 0: rate() and increase() ignore the first value of a series.
 UPGRADES.labels(PodState.COMMITTED.value, "")
