@@ -90,10 +90,7 @@ class DemoCluster:
         await self.api.stop()
 
     async def start_operator(self) -> None:
-        env = {
-            **os.environ,
-            "KUBECONFIG": str(self._operators_kubeconfig),
-        }
+        env = os.environ | {"KUBECONFIG": str(self._operators_kubeconfig)}
         settings = {
             "AGENT_IMAGE": "hotupgrade-agent",  # without it, there is no webhook
             "AGENT_PORT": str(self.ports.agent),

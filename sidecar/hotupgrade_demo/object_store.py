@@ -1,9 +1,8 @@
 """The objects of the embedded API server, with their versions and a list of changes."""
 
 import asyncio
-import itertools
 from collections import Counter
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from typing import Any
 
@@ -33,7 +32,6 @@ class ObjectStore:
         self.version = 0
         self.changes: list[Change] = []
         self._objects: dict[tuple[str, str, str], Object] = {}
-        self._versions: Iterator[int] = itertools.count(1)
         self._changed = asyncio.Condition()
 
     def get(self, plural: str, namespace: str, name: str) -> Object | None:
@@ -91,7 +89,7 @@ class ObjectStore:
         return before.get("spec") == after.get("spec")
 
     def _count(self, kind: Kind) -> None:
-        self.version = next(self._versions)
+        self.version += 1
         self.writes[kind.plural] += 1
 
     async def _notify(self, kind: Kind, change: str, body: Object, before: Object | None) -> None:

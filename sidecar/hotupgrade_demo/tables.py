@@ -6,8 +6,8 @@ from typing import Any
 
 from hotupgrade_api.crd import COLUMNS, WIDE
 from hotupgrade_api.resource import ANNOTATION_VERSION, LABEL_REVISION
+from hotupgrade_demo.object_store import Object
 
-Object = dict[str, Any]
 Column = tuple[str, str, str]  # name, type, JSON path
 
 AGE: Column = ("Age", "date", ".metadata.creationTimestamp")

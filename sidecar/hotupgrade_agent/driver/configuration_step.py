@@ -8,7 +8,7 @@ from dataclasses import dataclass
 import msgspec
 
 from hotupgrade_agent import watched_objects
-from hotupgrade_agent.fetch.folder_digest import program_digest
+from hotupgrade_agent.fetch.recorded_program import is_intact
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.stored_settings import NOT_STORED, OF_OTHERS, is_lost
 from hotupgrade_agent.upgrade.failure import Failed
@@ -154,9 +154,4 @@ class ConfigurationStep:
             self.store.settings.write_versions(now)
 
     def _is_intact(self, program: Program) -> bool:
-        try:
-            return not program.file or (
-                program_digest(self.store.root / program.file) == program.sha256
-            )
-        except OSError:
-            return False
+        return not program.file or is_intact(program, self.store)

@@ -55,11 +55,11 @@ class Driver:
         self._launcher = launcher
         self._store = store
         configuration = ConfigurationStep(store, watched)
-        self._fetch = FetchStep(upgrade, store, health, outbound, configuration)
+        self._init = InitSteps(upgrade, store)
+        self._fetch = FetchStep(upgrade, store, health, outbound, configuration, self._init)
         self._health = HealthSteps(upgrade, launcher, health)
         self._process = ProcessSteps(upgrade, launcher, store, health.startup, configuration)
         self._stop_first = StopFirstSteps(upgrade, launcher, store, self._process, self._health)
-        self._init = InitSteps(upgrade, store)
         self._twin: TwinSteps | None = None
 
     def use_twin(self, both: "BothLaunchers") -> None:

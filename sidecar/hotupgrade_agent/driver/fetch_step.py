@@ -1,6 +1,7 @@
 """The first step of an upgrade: fetches the artifact onto the store."""
 
 from collections.abc import Callable, Coroutine
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
@@ -26,21 +27,14 @@ from hotupgrade_api.store_records import RevisionRecord
 AwaitTwin = Callable[[Journal, LauncherStatus], Coroutine[Any, Any, None]]
 
 
+@dataclass(frozen=True)
 class FetchStep:
-    def __init__(
-        self,
-        upgrade: PodUpgrade,
-        store: Store,
-        health: HealthChecker,
-        outbound: Outbound,
-        configuration: ConfigurationStep,
-    ) -> None:
-        self._init = InitSteps(upgrade, store)
-        self._configuration = configuration
-        self._upgrade = upgrade
-        self._store = store
-        self._health = health
-        self._outbound = outbound
+    upgrade: PodUpgrade
+    store: Store
+    health: HealthChecker
+    outbound: Outbound
+    configuration: ConfigurationStep
+    init: InitSteps
 
     async def fetch(
         self, journal: Journal, status: LauncherStatus, await_twin: AwaitTwin | None
@@ -52,19 +46,19 @@ class FetchStep:
         is_worker = journal.command.stop_first is not None and status.no_listener
         if not (status.hot_capable or is_worker or journal.in_gap):
             raise Failed(FailureReason.NOT_HOT_CAPABLE, status.reason)
-        self._health.checks(journal, status)
+        self.health.checks(journal, status)
         began = monotonic()
         if await_twin is not None:
             await await_twin(journal, status)
-        await self._record(self._upgrade.latest(journal), status)
+        await self._record(self.upgrade.latest(journal), status)
         staged = events.Staged((monotonic() - began) * 1000)
-        await self._init.prepare(journal, status)
+        await self.init.prepare(journal, status)
         return staged
 
     async def _record(self, journal: Journal, status: LauncherStatus) -> None:
         """Stages the revision with its record, if it needs one."""
         command = journal.command
-        program = await self._configuration.known_program(journal)
+        program = await self.configuration.known_program(journal)
         if program is None and command.artifact is not None:
             needed = {serving_revision(status), journal.progress.previous_revision}
             program = await self._stage(command.artifact, needed)
@@ -77,10 +71,10 @@ class FetchStep:
                 own_program=not program.file,
             )
             own = program_of(command.revision)
-            if own != command.revision and program.file and self._store.revision(own) is None:
+            if own != command.revision and program.file and self.store.revision(own) is None:
                 # Staging finds a program by this name.
-                self._store.write_revision(msgspec.structs.replace(record, revision=own))
-            self._store.write_revision(await self._configuration.prepare(journal, record))
+                self.store.write_revision(msgspec.structs.replace(record, revision=own))
+            self.store.write_revision(await self.configuration.prepare(journal, record))
 
     async def _stage(self, artifact: Artifact, needed: set[str]) -> Program:
         """If the store is full, removes every revision except `current` and the needed ones."""
@@ -88,15 +82,15 @@ class FetchStep:
         from hotupgrade_agent.fetch.staging import stage  # noqa: PLC0415
 
         if artifact.source is not None and artifact.source.oci is not None:
-            self._store.remove_copies(keep=copy_name(artifact.source.oci))
+            self.store.remove_copies(keep=copy_name(artifact.source.oci))
             # The container that copies it cannot ask for more room.
-            if self._store.room_bytes() < artifact.size_limit_bytes:
+            if self.store.room_bytes() < artifact.size_limit_bytes:
                 wanted = revision_of(artifact)
-                self._store.prune({*needed, self._store.current(), wanted}, newest=0)
+                self.store.prune({*needed, self.store.current(), wanted}, newest=0)
         try:
-            return await stage(artifact, self._store, AGENT_RETRIES, self._outbound)
+            return await stage(artifact, self.store, AGENT_RETRIES, self.outbound)
         except Failed as error:
             if error.reason is not FailureReason.STORE_FULL:
                 raise
-        self._store.prune({*needed, self._store.current()}, newest=0)
-        return await stage(artifact, self._store, AGENT_RETRIES, self._outbound)
+        self.store.prune({*needed, self.store.current()}, newest=0)
+        return await stage(artifact, self.store, AGENT_RETRIES, self.outbound)

@@ -1,6 +1,7 @@
 """The steps of an upgrade that the launcher carries out: start, weight, flip, commit, rollback."""
 
 import logging
+from dataclasses import dataclass
 
 import msgspec
 
@@ -27,20 +28,13 @@ log = logging.getLogger("hotupgrade.agent")
 LISTENER_INTERVAL_SECONDS = 0.2
 
 
+@dataclass(frozen=True)
 class ProcessSteps:
-    def __init__(
-        self,
-        upgrade: PodUpgrade,
-        launcher: Launcher,
-        store: Store,
-        startup: Startup,
-        configuration: ConfigurationStep,
-    ) -> None:
-        self._configuration = configuration
-        self._startup = startup
-        self._upgrade = upgrade
-        self._launcher = launcher
-        self._store = store
+    upgrade: PodUpgrade
+    launcher: Launcher
+    store: Store
+    startup: Startup
+    configuration: ConfigurationStep
 
     async def start(self, journal: Journal, status: LauncherStatus) -> Event:
         command = journal.command
@@ -48,22 +42,22 @@ class ProcessSteps:
         if command.stop_first is None:
             await self._await_listener(journal, status)
         if command.stop_first is None and command.handoff.checks_overlap:
-            found = await self._launcher.call(messages.StatusCommand(find_lock=True))
+            found = await self.launcher.call(messages.StatusCommand(find_lock=True))
             if found.locked_file:
                 return events.LockFound(found.locked_file)
-        await self._upgrade.apply(Fact.STARTING, journal)
+        await self.upgrade.apply(Fact.STARTING, journal)
         await self.end_other(status, command.id)
-        journal, record = self._upgrade.latest(journal), self._store.revision(command.revision)
-        has_record = command.artifact is not None or self._configuration.of(journal) is not None
+        journal, record = self.upgrade.latest(journal), self.store.revision(command.revision)
+        has_record = command.artifact is not None or self.configuration.of(journal) is not None
         if record is None and has_record:  # it was damaged
             return Fact.RECORD_LOST
         start = self.start_command(journal, record)
         if journal.failure and serving_process(status) is None:
             # If the container has restarted since, the start would stop the same version.
             start = msgspec.structs.replace(start, unless_serving=True)
-        status = await self._launcher.call(start)
+        status = await self.launcher.call(start)
         if record is not None and record.program.file:
-            self._store.write_revision(msgspec.structs.replace(record, base=status.base))
+            self.store.write_revision(msgspec.structs.replace(record, base=status.base))
         # Only now does the launcher know which file is replaced, and its digest.
         check_base(command.expected_base, status.base.image, status.base.sha256)
         return Fact.START_ACCEPTED
@@ -85,26 +79,26 @@ class ProcessSteps:
         self, journal: Journal, record: RevisionRecord | None
     ) -> messages.StartCommand:
         """Raises Failed."""
-        timeout = listen_timeout(journal.command.handoff, self._startup)
+        timeout = listen_timeout(journal.command.handoff, self.startup)
         if record is not None and is_lost(record.program.settings):
             program = msgspec.structs.replace(record.program, settings=None)
             record = msgspec.structs.replace(record, program=program)
-        configuration = self._configuration.for_launcher(journal, record)
-        return commands.start(journal, record, self._store.root, timeout, configuration)
+        configuration = self.configuration.for_launcher(journal, record)
+        return commands.start(journal, record, self.store.root, timeout, configuration)
 
     async def _await_listener(self, journal: Journal, status: LauncherStatus) -> None:
         """Waits while the app is starting, so that the launcher can tell whether it has a listener.
         An app that crashes is not waited for again."""
-        seconds, clock = listen_timeout(journal.command.handoff, self._startup), self._upgrade.clock
+        seconds, clock = listen_timeout(journal.command.handoff, self.startup), self.upgrade.clock
         end = monotonic() + first_listener_due(status, seconds, clock())
         while monotonic() < end and first_listener_due(status, seconds, clock()):
-            await self._upgrade.sleep(LISTENER_INTERVAL_SECONDS, journal)
-            status = await self._launcher.status()
+            await self.upgrade.sleep(LISTENER_INTERVAL_SECONDS, journal)
+            status = await self.launcher.status()
 
     async def set_weight(self, journal: Journal) -> Event:
         weight = journal.weight
-        await self._launcher.call(messages.WeightCommand(upgrade=journal.command.id, weight=weight))
-        first = journal.progress.weighted_at or (self._upgrade.clock() if weight else 0.0)
+        await self.launcher.call(messages.WeightCommand(upgrade=journal.command.id, weight=weight))
+        first = journal.progress.weighted_at or (self.upgrade.clock() if weight else 0.0)
         return events.noted(weight=weight, weighted_at=first)
 
     async def retire(self, journal: Journal) -> None:
@@ -112,15 +106,15 @@ class ProcessSteps:
         if journal.command.stop_first is not None:
             return
         try:
-            await self._launcher.call(messages.RetireCommand(upgrade=journal.command.id))
+            await self.launcher.call(messages.RetireCommand(upgrade=journal.command.id))
         except LauncherRefused:
-            next_action(journal, await self._launcher.status())  # raises the reason of a rollback
+            next_action(journal, await self.launcher.status())  # raises the reason of a rollback
             raise
 
     async def flip(self, journal: Journal) -> events.Flipped:
         if journal.adopted:
             return events.Flipped(None)
-        after = await self._launcher.call(
+        after = await self.launcher.call(
             messages.WeightCommand(upgrade=journal.command.id, weight=100)
         )
         return events.Flipped(after.upgrade)
@@ -128,10 +122,10 @@ class ProcessSteps:
     async def commit(self, journal: Journal) -> Event:
         """Changes `current` first: after the promote there is no old process to roll back to."""
         command, previous = journal.command, journal.progress.previous_revision
-        self._store.commit(command.revision)
+        self.store.commit(command.revision)
         status, refusal = await self.end(PromoteCommand(upgrade=command.id))
         if refusal and status.revision != command.revision:  # the container restarted: superseded
-            self._store.commit(stop_first.kept_revision(journal))
+            self.store.commit(stop_first.kept_revision(journal))
             raise Failed(FailureReason.PROCESS_EXITED, refusal)
         if command.stop_first is not None:
             await self.end_other(status, command.id)
@@ -143,7 +137,7 @@ class ProcessSteps:
         previous = journal.progress.previous_revision
         status, refusal = await self.end(commands.rollback(journal))
         rollback_ms = status.upgrade.rollback_ms if status.upgrade and not refusal else 0.0
-        self._store.commit(previous)
+        self.store.commit(previous)
         self.prune({previous})
         cause = conflict(journal.progress, status, shares_memory=journal.launcher is None)
         return events.RolledBack(rollback_ms, cause)
@@ -153,16 +147,16 @@ class ProcessSteps:
         it may no longer know the upgrade. Raises LauncherUnreachable if the upgrade continues."""
         refusal = ""
         try:
-            status = await self._launcher.call(command)
+            status = await self.launcher.call(command)
         except LauncherRefused as error:
-            refusal, status = str(error), await self._launcher.status()
+            refusal, status = str(error), await self.launcher.status()
         if unfinished_upgrade(status) == command.upgrade:
             raise LauncherUnreachable(f"cannot end upgrade {command.upgrade}: {refusal}")
         return status, refusal
 
     def prune(self, keep: set[str]) -> None:
         try:
-            self._store.prune(keep)
-            self._store.remove_copies()
+            self.store.prune(keep)
+            self.store.remove_copies()
         except OSError as error:  # no step needs the space
             log.warning("cannot remove old revisions from the store: %s", error)

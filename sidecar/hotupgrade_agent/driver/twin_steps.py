@@ -2,6 +2,7 @@
 
 import logging
 from contextlib import suppress
+from dataclasses import dataclass
 
 from msgspec.structs import replace
 
@@ -29,21 +30,14 @@ from hotupgrade_api.twin import Role
 log = logging.getLogger("hotupgrade.agent")
 
 
+@dataclass
 class TwinSteps:
-    def __init__(
-        self,
-        upgrade: PodUpgrade,
-        both: BothLaunchers,
-        store: Store,
-        process: ProcessSteps,
-        health: HealthSteps,
-    ) -> None:
-        self._upgrade = upgrade
-        self._both = both
-        self._store = store
-        self._process = process
-        self._health = health
-        self._awaits_since: float | None = None  # in monotonic seconds
+    upgrade: PodUpgrade
+    both: BothLaunchers
+    store: Store
+    process: ProcessSteps
+    health: HealthSteps
+    _awaits_since: float | None = None  # in monotonic seconds
 
     async def await_twin(self, journal: Journal, status: LauncherStatus) -> None:
         """Returns when the twin has the image, or at once if the upgrade does not need it.
@@ -53,9 +47,9 @@ class TwinSteps:
             return
         deadline = monotonic() + seconds
         while True:
-            pair = await self._both.read()
-            journal = self._upgrade.latest(journal)
-            await self._upgrade.apply(moves.awaiting(journal, pair, Role.TWIN), journal)
+            pair = await self.both.read()
+            journal = self.upgrade.latest(journal)
+            await self.upgrade.apply(moves.awaiting(journal, pair, Role.TWIN), journal)
             if pair.is_ready(Role.TWIN, command.id, command.revision):
                 return
             if moves.is_draining(pair):  # that has a limit of its own
@@ -65,32 +59,30 @@ class TwinSteps:
                 raise Failed(FailureReason.FETCH_FAILED, why)
             if pair.twin is not None and (ownerless := unfinished_upgrade(pair.twin)):
                 await self._roll_back(Role.TWIN, commands.disown(ownerless))
-            await self._both.wait(Role.TWIN, pair)
+            await self.both.wait(Role.TWIN, pair)
 
     async def promote(self, journal: Journal) -> Event:
         """Leaves `current` as it is: the app's container still has the old image. Raises Failed."""
-        status, _ = await self._process.end(PromoteCommand(upgrade=journal.command.id))
+        status, _ = await self.process.end(PromoteCommand(upgrade=journal.command.id))
         return moves.promoted(journal, status)
 
     async def go_back(self, journal: Journal) -> Event | None:
         """Does the next action of the return."""
-        pair = await self._both.read()
+        pair = await self.both.read()
         match moves.next_return(journal, pair, self._awaited(journal)):
             case Return.WAIT:
-                await self._upgrade.apply(moves.awaiting(journal, pair, Role.APP), journal)
-                await self._both.wait(Role.APP, pair)
+                await self.upgrade.apply(moves.awaiting(journal, pair, Role.APP), journal)
+                await self.both.wait(Role.APP, pair)
             case Return.START:
                 return await self._start(journal)
             case Return.PROBE:
                 return await self._probe(journal, pair)
             case Return.PROMOTE:
                 with suppress(LauncherRefused):  # it was rolled back, which the next status shows
-                    await self._both.app.call(
-                        WeightCommand(upgrade=upgrade_id(journal), weight=100)
-                    )
-                    await self._both.app.call(PromoteCommand(upgrade=upgrade_id(journal)))
+                    await self.both.app.call(WeightCommand(upgrade=upgrade_id(journal), weight=100))
+                    await self.both.app.call(PromoteCommand(upgrade=upgrade_id(journal)))
                     return None
-                await self._both.wait(Role.APP, pair)
+                await self.both.wait(Role.APP, pair)
             case Return.COUNT_FAILURE:
                 return _failed(journal, moves.why_return_failed(journal, pair))
             case Return.COMMIT:
@@ -103,11 +95,11 @@ class TwinSteps:
 
     async def recovered(self) -> Journal | None:
         """A journal in place of a damaged one. Raises LauncherUnreachable."""
-        pair = await self._both.read()
+        pair = await self.both.read()
         if pair.steering() is None:
             raise LauncherUnreachable(NOBODY_STEERS)
-        found = moves.recovered_from(pair, self._store.current(), self._upgrade.clock())
-        if found is None or (record := self._store.revision(found.command.revision)) is None:
+        found = moves.recovered_from(pair, self.store.current(), self.upgrade.clock())
+        if found is None or (record := self.store.revision(found.command.revision)) is None:
             return found
         command = replace(found.command, version=record.version)
         return replace(with_progress(found, version=record.version), command=command)
@@ -123,12 +115,12 @@ class TwinSteps:
             return events.noted(awaits=None)
         # The container has the new image now. If its launcher has to start the app by itself, it
         # must find the version and the variables.
-        self._store.commit(journal.command.revision)
+        self.store.commit(journal.command.revision)
         if pause := moves.pause_before_return(journal):
-            await self._upgrade.sleep(pause, journal)
-        record = self._store.revision(journal.command.revision)
+            await self.upgrade.sleep(pause, journal)
+        record = self.store.revision(journal.command.revision)
         try:
-            await self._both.move(Role.APP, self._process.start_command(journal, record))
+            await self.both.move(Role.APP, self.process.start_command(journal, record))
         except (Failed, LauncherRefused) as error:
             return _failed(journal, str(error))
         return Fact.RETURN_STARTED
@@ -136,9 +128,9 @@ class TwinSteps:
     async def _probe(self, journal: Journal, pair: Pair) -> Event:
         assert pair.app is not None, "it has the upgrade"
         try:
-            return await self._health.dark_probe(journal, pair.app)
+            return await self.health.dark_probe(journal, pair.app)
         except Failed as error:
-            failed = transition(journal, error, self._upgrade.clock())
+            failed = transition(journal, error, self.upgrade.clock())
             command = replace(commands.rollback(failed), upgrade=upgrade_id(journal))
             await self._roll_back(Role.APP, command)
             return Fact.RETURN_STARTED
@@ -146,21 +138,21 @@ class TwinSteps:
     async def _roll_back(self, role: Role, command: RollbackCommand) -> None:
         """The next status shows the result."""
         with suppress(LauncherRefused, LauncherUnreachable):
-            await self._both.of(role).call(command)
+            await self.both.of(role).call(command)
 
     def _end_without_twin(self, journal: Journal, pair: Pair) -> Event:
         assert pair.app is not None, "it serves"
         revision, serving = journal.command.revision, pair.app.revision
-        record = self._store.revision(revision)
-        is_configured = self._store.current() == revision or not (record and record.variables)
+        record = self.store.revision(revision)
+        is_configured = self.store.current() == revision or not (record and record.variables)
         end = moves.ended_without_twin(journal, serving, is_configured)
         return self._end(journal, end, serving if serving != revision else "")
 
     def _end(self, journal: Journal, end: Event, instead: str = "") -> Event:
         """Writes `current` before the last event. instead: what runs after a failure."""
         revision, previous = journal.command.revision, journal.progress.previous_revision
-        self._store.commit(revision if end is Fact.COMMITTED else instead or previous)
-        self._process.prune({revision, previous})
+        self.store.commit(revision if end is Fact.COMMITTED else instead or previous)
+        self.process.prune({revision, previous})
         return end
 
 

@@ -1,18 +1,26 @@
-"""Fetches one file, with retries."""
+"""Fetches one file, with retries. Decompresses it if the server has sent it with a
+Content-Encoding, although it must not."""
 
 import asyncio
+import gzip
+import hashlib
 import logging
 import random
+import zlib
+from pathlib import Path
 
-from hotupgrade_agent.fetch.download import Download, DownloadError
+from hotupgrade_agent.fetch.download import CHUNK_BYTES, Download, DownloadError
 from hotupgrade_agent.fetch.retry import RetryPolicy
-from hotupgrade_agent.fetch.unpack import decompress
+from hotupgrade_agent.fetch.size_limit import SizeLimit
 from hotupgrade_agent.upgrade.failure import Failed, reason_not_staged
 from hotupgrade_api import clock
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.http_url import without_secrets
 
 log = logging.getLogger("hotupgrade.agent")
+
+GZIP = ("gzip", "x-gzip")
+NOT_ENCODED = ("", "identity")
 
 
 async def fetch(download: Download, sha256: str | None, retries: RetryPolicy) -> None:
@@ -40,3 +48,39 @@ async def fetch(download: Download, sha256: str | None, retries: RetryPolicy) ->
                 raise Failed(reason_not_staged(error.__cause__), why) from error
             log.warning("cannot fetch %s: %s; tries again in %.1f s", download.shown, why, pause)
         await asyncio.sleep(pause)
+
+
+def decompress(download: Download, sha256: str) -> bool:
+    """Whether the decompressed file has this digest; it then replaces the compressed one. Raises
+    DownloadError for an unknown encoding, Failed if the file is too large, and OSError."""
+    if download.encoding in NOT_ENCODED:
+        return False
+    if download.encoding not in GZIP:
+        raise DownloadError(
+            f"the server sends it with Content-Encoding {download.encoding:.50}", False
+        )
+    target = download.partial.with_name(f"decompressed-{download.partial.name}")
+    try:
+        if _decompress(download.partial, target, download.limit) != sha256:
+            return False
+        target.rename(download.partial)
+        return True
+    finally:
+        target.unlink(missing_ok=True)
+
+
+def _decompress(compressed: Path, to: Path, limit: SizeLimit) -> str:
+    """The digest of the decompressed file; empty if the file is not compressed."""
+    digest, size, compressed_bytes = hashlib.sha256(), 0, compressed.stat().st_size
+    with gzip.open(compressed) as source, to.open("wb") as target:
+        while True:
+            try:
+                data = source.read(CHUNK_BYTES)
+            except (gzip.BadGzipFile, EOFError, zlib.error):
+                return ""
+            if not data:
+                return digest.hexdigest()
+            size += len(data)
+            limit.check(size, compressed_bytes)
+            digest.update(data)
+            target.write(data)

@@ -67,13 +67,7 @@ class LauncherClient(Launcher):
         try:
             async with asyncio.timeout(seconds):
                 answer = await self._exchange(msgspec.json.encode(command) + b"\n", link)
-        except (
-            OSError,
-            TimeoutError,
-            EOFError,
-            msgspec.DecodeError,
-            asyncio.LimitOverrunError,
-        ) as error:
+        except (OSError, EOFError, msgspec.DecodeError, asyncio.LimitOverrunError) as error:
             why = str(error) or type(error).__name__
             raise LauncherUnreachable(f"cannot reach the launcher: {why}") from error
         if answer.error is not None and answer.error.code is LauncherErrorCode.BUSY:

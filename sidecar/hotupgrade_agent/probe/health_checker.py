@@ -7,10 +7,11 @@ from functools import partial
 
 from hotupgrade_agent.launcher.client import Launcher, LauncherRefused
 from hotupgrade_agent.probe.checks import Check, checks, startup_check, without_repeated_commands
-from hotupgrade_agent.probe.probe import NetworkProbe, ProbeResult, generation_of, probe
+from hotupgrade_agent.probe.probe import NetworkProbe, ProbeResult, probe
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_agent.upgrade.journal import Journal, upgrade_id
 from hotupgrade_agent.upgrade.next_action import next_action, with_adopted
+from hotupgrade_agent.upgrade.start_times import new_process
 from hotupgrade_api.agent_messages import FailureReason, HealthDefault
 from hotupgrade_api.launcher_messages import LauncherStatus, ProbeCommand
 from hotupgrade_api.launcher_status import ProbeOutcome
@@ -105,8 +106,7 @@ class HealthChecker:
 
     async def _probe(self, journal: Journal, check: Check, status: LauncherStatus) -> ProbeResult:
         next_action(journal, status)  # raises Failed after a rollback by the launcher
-        upgrade = with_adopted(journal, status).upgrade
-        generation = generation_of(status, upgrade.generation if upgrade else 0)
+        generation = new_process(with_adopted(journal, status))
         if generation is None:
             return ProbeResult("has exited")
         if check.health.exec is not None:

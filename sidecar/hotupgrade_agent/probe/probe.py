@@ -11,11 +11,7 @@ from hotupgrade_agent.probe import http_probe
 from hotupgrade_agent.probe.probe_socket import address_of, connected
 from hotupgrade_api.health import Expect, Health
 from hotupgrade_api.json_input import decode, pruned
-from hotupgrade_api.launcher_messages import (
-    LauncherStatus,
-    ProcessGeneration,
-    SocketStatus,
-)
+from hotupgrade_api.launcher_messages import ProcessGeneration, SocketStatus
 
 
 @dataclass(frozen=True)
@@ -36,10 +32,6 @@ class NetworkProbe(Protocol):
     async def __call__(
         self, health: Health, generation: ProcessGeneration, pod_ip: str, *, as_kubelet: bool
     ) -> ProbeResult: ...
-
-
-def generation_of(status: LauncherStatus, number: int) -> ProcessGeneration | None:
-    return next((g for g in status.generations if g.number == number), None)
 
 
 async def probe(

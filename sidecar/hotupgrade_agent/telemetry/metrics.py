@@ -1,104 +1,87 @@
 """The agent's Prometheus metrics. Their labels have a limited number of values."""
 
-from prometheus_client import (
-    CollectorRegistry,
-    Counter,
-    Gauge,
-    Histogram,
-    ProcessCollector,
-    disable_created_metrics,
-)
+from functools import partial
+
+import prometheus_client
 
 from hotupgrade_agent.telemetry import process_metrics
 from hotupgrade_api.agent_messages import FINAL, FailureReason, PodState, Progress
 from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, ProcessState
 
 STEERING_BUCKETS = (0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 1)
-# Removes the _created series, which nobody uses.
-disable_created_metrics()  # type: ignore[no-untyped-call]  # the library has no type for it
+# Removes the _created series, which nobody uses. The library has no type for this function.
+prometheus_client.disable_created_metrics()  # type: ignore[no-untyped-call]
 # auto_describe: the reference also lists the metrics of ProcessCollector.
-REGISTRY = CollectorRegistry(auto_describe=True)
-ProcessCollector(registry=REGISTRY)
-UPGRADES = Counter(
+REGISTRY = prometheus_client.CollectorRegistry(auto_describe=True)
+prometheus_client.ProcessCollector(registry=REGISTRY)
+_counter = partial(prometheus_client.Counter, registry=REGISTRY)
+_gauge = partial(prometheus_client.Gauge, registry=REGISTRY)
+_histogram = partial(prometheus_client.Histogram, registry=REGISTRY)
+
+UPGRADES = _counter(
     "hotupgrade_agent_upgrades_total",
     "Upgrades of this pod that ended, by result (committed, failed) and reason.",
     ["result", "reason"],
-    registry=REGISTRY,
 )
-FETCH_SECONDS = Histogram(
+FETCH_SECONDS = _histogram(
     "hotupgrade_agent_fetch_seconds",
     "Fetching, verifying and staging an artifact.",
     buckets=(0.01, 0.1, 0.5, 1, 5, 15, 60, 300),
-    registry=REGISTRY,
 )
-LISTEN_SECONDS = Histogram(
+LISTEN_SECONDS = _histogram(
     "hotupgrade_agent_listen_seconds",
     "From the start command until the new process listened on every address: the app's own start.",
     buckets=(0.01, 0.05, 0.1, 0.5, 1, 5, 15, 60),
-    registry=REGISTRY,
 )
-FLIP_SECONDS = Histogram(
+FLIP_SECONDS = _histogram(
     "hotupgrade_agent_flip_seconds",
     "From the flip command until the new BPF program is in place.",
     buckets=STEERING_BUCKETS,
-    registry=REGISTRY,
 )
-ROLLBACK_SECONDS = Histogram(
+ROLLBACK_SECONDS = _histogram(
     "hotupgrade_agent_rollback_seconds",
     "From what triggered a rollback until the new BPF program is in place.",
     buckets=STEERING_BUCKETS,
-    registry=REGISTRY,
 )
-DRAIN_SECONDS = Histogram(
+DRAIN_SECONDS = _histogram(
     "hotupgrade_agent_drain_seconds",
     "From an old process' last new connection to its end.",
     buckets=(0.1, 0.5, 1, 5, 15, 30, 60, 300, 1800),
-    registry=REGISTRY,
 )
-GAP_SECONDS = Histogram(
+GAP_SECONDS = _histogram(
     "hotupgrade_agent_gap_seconds",
     "From the stop of the old process until the next one got the waiting clients.",
     buckets=(0.1, 0.25, 0.5, 1, 2.5, 5, 15, 30, 60, 300),
-    registry=REGISTRY,
 )
-WAITED = Counter(
+WAITED = _counter(
     "hotupgrade_agent_waited_clients_total",
     "Connections that waited for the end of such a gap.",
-    registry=REGISTRY,
 )
-LAUNCHER_UP = Gauge(
-    "hotupgrade_agent_launcher_up", "1 where the launcher answers.", registry=REGISTRY
-)
-HOT_CAPABLE = Gauge(
+LAUNCHER_UP = _gauge("hotupgrade_agent_launcher_up", "1 where the launcher answers.")
+HOT_CAPABLE = _gauge(
     "hotupgrade_agent_hot_capable",
     "1 where the launcher can hand over in this pod.",
-    registry=REGISTRY,
 )
-PROCESS_GENERATIONS = Gauge(
+PROCESS_GENERATIONS = _gauge(
     "hotupgrade_agent_process_generations",
     "Process generations that run now: 1 normally, 2 during an upgrade.",
-    registry=REGISTRY,
 )
-APP_RESTARTS = Gauge(
+APP_RESTARTS = _gauge(
     "hotupgrade_agent_app_restarts",
     "How often the launcher restarted a crashed app since the container started.",
-    registry=REGISTRY,
 )
-MEMORY = Gauge(
+MEMORY = _gauge(
     "hotupgrade_agent_container_memory_bytes",
     "Memory that the app's container uses, page cache left out; both process generations count.",
-    registry=REGISTRY,
 )
-MEMORY_LIMIT = Gauge(
+MEMORY_LIMIT = _gauge(
     "hotupgrade_agent_container_memory_limit_bytes",
     "The container's memory limit; 0 where there is none.",
-    registry=REGISTRY,
 )
-FLIPPED = Gauge(
+FLIPPED = _gauge(
     "hotupgrade_agent_flipped_timestamp_seconds",
     "When new connections went to the revision that serves, in Unix seconds; 0 where it was never "
     "flipped to.",
-    registry=REGISTRY,
 )
 
 PROCESSES = process_metrics.ProcessGenerations()

@@ -59,17 +59,6 @@ class ProcessGenerations(Collector):
             "User and system CPU time of it and its workers, in seconds.",
             labels=LABELS,
         )
-        for found in self._running:
-            info.add_metric([str(found.number), found.state.value, found.revision], 1)
-            cpu.add_metric([str(found.number)], found.cpu_seconds)
-        yield from (info, cpu, self._accepted())
-        for name, (text, value) in GAUGES.items():
-            gauge = GaugeMetricFamily(f"{PREFIX}_{name}", text, labels=LABELS)
-            for found in self._running:
-                gauge.add_metric([str(found.number)], value(found))
-            yield gauge
-
-    def _accepted(self) -> Metric:
         accepted = CounterMetricFamily(
             f"{PREFIX}_accepted_connections",
             "TCP connections to the pod while this process generation got new ones. If several "
@@ -78,9 +67,16 @@ class ProcessGenerations(Collector):
             labels=LABELS,
         )
         for found in self._running:
+            info.add_metric([str(found.number), found.state.value, found.revision], 1)
+            cpu.add_metric([str(found.number)], found.cpu_seconds)
             if found.accepted is not None:
                 accepted.add_metric([str(found.number)], found.accepted)
-        return accepted
+        yield from (info, cpu, accepted)
+        for name, (text, value) in GAUGES.items():
+            gauge = GaugeMetricFamily(f"{PREFIX}_{name}", text, labels=LABELS)
+            for found in self._running:
+                gauge.add_metric([str(found.number)], value(found))
+            yield gauge
 
 
 class LauncherInfo(Collector):
