@@ -47,9 +47,8 @@ class HealthSteps:
             needed, steady, liveness = health.success_threshold, startup.steady_seconds, True
             if start_times.skips_timers(journal, status):
                 needed, steady = start_times.successes_needed(health, startup), 0
-                liveness = (self._age(journal, status) or 0.0) >= start_times.liveness_delay(
-                    startup
-                )
+                age = self._age(journal, status) or 0.0
+                liveness = age >= start_times.liveness_delay(startup)
             spent = self._health.command_seconds
             failure = await self._health.probe_once(journal, status, liveness=liveness)
             now = monotonic()
@@ -219,11 +218,9 @@ class HealthSteps:
                 task.cancel()
 
     async def _keep_probing(self, journal: Journal, healthy: asyncio.Event) -> None:
-        age = (
-            self._age(journal, await self._launcher.status())
-            if start_times.shortens_gap(journal)
-            else None
-        )
+        age = None
+        if start_times.shortens_gap(journal):
+            age = self._age(journal, await self._launcher.status())
         await self._health.keep_probing(journal, healthy, math.inf if age is None else age)
 
 

@@ -20,7 +20,8 @@ from hotupgrade_agent.upgrade.start_times import first_listener_due, listen_time
 from hotupgrade_api import launcher_messages as messages
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.health import Startup
-from hotupgrade_api.launcher_messages import LauncherStatus, PromoteCommand, RollbackCommand
+from hotupgrade_api.launcher_messages import PromoteCommand, RollbackCommand, StartCommand
+from hotupgrade_api.launcher_status import LauncherStatus, UpgradeState
 from hotupgrade_api.store_records import RevisionRecord
 
 log = logging.getLogger("hotupgrade.agent")
@@ -67,17 +68,13 @@ class ProcessSteps:
         other = status.upgrade
         if other is None or unfinished_upgrade(status) in ("", own):
             return
-        if (
-            other.stop_first and other.state is messages.UpgradeState.FLIPPED
-        ):  # no other process is left
+        if other.stop_first and other.state is UpgradeState.FLIPPED:  # no other process is left
             await self.end(PromoteCommand(upgrade=other.id))
         else:
             log.warning("upgrade %s is not in the journal: rolled back", other.id)
             await self.end(commands.disown(other.id))
 
-    def start_command(
-        self, journal: Journal, record: RevisionRecord | None
-    ) -> messages.StartCommand:
+    def start_command(self, journal: Journal, record: RevisionRecord | None) -> StartCommand:
         """Raises Failed."""
         timeout = listen_timeout(journal.command.handoff, self.startup)
         if record is not None and is_lost(record.program.settings):
@@ -114,9 +111,8 @@ class ProcessSteps:
     async def flip(self, journal: Journal) -> events.Flipped:
         if journal.adopted:
             return events.Flipped(None)
-        after = await self.launcher.call(
-            messages.WeightCommand(upgrade=journal.command.id, weight=100)
-        )
+        flip = messages.WeightCommand(upgrade=journal.command.id, weight=100)
+        after = await self.launcher.call(flip)
         return events.Flipped(after.upgrade)
 
     async def commit(self, journal: Journal) -> Event:

@@ -8,9 +8,8 @@ import asyncio
 import platform
 import ssl
 
-from hotupgrade_agent.fetch.location import Location, locate
+from hotupgrade_agent.fetch.location import Location, file_for, locate
 from hotupgrade_agent.fetch.outbound import Outbound, ProxyRefused
-from hotupgrade_agent.fetch.platform_file import file_for
 from hotupgrade_agent.http.head import BadResponse
 from hotupgrade_agent.store import Store
 from hotupgrade_agent.upgrade.failure import Failed

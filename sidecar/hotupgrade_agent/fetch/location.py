@@ -1,4 +1,4 @@
-"""Where an artifact's file is, and the credentials for its server."""
+"""Where an artifact's file for this pod's platform is, and the credentials for its server."""
 
 import re
 from dataclasses import dataclass, replace
@@ -6,11 +6,33 @@ from dataclasses import dataclass, replace
 from hotupgrade_agent.fetch.outbound import Outbound
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.agent_messages import FailureReason
-from hotupgrade_api.artifact import SecretRef, Source
+from hotupgrade_api.artifact import Artifact, SecretRef, Source
 from hotupgrade_api.http_url import HttpUrl, without_secrets
 from hotupgrade_api.s3_url import s3_url
 
+ARCHITECTURES = {"x86_64": "amd64", "aarch64": "arm64"}  # by the kernel's name
 PATH_END = re.compile(r"(?=[?#])|\Z")
+
+
+@dataclass(frozen=True)
+class File:
+    source: Source
+    sha256: str
+
+
+def file_for(artifact: Artifact, machine: str) -> File:
+    """Pure. machine: as in `uname -m`. Raises Failed."""
+    if artifact.source is not None and artifact.sha256 is not None:
+        return File(artifact.source, artifact.sha256)
+    wanted = f"linux/{ARCHITECTURES.get(machine, machine)}"
+    if (found := artifact.platforms.get(wanted)) is not None:
+        return File(found.source, found.sha256)
+    if not artifact.platforms:
+        why = "artifact.source and sha256 are needed"
+    else:
+        has = ", ".join(artifact.platforms)
+        why = f"artifact.platforms has {has}, and this pod's node is {wanted}: add it"
+    raise Failed(FailureReason.UNSUPPORTED, f"cannot fetch: {why}")
 
 
 @dataclass(frozen=True)

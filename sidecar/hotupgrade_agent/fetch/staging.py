@@ -8,9 +8,8 @@ from hotupgrade_agent.fetch.download import Download
 from hotupgrade_agent.fetch.file_fetch import fetch
 from hotupgrade_agent.fetch.folder_digest import program_digest
 from hotupgrade_agent.fetch.image_copy import stage_copy
-from hotupgrade_agent.fetch.location import locate
+from hotupgrade_agent.fetch.location import File, file_for, locate
 from hotupgrade_agent.fetch.outbound import DIRECT, Outbound
-from hotupgrade_agent.fetch.platform_file import File, file_for
 from hotupgrade_agent.fetch.recorded_program import recorded_program
 from hotupgrade_agent.fetch.retry import RetryPolicy
 from hotupgrade_agent.fetch.size_limit import SizeLimit

@@ -58,8 +58,9 @@ async def probe(
                 host, _ = address_of(_socket_on(health.grpc.port, generation))
                 problem = await grpc_probe.check(health.grpc, host, generation.probe, pod_ip)
                 return ProbeResult(problem)
-            port = health.port
-            targets = [_socket_on(port, generation)] if port else _tcp_sockets(generation)
+            # Other sockets are not probed: their protocol is unknown.
+            tcp_sockets = [s for s in generation.sockets if s.is_tcp]
+            targets = [_socket_on(health.port, generation)] if health.port else tcp_sockets
             for target in targets:
                 (await connected(*address_of(target), generation.probe)).close()
             return ProbeResult()
@@ -100,11 +101,6 @@ def _is_only_for_ipv4(port: int | None, generation: ProcessGeneration) -> bool:
     return {s.address for s in generation.sockets if port and s.has_port(port)} == {
         f"0.0.0.0:{port}"
     }
-
-
-def _tcp_sockets(generation: ProcessGeneration) -> list[SocketStatus]:
-    """Other sockets are not probed: their protocol is unknown."""
-    return [s for s in generation.sockets if s.is_tcp]
 
 
 def _socket_on(port: int, generation: ProcessGeneration) -> SocketStatus:

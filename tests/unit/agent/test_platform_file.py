@@ -2,7 +2,7 @@
 
 import pytest
 
-from hotupgrade_agent.fetch.platform_file import File, file_for
+from hotupgrade_agent.fetch.location import File, file_for
 from hotupgrade_agent.upgrade.failure import Failed
 from hotupgrade_api.resource import Artifact, HttpSource, PlatformArtifact, Source
 

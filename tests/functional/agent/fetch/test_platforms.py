@@ -4,7 +4,7 @@ import hashlib
 import os
 from pathlib import Path
 
-from hotupgrade_agent.fetch.platform_file import ARCHITECTURES
+from hotupgrade_agent.fetch.location import ARCHITECTURES
 from tests.functional.agent.agent_process import Pod
 from tests.functional.agent.artifact_server import Artifacts
 from tests.functional.launcher_process import free_port, go_server, listens, until, versions
