@@ -13,6 +13,7 @@ MOST_LEVELS = 100
 _TOKEN = re.compile(rb'"(?:[^"\\]++|\\.)*+"?+|[\[{]++|[\]}]++', re.DOTALL)
 
 T = TypeVar("T")
+Default = TypeVar("Default")
 
 
 class TooDeep(msgspec.DecodeError):
@@ -25,6 +26,14 @@ def decode(raw: bytes | str | msgspec.Raw, kind: type[T]) -> T:
         return msgspec.json.decode(raw, type=kind)
     except RecursionError:
         raise TooDeep("JSON is nested too deeply") from None
+
+
+def decode_or(raw: bytes | str | msgspec.Raw, kind: type[T], default: Default) -> T | Default:
+    """Returns the default if the JSON is empty or damaged, as that of an annotation may be."""
+    try:
+        return decode(raw, kind)
+    except msgspec.DecodeError:
+        return default
 
 
 def decode_shared(raw: bytes, kind: type[T]) -> T:

@@ -13,15 +13,11 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
 from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
+from hotupgrade_operator.admission.injection import eligibility
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
     started_in,
     unknown_to_status,
-)
-from hotupgrade_operator.admission.injection.eligibility import (
-    app_image,
-    is_member,
-    replica_set_to_look_up,
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
 from hotupgrade_operator.admission.injection.twin_container import (
@@ -88,13 +84,14 @@ class InjectionReader:
             self._owners(namespace, found.spec, status, pod),
         )
         noted = next((each.data_version for each in owners if each and each.found), None)
-        restored = unknown_to_status(noted, status, pod, app_image(pod, found.spec))
+        restored = unknown_to_status(noted, status, pod, eligibility.app_image(pod, found.spec))
+        ref = found.spec.workload_ref
         return replace(
             found,
             boot=restored or found.boot,
             without_owner=restored is None and None in owners,
             adopted=adopted or frozenset(),
-            not_member=adopted is not None and not is_member(pod, found.spec.workload_ref, adopted),
+            not_member=adopted is not None and not eligibility.is_member(pod, ref, adopted),
             stop_first=not planned.may_overlap,
             has_peers=planned.has_peers,
         )
@@ -119,7 +116,7 @@ class InjectionReader:
         self, namespace: str, ref: WorkloadRef, pod: dict[str, Any]
     ) -> frozenset[str] | None:
         """Returns None if the API server fails."""
-        if not (replica_set := replica_set_to_look_up(pod, ref)):
+        if not (replica_set := eligibility.replica_set_to_look_up(pod, ref)):
             return frozenset()
         call = partial(self._cluster.replica_sets.owned, namespace, ref, [replica_set])
         return await self._read(("ReplicaSet", namespace, replica_set), call)
@@ -174,7 +171,7 @@ class InjectionReader:
             uid, restart = resource.metadata.uid, status.restart
             suspended, sign = status.injection.problem, status.identity_sign
             generation = resource.metadata.generation
-            boot = boot_config(spec, status, generation, app_image(pod, spec), started)
+            boot = boot_config(spec, status, generation, eligibility.app_image(pod, spec), started)
         return Injection(
             uid=uid,
             spec=spec,

@@ -30,8 +30,8 @@ from hotupgrade_operator.clients.certs.certificates import Identity
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.objects.kube.dry_run import ANNOTATION_TRIAL
-from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.injection_record import annotations_of, record_of
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.records.injection_record import record_of
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.http_server import HttpServer, Limits, start_server

@@ -14,7 +14,7 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.runtime import metrics
-from hotupgrade_operator.runtime.tasks import NamespaceLimit
+from hotupgrade_operator.runtime.tasks import NamespaceLimit, cancel_all
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -121,9 +121,7 @@ class ReconcileQueue:
 
     async def stop(self) -> None:
         self._stopped = True
-        for task in self._tasks:
-            task.cancel()
-        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await cancel_all(self._tasks)
 
     async def _run(self, key: ObjectKey) -> None:
         try:

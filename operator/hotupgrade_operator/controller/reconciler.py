@@ -185,8 +185,7 @@ class Reconciler:
         ones, which have the same names. The status comes before the actions: a kill must not lose a
         rejection."""
         await self._reporter.record_events(seen, plan, status, now)
-        key = seen.key
-        await self._cluster.hot_upgrades.write_status(key, version, status)
+        await self._cluster.hot_upgrades.write_status(seen.key, version, status)
 
 
 def _changing_seconds(wanted: Wanted, status: HotUpgradeStatus) -> float:

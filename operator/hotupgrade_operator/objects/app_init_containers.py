@@ -4,6 +4,7 @@ from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
 from hotupgrade_api.init_run import InitRun, InitVolume
+from hotupgrade_operator.objects.kube.pod_resources import memory_of
 from hotupgrade_operator.objects.kube.pod_template import (
     READ_ONLY_VOLUMES,
     Container,
@@ -12,7 +13,6 @@ from hotupgrade_operator.objects.kube.pod_template import (
     VolumeSource,
     WorkloadSpec,
 )
-from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.resource import Object
 
 MOST_SECONDS = 86400  # of a field in a message
@@ -27,16 +27,11 @@ def with_image(pod_spec: Object, image: str) -> list[str]:
 
 def memory_needs(pod_spec: Object, image: str) -> dict[str, int]:
     """Returns how many bytes of the pod's limit each such init container may use (0: no limit)."""
-
-    def memory(owner: Object, kind: str = "limits") -> int:
-        return int(
-            parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get("memory", 0))
-        )
-
     init, names = pod_spec.get("initContainers") or [], with_image(pod_spec, image)
-    is_limited = names and (memory(pod_spec) or all(map(memory, [*pod_spec["containers"], *init])))
+    every = [*pod_spec["containers"], *init]
+    is_limited = names and (memory_of(pod_spec) or all(map(memory_of, every)))
     return {
-        each["name"]: memory(each) or memory(each, "requests") if is_limited else 0
+        each["name"]: memory_of(each) or memory_of(each, "requests") if is_limited else 0
         for each in init
         if each["name"] in names
     }

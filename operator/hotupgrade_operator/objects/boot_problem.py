@@ -12,6 +12,7 @@ from hotupgrade_api.pod_layout import (
     IMAGE_CONTAINER,
     INSTALL_CONTAINER,
 )
+from hotupgrade_operator.objects.kube.pod_status import Running, Waiting
 from hotupgrade_operator.objects.records.image_container import STARTING, pull_problem
 
 OURS = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)  # boot may be its hook
@@ -26,23 +27,14 @@ NOT_EXECUTABLE = re.compile(r"/hotupgrade/\S*launcher\b.*(permission denied|not 
 BACK_OFF = "CrashLoopBackOff"  # says no more than that the container has ended
 
 
-class _Waiting(msgspec.Struct, frozen=True, gc=False):
-    reason: str = ""
-    message: str = ""
-
-
 class _Terminated(msgspec.Struct, frozen=True, rename="camel", gc=False):
     exit_code: int = 0
     message: str = ""
 
 
-class _Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
-    started_at: str | None = None
-
-
 class _State(msgspec.Struct, frozen=True, gc=False):
-    waiting: _Waiting | None = None
-    running: _Running | None = None
+    waiting: Waiting | None = None
+    running: Running | None = None
     terminated: _Terminated | None = None
 
 

@@ -10,7 +10,7 @@ from functools import cached_property
 import msgspec
 
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode, decode_or
 from hotupgrade_api.resource import ANNOTATION_REQUEST, HotUpgradeSpec
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.kube.managed_fields import UNKNOWN, Authors, ManagedFields, authors
@@ -64,25 +64,17 @@ class HotUpgradeObject(msgspec.Struct, frozen=True, dict=True):
 
     def names_stop_signal(self) -> bool:
         """Returns whether the user set stopSignal. No CRD of ours has ever stored a default."""
-        try:
-            return "stopSignal" in decode(self.spec, _WrittenSpec).handoff
-        except msgspec.DecodeError:
-            return False
+        return "stopSignal" in decode_or(self.spec, _WrittenSpec, _WrittenSpec()).handoff
 
     def read_command_from(self) -> ImageConfig | None:
         """Returns None if the annotation is missing or damaged."""
-        try:
-            return decode(self.metadata.annotations.command_from, ImageConfig)
-        except msgspec.DecodeError:
-            return None
+        return decode_or(self.metadata.annotations.command_from, ImageConfig, None)
 
     @cached_property
     def authors(self) -> Authors:
         """Users can write managedFields, and a wrong one must not stop an upgrade."""
-        try:
-            return authors(decode(self.metadata.managed_fields, list[ManagedFields]))
-        except msgspec.DecodeError:
-            return UNKNOWN
+        managed = decode_or(self.metadata.managed_fields, list[ManagedFields], None)
+        return UNKNOWN if managed is None else authors(managed)
 
     def read_status(self) -> HotUpgradeStatus:
         """Raises msgspec.DecodeError."""

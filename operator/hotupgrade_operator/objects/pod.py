@@ -25,13 +25,8 @@ from hotupgrade_operator.objects.boot_problem import (
     init_problem,
     launcher_problem,
 )
-from hotupgrade_operator.objects.kube import pod_status
-from hotupgrade_operator.objects.kube.ownership import (
-    TEMPLATE_HASH,
-    Owner,
-    is_member,
-    replica_set_to_look_up,
-)
+from hotupgrade_operator.objects.kube import ownership, pod_status
+from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner
 from hotupgrade_operator.objects.kube.pod_spec import PodSpec
 from hotupgrade_operator.objects.kube.pod_status import ContainerStatus, PodCondition
 from hotupgrade_operator.objects.kube.resource import LabelledMetadata, ObjectKey, ObjectName
@@ -190,7 +185,8 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     def replica_set_to_look_up(self, workload: WorkloadRef) -> str:
         template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
-        return replica_set_to_look_up(self.metadata.owner_references, template_hash, workload)
+        owners = self.metadata.owner_references
+        return ownership.replica_set_to_look_up(owners, template_hash, workload)
 
     def belongs_to(self, workload: WorkloadRef, adopted: Collection[str] = ()) -> bool:
         """Returns whether the pod serves for the workload. It does not if it has ended (as after an
@@ -198,7 +194,7 @@ class Pod(ObjectName, frozen=True, gc=False):
         owners, policy = self.metadata.owner_references, self.spec.restart_policy
         template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
         ended = self.status.phase in ENDED
-        return not ended and is_member(owners, template_hash, policy, workload, adopted)
+        return not ended and ownership.is_member(owners, template_hash, policy, workload, adopted)
 
     @property
     def booting(self) -> bool:

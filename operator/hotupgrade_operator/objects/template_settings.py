@@ -9,7 +9,7 @@ import msgspec
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.objects.kube.env_expansion import references
 from hotupgrade_operator.objects.kube.pod_template import PROBES
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 
 RESTARTED_AT = "kubectl.kubernetes.io/restartedAt"
 CHECKSUM = "checksum/"
@@ -28,7 +28,7 @@ class TemplateSettings(msgspec.Struct, frozen=True, rename="camel", omit_default
 
     def found_in(self, template: Object, container: str) -> "TemplateSettings":
         """Returns the same variables and annotations with the values of this template or pod."""
-        env, annotations = _values(_app(template, container)), _annotations(template)
+        env, annotations = _values(_app(template, container)), annotations_of(template)
         return TemplateSettings(
             {name: env.get(name, "") for name in self.env},
             {name: annotations.get(name) for name in self.annotations},
@@ -45,7 +45,7 @@ def restart_digest(restart: Restart, template: Object, container: str) -> str:
 
 def settings_digest(template: Object) -> str:
     """Covers all variables and checksums, so equal digests stand for the same configuration."""
-    checksums = {k: v for k, v in _annotations(template).items() if k.startswith(CHECKSUM)}
+    checksums = {k: v for k, v in annotations_of(template).items() if k.startswith(CHECKSUM)}
     variables = [each.get("env") for each in template["spec"]["containers"]]
     return _digest([checksums, variables])
 
@@ -59,7 +59,7 @@ def with_replaced(
         _replaceable(_app(new, app)),
     )
     env = {name: value for name, value in before.items() if after.get(name, value) != value}
-    was, now = _annotations(old), _annotations(new)
+    was, now = annotations_of(old), annotations_of(new)
     # A running container cannot get a new value through the downward API.
     text = json.dumps(new["spec"])
     annotations = {
@@ -86,7 +86,7 @@ def with_settings(template: Object, container: str, settings: TemplateSettings) 
 
     changed = {**app, "env": [variable(each) for each in app["env"]]} if replaceable else app
     containers = [changed if each is app else each for each in template["spec"]["containers"]]
-    merged = {**_annotations(template), **settings.annotations}
+    merged = {**annotations_of(template), **settings.annotations}
     metadata = {key: value for key, value in template["metadata"].items() if key != "annotations"}
     if annotations := {name: value for name, value in merged.items() if value is not None}:
         metadata["annotations"] = annotations
@@ -120,10 +120,6 @@ def _values(app: Object) -> dict[str, str]:
 
 def _app(template: Object, container: str) -> Object:
     return next((each for each in template["spec"]["containers"] if each["name"] == container), {})
-
-
-def _annotations(template: Object) -> dict[str, str]:
-    return (template.get("metadata") or {}).get("annotations") or {}
 
 
 def _digest(value: object) -> str:

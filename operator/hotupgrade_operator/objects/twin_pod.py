@@ -7,12 +7,11 @@ change is in an annotation, which the same patch writes.
 import hashlib
 from dataclasses import dataclass
 from datetime import datetime
-from typing import TypeVar
 
 import msgspec
 
 from hotupgrade_api.image_copy import image_digest
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.objects.boot_problem import NOT_PULLED
 from hotupgrade_operator.objects.kube.pod_status import ContainerStatus
@@ -28,8 +27,6 @@ MOST_NAMES = 64
 CLOCK_SECONDS = 2  # times in a status are whole seconds, and of another machine
 READY_AGAIN_SECONDS = 5  # after its start, a container without probes is reported ready by then
 CANNOT_START = frozenset({*NOT_CREATED, *NOT_PULLED, "StartError", "CrashLoopBackOff"})
-
-T = TypeVar("T")
 
 
 class Changes(msgspec.Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -189,7 +186,7 @@ def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
     return TwinPod(
         app=first,
         twin=second,
-        changes=_read(notes.image_changes, Changes),
+        changes=decode_or(notes.image_changes, Changes, Changes()),
         ready=pod.ready,
         ready_changed=ready.since if ready else "",
         shares_memory=bool(pod.spec.resources.limits.memory),
@@ -203,20 +200,13 @@ def _container(pod: Pod, name: str, version: str) -> Container | None:
             return Container(
                 name=name,
                 image=each.image,
-                version=_read(version, ContainerVersion),
+                version=decode_or(version, ContainerVersion, ContainerVersion()),
                 status=next(statuses, ContainerStatus(name)),
                 millicores=int(parse_quantity(each.resources.requests.cpu or 0) * 1000),
                 pulls_always=each.image_pull_policy == "Always",
                 notices_cpu_request=each.notices_cpu_request,
             )
     return None
-
-
-def _read(annotation: str, kind: type[T]) -> T:
-    try:
-        return decode(annotation, kind)
-    except msgspec.DecodeError:
-        return kind()
 
 
 def _key(image: str) -> str:

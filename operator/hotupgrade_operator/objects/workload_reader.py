@@ -18,13 +18,12 @@ from hotupgrade_operator.objects.kube.ownership import Owner, controller_name
 from hotupgrade_operator.objects.kube.pod_template import WorkloadSpec
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records import data_version
-from hotupgrade_operator.objects.records.hold import read_hold
+from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, read_hold
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods
 from hotupgrade_operator.objects.template_image import digest_without_image
 from hotupgrade_operator.objects.template_settings import settings_digest
 from hotupgrade_operator.objects.workload import Workload
 
-ROLLABLE = ("Deployment", "StatefulSet", "DaemonSet")
 BASIC_FIELDS = ("name", "image", "command", "args")  # of a container
 WRONG_TYPE = (LookupError, TypeError, AttributeError, ValueError)
 
@@ -140,7 +139,7 @@ def _rolling(found: _Object, spec: WorkloadSpec, kind: str) -> bool:
     """Returns whether a rolling update is under way or due, as `kubectl rollout status` decides.
     Pods that the update strategy excludes do not count."""
     status, partition = found.status, spec.update_strategy.rolling_update.partition or 0
-    if kind not in ROLLABLE:
+    if kind not in HOLD_FIELDS:
         return False
     if _is_unobserved(found):
         return True
@@ -166,7 +165,7 @@ def _left_behind(status: _Status, spec: WorkloadSpec) -> int:
 
 def _unrollable(spec: WorkloadSpec, kind: str) -> str:
     """Returns why a change of the pod template does not replace every pod, or "" if it does."""
-    if kind not in ROLLABLE:
+    if kind not in HOLD_FIELDS:
         return f"a {kind} does not replace its pods"
     if spec.update_strategy.type == "OnDelete":
         return "its updateStrategy is OnDelete; a pod gets the revision only when it is deleted"

@@ -12,13 +12,8 @@ import aiohttp
 import msgspec
 
 from hotupgrade_api.resource import GROUP, LABEL_HELD
-from hotupgrade_operator.clients.api.call import (
-    AnswerTooLarge,
-    ApiError,
-    api_call,
-    decode_answer,
-    read_answer,
-)
+from hotupgrade_operator.clients.api import call
+from hotupgrade_operator.clients.api.call import AnswerTooLarge, ApiError
 from hotupgrade_operator.clients.api.list_watch import (
     FIRST_PAUSE_SECONDS,
     Page,
@@ -119,8 +114,8 @@ class KopfWatch:
         if response.status == 404 and self._absent and self._known:  # one may be that of a proxy
             return response.replaced({"metadata": {"resourceVersion": ""}, "items": []})
         try:
-            async with api_call():
-                page = await decode_answer(await read_answer(response), Page)
+            async with call.api_call():
+                page = await call.decode_answer(await call.read_answer(response), Page)
         except AnswerTooLarge:
             if (limit := int(request.url.query["limit"])) == 1:
                 raise

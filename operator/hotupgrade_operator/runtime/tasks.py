@@ -31,15 +31,20 @@ async def for_each(
             each.cancel()
 
 
+async def cancel_all(tasks: Collection[asyncio.Task[Any]]) -> None:
+    """Waits until they have ended, and ignores their errors."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
 async def run_until_one_ends(*work: Coroutine[Any, Any, Any]) -> None:
     """Cancels the others then. Raises what that one raised."""
     tasks = [asyncio.create_task(part) for part in work]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_all(tasks)
     for task in done:
         task.result()
 

@@ -21,21 +21,8 @@ from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
 from hotupgrade_operator.objects.app_init_containers import with_image
 from hotupgrade_operator.objects.kube.label_selections import downward_labels
 from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.hold import (
-    FREE,
-    HOLD_FIELDS,
-    Hold,
-    HoldEvent,
-    HoldRecord,
-    HoldState,
-    has_lost_label,
-    is_held_by_field,
-    is_labelled,
-    is_stopped_by_user,
-    metadata_patch,
-    next_state,
-    read_hold,
-)
+from hotupgrade_operator.objects.records import hold as holds
+from hotupgrade_operator.objects.records.hold import FREE, Hold, HoldEvent, HoldRecord, HoldState
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods
 from hotupgrade_operator.objects.template_edit import edited_fields
 from hotupgrade_operator.objects.template_image import (
@@ -73,10 +60,10 @@ def hold(
 ) -> Object:
     """Returns the workload to store in place of `after`, which `user` has changed. `container` is
     the app's. `hot_upgrade` is empty if the rollout must not be held."""
-    if is_held_by_field(before):
+    if holds.is_held_by_field(before):
         return _of_hold_by_field(before, after, hot_upgrade, container)
-    held = read_hold(before)
-    if held.record and has_lost_label(after):
+    held = holds.read_hold(before)
+    if held.record and holds.has_lost_label(after):
         return after
     old, new = before["spec"]["template"], after["spec"]["template"]
     unchanged = held.record or _new_record(before, container)
@@ -93,7 +80,7 @@ def hold(
     event = _event(held, record, old, after, image)
     if event is HoldEvent.HOT_CHANGE:
         record = msgspec.structs.replace(record, image=image, user=user)
-    state = next_state(held.state, event)
+    state = holds.next_state(held.state, event)
     replaced = 0 if event is HoldEvent.HOT_CHANGE else held.replaced
     kept = Hold(
         state,
@@ -123,7 +110,7 @@ def _event(held: Hold, record: HoldRecord, old: Object, after: Object, image: st
         # Also after an edit of the template: the operator knows whether the image was rejected.
         is_same = record.new_settings(old) == record.new_settings(new)
         return HoldEvent.NO_CHANGE if is_same else HoldEvent.HOT_CHANGE
-    if (record.is_edited(new) and not record.rolls) or is_stopped_by_user(after):
+    if (record.is_edited(new) and not record.rolls) or holds.is_stopped_by_user(after):
         return HoldEvent.MUST_ROLL
     is_changed = image != record.image or record.good_settings
     return HoldEvent.HOT_CHANGE if is_changed else HoldEvent.NO_CHANGE
@@ -164,7 +151,7 @@ def _new_record(workload: Object, container: str) -> HoldRecord | None:
     """Returns None if the rollout cannot be held. During a rolling update, for example, the old
     pods lack more than the image, or could not be upgraded hot."""
     spec = workload["spec"]
-    if spec.get("replicas") == 0 or has_old_pods(workload) or is_stopped_by_user(workload):
+    if spec.get("replicas") == 0 or has_old_pods(workload) or holds.is_stopped_by_user(workload):
         return None
     return _record_of(spec["template"], container)
 
@@ -176,13 +163,15 @@ def _record_of(template: Object, container: str) -> HoldRecord:
 
 def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container: str) -> Object:
     """Continues an earlier release's hold, which keeps its field of the spec set until it ends."""
-    field = HOLD_FIELDS[after["kind"]]
+    field = holds.HOLD_FIELDS[after["kind"]]
     old, new = before["spec"]["template"], after["spec"]["template"]
     is_held = field.is_held(after)
-    if not is_held and is_stopped_by_user(after):
+    if not is_held and holds.is_stopped_by_user(after):
         return _marked(after, "", FREE)
-    resumed = after["kind"] == "Deployment" and is_labelled(after) and not is_held and old == new
-    unlabelled = is_held and not is_labelled(after)
+    resumed = (
+        after["kind"] == "Deployment" and holds.is_labelled(after) and not is_held and old == new
+    )
+    unlabelled = is_held and not holds.is_labelled(after)
     ends = resumed or unlabelled or not differ_only_in_image(old, new, container)
     spec = _merged(after["spec"], field.spec(field.free if ends else field.held))
     held = FREE if ends or not hot_upgrade else Hold(HoldState.NEW)
@@ -192,7 +181,7 @@ def _of_hold_by_field(before: Object, after: Object, hot_upgrade: str, container
 def _marked(workload: Object, hot_upgrade: str, held: Hold) -> Object:
     """Writes the hold, and removes an old one's annotations, which `rollout undo` may bring."""
     metadata = dict(workload["metadata"])
-    for part, patch in metadata_patch(hot_upgrade, held).items():
+    for part, patch in holds.metadata_patch(hot_upgrade, held).items():
         found = metadata.get(part) or {}
         changed = {k: v for k, v in {**found, **patch}.items() if v or k not in patch}
         if changed != found:

@@ -8,13 +8,8 @@ from aiohttp import web
 
 from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
-from hotupgrade_operator.admission.admission_review import (
-    Request,
-    allowed,
-    changes,
-    denied,
-    read_request,
-)
+from hotupgrade_operator.admission import admission_review
+from hotupgrade_operator.admission.admission_review import Request
 from hotupgrade_operator.admission.holds import held_controllers, watched_set
 from hotupgrade_operator.admission.holds.held_controllers import held_status
 from hotupgrade_operator.admission.injection_reader import spec_for_new_pod
@@ -45,26 +40,24 @@ class ControllerWebhook:
 
     def __init__(self, cluster: Cluster, delete_seconds: float = DELETE_SECONDS) -> None:
         self._delete_seconds = delete_seconds
-        self._rollouts = cluster.held_rollouts
-        self._hot_upgrades = cluster.hot_upgrades
-        self._read_node = cluster.read_node
-        self._claims = cluster.claims
+        self._cluster = cluster
 
     async def review(self, incoming: web.Request) -> web.Response:
-        request = await read_request(incoming, _Object)
+        request = await admission_review.read_request(incoming, _Object)
         deletes = request.operation == "DELETE"
         try:
             async with api_call(self._delete_seconds if deletes else None):
                 after = await self._admitted(request)
         except (ApiError, LookupError, TypeError, AttributeError, ValueError) as error:
             if isinstance(error, ApiError) and _must_wait(error, deletes):
-                return denied(request, f"hotupgrade cannot read the workload now: {error}")
+                why = f"hotupgrade cannot read the workload now: {error}"
+                return admission_review.denied(request, why)
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a controller in namespace %s: %s", request.namespace, error)
             after = request.object
         if after is None:
-            return denied(request, HELD)
-        return allowed(request, changes(request.object, after))
+            return admission_review.denied(request, HELD)
+        return admission_review.allowed(request, admission_review.changes(request.object, after))
 
     async def _admitted(self, request: Request) -> Object | None:
         """Returns the object to store, or None to deny the request."""
@@ -75,7 +68,7 @@ class ControllerWebhook:
             return made
         owners = made["metadata"].get("ownerReferences") or []
         owner: Object = next((each for each in owners if each.get("controller")), {})
-        rollout = self._rollouts.get(owner.get("kind", ""))
+        rollout = self._cluster.held_rollouts.get(owner.get("kind", ""))
         workload = await rollout.read(request.namespace, owner["name"]) if rollout else None
         if rollout is None or workload is None or (hold := hold_record(workload)) is None:
             return made
@@ -84,7 +77,7 @@ class ControllerWebhook:
             return made
         if request.operation == "DELETE":
             is_daemon = workload["kind"] == "DaemonSet"
-            node = await self._read_node(node_name(made["spec"])) if is_daemon else None
+            node = await self._cluster.read_node(node_name(made["spec"])) if is_daemon else None
             may_delete = held_controllers.may_delete(
                 made, workload, node.metadata if node else None
             )
@@ -114,7 +107,8 @@ class ControllerWebhook:
         if hold.started.includes(pod):
             return True
         meta = workload["metadata"]
-        found = await self._hot_upgrades.read((meta["namespace"], meta["labels"][LABEL_HELD]))
+        key = (meta["namespace"], meta["labels"][LABEL_HELD])
+        found = await self._cluster.hot_upgrades.read(key)
         if found is None:
             return False
         status = found.read_status()
@@ -128,13 +122,13 @@ class ControllerWebhook:
         # In doubt, an app with data gets the template's image, as it would without hotupgrade.
         read = read_workload(msgspec.json.encode(workload), workload["kind"])
         spec = spec_for_new_pod(found, status, read)
-        read = await self._claims.added_to(read, meta["namespace"], spec)
+        read = await self._cluster.claims.added_to(read, meta["namespace"], spec)
         facts = Facts.of_admission(spec, read, frozenset(), can_change_images=True)
         if not delivery(replace(facts, identity_sign=status.identity_sign)).keeps_data:
             return False
         if is_empty:
             return True
-        revisions = await self._rollouts[workload["kind"]].revisions(workload)
+        revisions = await self._cluster.held_rollouts[workload["kind"]].revisions(workload)
         return not watched_set.has_status_of_before(workload, revisions)
 
 

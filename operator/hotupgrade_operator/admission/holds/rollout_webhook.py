@@ -8,13 +8,8 @@ import msgspec
 from aiohttp import web
 
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
-from hotupgrade_operator.admission.admission_review import (
-    Name,
-    Request,
-    allowed,
-    changes,
-    read_request,
-)
+from hotupgrade_operator.admission import admission_review
+from hotupgrade_operator.admission.admission_review import Name, Request
 from hotupgrade_operator.admission.holds.changed_workload import AlsoHeld, hold
 from hotupgrade_operator.admission.holds.crashed_pods import delete_before_undo
 from hotupgrade_operator.clients.api.call import ApiError
@@ -65,7 +60,7 @@ class RolloutWebhook:
         self._version_labels = version_labels
 
     async def review(self, incoming: web.Request) -> web.Response:
-        request = await read_request(incoming, _Workload)
+        request = await admission_review.read_request(incoming, _Workload)
         try:
             after = await self._held(request)
             if (before := request.old_object) and not request.dry_run:
@@ -74,12 +69,12 @@ class RolloutWebhook:
             # The rollout goes on as without hotupgrade.
             log.warning("cannot hold a rollout in namespace %s: %s", request.namespace, error)
             after = request.object
-        operations = changes(request.object, after)
+        operations = admission_review.changes(request.object, after)
         if operations:
             name = f"{after['kind']} {request.namespace}/{after['metadata']['name']}"
             verb = "holds" if is_labelled(after) else "releases"
             log.info("audit: %s the rollout of %s", verb, name)
-        return allowed(request, operations)
+        return admission_review.allowed(request, operations)
 
     async def _held(self, request: Request) -> Object:
         workload, before = request.object, request.old_object

@@ -17,6 +17,7 @@ from hotupgrade_operator.objects.kube.pod_resources import (
     COMPUTE,
     QosClass,
     is_guaranteed,
+    memory_of,
     pod_request,
     qos_class,
     resource_names,
@@ -147,11 +148,6 @@ def _cap(container: Object) -> int:
     """Returns the memory cap that the agent's supervisor enforces, or 0 for other containers."""
     words = container.get("command") or [] if container["name"] == AGENT_CONTAINER else []
     return next((int(cap) for option, cap in pairwise(words) if option == CAP_OPTION), 0)
-
-
-def memory_of(owner: Object, kind: str) -> int:
-    """Returns the bytes in the `requests` or `limits` (`kind`) of a container or pod spec, or 0."""
-    return int(parse_quantity(((owner.get("resources") or {}).get(kind) or {}).get(MEMORY, 0)))
 
 
 def _compute(spec: Object, given: AgentResources) -> Object:

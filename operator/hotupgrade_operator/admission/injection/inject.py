@@ -46,16 +46,12 @@ from hotupgrade_operator.objects.app_init_containers import memory_needs
 from hotupgrade_operator.objects.kube import service_mesh
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
 from hotupgrade_operator.objects.kube.object_references import watched_kinds
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.pod import RESTORE_HELPER
 from hotupgrade_operator.objects.probe_command import ended_by
 from hotupgrade_operator.objects.records import running_version
 from hotupgrade_operator.objects.records.image_container import runner_in_image
-from hotupgrade_operator.objects.records.injection_record import (
-    annotations_of,
-    record_of,
-    with_record,
-)
+from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from hotupgrade_operator.objects.template_settings import restart_digest
 from hotupgrade_operator.release.model.image_source import follows_workload
 from hotupgrade_operator.release.wanted import drift

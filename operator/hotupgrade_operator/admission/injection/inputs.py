@@ -7,11 +7,8 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.restart import Restart
-from hotupgrade_operator.admission.injection.twin_container import (
-    RESIZES_WHOLE_PODS,
-    TwinSupport,
-    Version,
-)
+from hotupgrade_operator.admission.injection import twin_container
+from hotupgrade_operator.admission.injection.twin_container import TwinSupport, Version
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources
@@ -46,7 +43,7 @@ class Injection:
     suspended: str = ""  # why the pod would be refused, or could not start
     identity_sign: str = ""  # of the status
     whole_images: bool = True  # the chart's images.whole
-    kubernetes: Version | None = RESIZES_WHOLE_PODS  # None: unknown
+    kubernetes: Version | None = twin_container.RESIZES_WHOLE_PODS  # None: unknown
 
     @property
     def twin_support(self) -> TwinSupport:

@@ -28,12 +28,8 @@ from hotupgrade_operator.admission.injection.twin_probes import (
 from hotupgrade_operator.objects.default_probes import PROTOCOLS, port_number
 from hotupgrade_operator.objects.kube.pod_spec import GATE
 from hotupgrade_operator.objects.kube.pod_template import PROBES
-from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.injection_record import (
-    annotations_of,
-    record_of,
-    with_record,
-)
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 
 TIMEOUT, PORT, REQUEST = "--timeout=", "--port=", "--request="
 KNOWN_FIELDS = {"port", "path", "scheme", "httpHeaders", "service"}

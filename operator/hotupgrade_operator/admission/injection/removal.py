@@ -17,8 +17,7 @@ from hotupgrade_operator.admission.injection.launcher_command import (
 )
 from hotupgrade_operator.admission.injection.twin_container import TWIN_ENV
 from hotupgrade_operator.objects.kube import service_mesh
-from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.injection_record import annotations_of
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 
 # The words may be quoted, as in a shell's text or a list. One pattern from RUN to END would read
 # the rest of a text without END again and again.

@@ -11,14 +11,10 @@ from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection import inject, twin_container
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.records import running_image, running_version
 from hotupgrade_operator.objects.records.image_container import PREFIX
-from hotupgrade_operator.objects.records.injection_record import (
-    annotations_of,
-    record_of,
-    with_record,
-)
+from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from hotupgrade_operator.release.model.image_source import TAG
 
 EPHEMERAL = "ephemeralContainers"

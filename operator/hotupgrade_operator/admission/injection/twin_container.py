@@ -31,12 +31,8 @@ from hotupgrade_operator.admission.injection import (
 from hotupgrade_operator.admission.injection.twin_resources import TwinResources
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.objects.kube.pod_template import PROBES
-from hotupgrade_operator.objects.kube.resource import Object
-from hotupgrade_operator.objects.records.injection_record import (
-    annotations_of,
-    record_of,
-    with_record,
-)
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.delivery import lifecycle_checks, workload_checks
 from hotupgrade_operator.release.delivery.facts import Facts

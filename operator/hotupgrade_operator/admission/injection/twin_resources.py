@@ -7,13 +7,14 @@ explicit 0: a missing one would default to the limit, and autoscalers need one i
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from hotupgrade_operator.admission.injection.container_resources import memory_of, reserved_memory
+from hotupgrade_operator.admission.injection.container_resources import reserved_memory
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources, sum_of_containers
 from hotupgrade_operator.objects.kube.pod_resources import (
     COMPUTE,
     QosClass,
     has_own_limits,
     is_guaranteed,
+    memory_of,
     qos_class,
 )
 from hotupgrade_operator.objects.kube.quantity import format_quantity, parse_quantity

@@ -20,7 +20,7 @@ from hotupgrade_operator.clients.api.call import (
     read_answer,
 )
 from hotupgrade_operator.objects.kube.managed_fields import MANAGER, giving_up
-from hotupgrade_operator.objects.kube.resource import Object, Resource
+from hotupgrade_operator.objects.kube.resource import NAMESPACES, LabelledObject, Object, Resource
 from hotupgrade_operator.objects.pod import Pod
 
 JSON = "application/json"
@@ -64,6 +64,11 @@ class ObjectClient:
             if error.not_found:
                 return None
             raise
+
+    async def read(self, namespace: str, name: str, kind: type[T]) -> T | None:
+        """As `get`, but decoded."""
+        raw = await self.get(namespace, name)
+        return None if raw is None else await decode_answer(raw, kind)
 
     async def get_subresource(
         self, namespace: str, name: str, subresource: str, query: Query
@@ -183,6 +188,12 @@ class ObjectList:
 
     def _accept(self, kind: str) -> str:
         return JSON if self.whole else METADATA.format(kind)
+
+
+async def namespace_labels(api: client.ApiClient, name: str) -> dict[str, str]:
+    """Empty if the namespace does not exist. Raises ApiError."""
+    found = await ObjectClient(api, NAMESPACES).read("", name, LabelledObject)
+    return found.metadata.labels if found else {}
 
 
 async def read_pod(pods: ObjectClient, pod: Pod, kind: type[T]) -> T | None:

@@ -9,13 +9,8 @@ from typing import Any, TypeVar
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.clients.api.call import (
-    CALL_SECONDS,
-    ApiError,
-    api_errors,
-    decode_answer,
-    refusal,
-)
+from hotupgrade_operator.clients.api import call
+from hotupgrade_operator.clients.api.call import ApiError, api_errors, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectList
 
 log = logging.getLogger("hotupgrade.operator")
@@ -77,7 +72,7 @@ async def events(
     """Since that version, until the server ends the watch. Raises ApiError, WatchExpired and
     WatchTimeout."""
     with api_errors():
-        async with asyncio.timeout(CALL_SECONDS):
+        async with asyncio.timeout(call.CALL_SECONDS):
             response = await objects.watch(version)
     has_worked = False
     try:
@@ -100,7 +95,7 @@ def events_of(response: Any, idle_seconds: float = IDLE_SECONDS) -> AsyncIterato
         if status == HTTPStatus.GONE:
             raise WatchExpired("the version is too old")
         if status >= 400:
-            raise refusal(status, response.reason or "", response.headers)
+            raise call.refusal(status, response.reason or "", response.headers)
         with api_errors():
             async for line in _lines(content, idle_seconds):
                 event = await decode_answer(line, Event)

@@ -8,7 +8,7 @@ from typing import Any
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_operator.clients.api.call import ApiError, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import ListWatch
 from hotupgrade_operator.clients.api.object_client import JSON_PATCH, ObjectClient, ObjectList
 from hotupgrade_operator.objects.kube.resource import ObjectName, Resource
@@ -17,13 +17,8 @@ SECRETS = Resource("", "v1", "secrets")
 WEBHOOKS = Resource("admissionregistration.k8s.io", "v1", "mutatingwebhookconfigurations")
 
 
-class _Metadata(msgspec.Struct, rename="camel"):
-    resource_version: str
-
-
-class _Secret(msgspec.Struct):
-    metadata: _Metadata
-    data: dict[str, str] = {}
+class _Secret(ObjectName, frozen=True):
+    data: dict[str, str] = msgspec.field(default_factory=dict)
 
 
 class _ClientConfig(msgspec.Struct, rename="camel"):
@@ -63,10 +58,9 @@ class CertificateStore:
 
     async def read_secret(self, namespace: str, name: str) -> Secret | None:
         """None if it does not exist."""
-        raw = await self._secrets.get(namespace, name)
-        if raw is None:
+        found = await self._secrets.read(namespace, name, _Secret)
+        if found is None:
             return None
-        found = await decode_answer(raw, _Secret)
         data = {key: base64.b64decode(value) for key, value in found.data.items()}
         return Secret(data, found.metadata.resource_version)
 
@@ -86,11 +80,10 @@ class CertificateStore:
     async def set_ca_bundle(self, configuration_name: str, ca_bundle: bytes) -> bool:
         """Sets the caBundle of each webhook of a MutatingWebhookConfiguration. Returns whether one
         was another before."""
-        raw = await self._webhooks.get("", configuration_name)
-        if raw is None:
+        configuration = await self._webhooks.read("", configuration_name, _WebhookConfiguration)
+        if configuration is None:
             why = f"MutatingWebhookConfiguration {configuration_name} does not exist"
             raise ApiError(why, HTTPStatus.NOT_FOUND)
-        configuration = await decode_answer(raw, _WebhookConfiguration)
         wanted = base64.b64encode(ca_bundle).decode()
         operations: list[dict[str, Any]] = []
         for index, webhook in enumerate(configuration.webhooks):

@@ -12,17 +12,8 @@ from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answ
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.kinds.revision_writers import ReplicaSetWriter, RevisionLabelWriter
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
-from hotupgrade_operator.objects.records.hold import (
-    FREE,
-    HOLD_FIELDS,
-    Hold,
-    hold_record,
-    is_held_by_field,
-    metadata_patch,
-    read_hold,
-    started_annotation,
-    state_annotation,
-)
+from hotupgrade_operator.objects.records import hold as holds
+from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, read_hold
 from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.template_settings import TemplateSettings
@@ -61,12 +52,12 @@ class HeldRollout:
     async def report(self, namespace: str, name: str, image: str, reported: Hold) -> None:
         """Writes the state of the hold, unless another image is held by now."""
         workload = await self.read(namespace, name)
-        hold = hold_record(workload) if workload else None
+        hold = holds.hold_record(workload) if workload else None
         if workload is None or hold is None or hold.image != image:
             return
         if self._enabled and isinstance(self._writer, ReplicaSetWriter):
             await self._writer.add_revision(workload)
-        await self._patch(workload, {"annotations": state_annotation(reported)}, {})
+        await self._patch(workload, {"annotations": holds.state_annotation(reported)}, {})
 
     @api_call()
     async def replace_pods(
@@ -106,7 +97,7 @@ class HeldRollout:
         ):
             raise ApiError("its hold has changed")
         if hold.started != started:
-            await self._patch(workload, {"annotations": started_annotation(started)}, {})
+            await self._patch(workload, {"annotations": holds.started_annotation(started)}, {})
         template = workload["spec"]["template"]
         if not isinstance(self._writer, ReplicaSetWriter):
             await self._writer.store(workload, hold.record.container, pods)
@@ -184,10 +175,10 @@ class HeldRollout:
 
     async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]
-        spec = field.spec(field.free) if is_held_by_field(workload) else {}
+        spec = field.spec(field.free) if holds.is_held_by_field(workload) else {}
         if token:
             spec["template"] = {"metadata": {"annotations": {ANNOTATION_ROLLED: token}}}
-        await self._patch(workload, metadata_patch("", FREE), spec)
+        await self._patch(workload, holds.metadata_patch("", FREE), spec)
 
     async def _patch(self, workload: Object, metadata: Object, spec: Object) -> None:
         """Raises a conflict if the workload has changed since it was read."""

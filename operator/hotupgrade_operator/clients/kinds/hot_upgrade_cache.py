@@ -76,8 +76,7 @@ class HotUpgradeCache:
             self._answers.forget(key)
 
     async def _request(self, key: ObjectKey) -> Answer[HotUpgradeObject | None]:
-        raw = await self._objects.get(*key)
-        return _answer(await decode_answer(raw, HotUpgradeObject) if raw else None)
+        return _answer(await self._objects.read(*key, HotUpgradeObject))
 
     async def _patch_status(
         self, key: ObjectKey, version: str, status: HotUpgradeStatus

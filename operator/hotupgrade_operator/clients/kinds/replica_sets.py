@@ -11,7 +11,6 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.ownership import Owner, owns
 from hotupgrade_operator.objects.kube.resource import workloads
@@ -49,12 +48,7 @@ class ReplicaSets:
         if cached is None or now >= cached.until:
             if len(self._cache) >= MAX_CACHED:
                 self._cache.clear()
-            cached = _Cached(await self._read(namespace, name), now + CACHE_SECONDS)
+            found = await self._objects.read(namespace, name, _ReplicaSet)
+            cached = _Cached(found.metadata.owner_references if found else (), now + CACHE_SECONDS)
             self._cache[key] = cached
         return cached.owners
-
-    async def _read(self, namespace: str, name: str) -> tuple[Owner, ...]:
-        raw = await self._objects.get(namespace, name)
-        if raw is None:
-            return ()
-        return (await decode_answer(raw, _ReplicaSet)).metadata.owner_references

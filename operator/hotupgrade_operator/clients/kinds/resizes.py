@@ -8,6 +8,7 @@ from hotupgrade_operator.clients.api import object_client
 from hotupgrade_operator.clients.api.call import REFUSED_SECONDS, ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.clients.expiring import Expiring
+from hotupgrade_operator.objects.kube.json_patch import Metadata
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.enlargement import (
@@ -25,17 +26,12 @@ PAUSE_SECONDS = 5.0  # in which a kubelet applies a resize; also between two tri
 NOT_ENABLED = "install the chart with resize.enabled: true"
 
 
-class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
-    resource_version: str = ""
-    annotations: dict[str, str] = {}
-
-
 class _Spec(msgspec.Struct, frozen=True):
     containers: tuple[Container, ...] = ()
 
 
 class _Pod(msgspec.Struct, frozen=True):
-    metadata: _Metadata = _Metadata()
+    metadata: Metadata = Metadata()
     spec: _Spec = _Spec()
 
     @property

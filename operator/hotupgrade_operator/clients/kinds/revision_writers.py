@@ -10,6 +10,7 @@ from kubernetes.aio import client
 from hotupgrade_operator.clients.api.call import ApiError, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
 from hotupgrade_operator.objects.kube.resource import PODS, Object, Resource, workloads
+from hotupgrade_operator.objects.records import revision_labels
 from hotupgrade_operator.objects.records.hold import brought_templates
 from hotupgrade_operator.objects.records.replica_set_templates import (
     can_keep_pods,
@@ -17,15 +18,6 @@ from hotupgrade_operator.objects.records.replica_set_templates import (
     is_seen,
     missing_replica_set,
     stored_replica_sets,
-)
-from hotupgrade_operator.objects.records.revision_labels import (
-    REVISION_HASH,
-    generations_behind,
-    has_seen,
-    held_revision,
-    labels_to_replace,
-    pods_with,
-    update_revision,
 )
 from hotupgrade_operator.objects.replica_set_sizes import scaled_replica_sets
 from hotupgrade_operator.objects.template_edit import Revision, read_replica_set, read_revision
@@ -105,35 +97,37 @@ class RevisionLabelWriter:
         have that label: newVersionedStatefulSetPod in k8s.io/kubernetes. So these pods lose it.
         One with the present template keeps its label, or it would be replaced a second time."""
         revisions = await list_owned(self._revisions, workload)
-        held = held_revision(brought_templates(workload)[-1], container)
-        present = update_revision(workload, revisions)
-        former = labels_to_replace(workload, revisions, container) - {held, present}
-        for pod in {*pods_with(former, await self.owned(workload))}.intersection(pods):
+        held = revision_labels.held_revision(brought_templates(workload)[-1], container)
+        present = revision_labels.update_revision(workload, revisions)
+        former = revision_labels.labels_to_replace(workload, revisions, container) - {held, present}
+        with_former = revision_labels.pods_with(former, await self.owned(workload))
+        for pod in {*with_former}.intersection(pods):
             await self._label(workload, pod, held)
 
     async def revisions(self, workload: Object) -> list[Revision]:
         return [read_revision(workload, e) for e in await list_owned(self._revisions, workload)]
 
     async def _label(self, workload: Object, pod: str, revision: str) -> None:
-        body = {"metadata": {"labels": {REVISION_HASH: revision}}}
+        body = {"metadata": {"labels": {revision_labels.REVISION_HASH: revision}}}
         await self._pods.patch(workload["metadata"]["namespace"], pod, body)
 
     async def keep_pods(self, workload: Object, container: str) -> bool:
         """See ReplicaSetWriter."""
         revisions = await list_owned(self._revisions, workload)
-        revision = update_revision(workload, revisions)
+        revision = revision_labels.update_revision(workload, revisions)
         if not revision:
             return False
         pods = await self.owned(workload)
-        outdated = labels_to_replace(workload, revisions, container) - {revision}
-        upgraded = pods_with(outdated, pods)
+        outdated = revision_labels.labels_to_replace(workload, revisions, container) - {revision}
+        upgraded = revision_labels.pods_with(outdated, pods)
         # The status of an earlier template counts every pod as updated, also while the controller
         # is deleting one. So it must report the old pods first, and then that they are updated.
-        if generations_behind(workload) > (0 if upgraded else 1):
+        if revision_labels.generations_behind(workload) > (0 if upgraded else 1):
             return False
         for pod in upgraded:
             await self._label(workload, pod, revision)
-        return not upgraded and has_seen(workload, len(pods_with({revision}, pods)))
+        updated = revision_labels.pods_with({revision}, pods)
+        return not upgraded and revision_labels.has_seen(workload, len(updated))
 
 
 async def list_owned(objects: ObjectClient, owner: Object) -> list[Object]:

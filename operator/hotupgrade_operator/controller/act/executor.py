@@ -24,7 +24,7 @@ from hotupgrade_operator.release.model.actions import AgentCommand, PodAction, P
 from hotupgrade_operator.release.model.agent_activity import acts_on_fetches
 from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout.action_stages import ActionStages
-from hotupgrade_operator.runtime.tasks import for_each
+from hotupgrade_operator.runtime.tasks import cancel_all, for_each
 
 MAX_CONCURRENT = 50  # pods of one HotUpgrade
 MAX_LABEL_WAIT_SECONDS = 1.0  # an agent that does not answer must not delay all labels
@@ -54,9 +54,7 @@ class Executor:
         self._reconciled: dict[ObjectKey, asyncio.Event] = {}  # for each reconcile that runs
 
     async def close(self) -> None:
-        for task in self._publishing.values():
-            task.cancel()
-        await asyncio.gather(*self._publishing.values(), return_exceptions=True)
+        await cancel_all(self._publishing.values())
 
     @contextmanager
     def labels_wait(self, hot_upgrade: ObjectKey) -> Iterator[None]:

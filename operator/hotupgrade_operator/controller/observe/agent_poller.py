@@ -21,7 +21,7 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.release.model import agent_activity
-from hotupgrade_operator.runtime.tasks import NamespaceLimit, for_each
+from hotupgrade_operator.runtime.tasks import NamespaceLimit, cancel_all, for_each
 
 log = logging.getLogger("hotupgrade.operator")
 
@@ -125,9 +125,7 @@ class AgentWatcher:
         return True
 
     async def close(self) -> None:
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await cancel_all(self._tasks.values())
 
     def _watchable_pod(self, known: LastStatus) -> Pod | None:
         if not agent_activity.is_watchable(known.status):
@@ -162,12 +160,9 @@ class AgentWatcher:
             return False  # a command was sent, or a reconcile has called the agent
         failed = self._last.put(pod, status)
         if agent_activity.differs(known.status, status):
-            self._notify(pod, failed=failed)
+            for on_change, on_failure in self._subscribers:
+                (on_failure if failed else on_change)(*pod.hot_upgrade_key)
         return agent_activity.is_watchable(status)
-
-    def _notify(self, pod: Pod, *, failed: bool) -> None:
-        for on_change, on_failure in self._subscribers:
-            (on_failure if failed else on_change)(*pod.hot_upgrade_key)
 
 
 @dataclass(frozen=True)

@@ -6,9 +6,9 @@ from typing import TypeVar
 from kubernetes.aio import client
 
 from hotupgrade_api.resource import WorkloadRef
-from hotupgrade_operator.clients.api.call import ApiError, decode_answer
+from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.list_watch import list_all
-from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList
+from hotupgrade_operator.clients.api.object_client import ObjectClient, ObjectList, namespace_labels
 from hotupgrade_operator.clients.kinds.disruption_budgets import BUDGETS
 from hotupgrade_operator.features.network_policies.types import POLICIES
 from hotupgrade_operator.features.routes.istio.types import DESTINATION_RULES
@@ -20,21 +20,10 @@ from hotupgrade_operator.objects.kube.label_selections import (
     Selection,
     Service,
 )
-from hotupgrade_operator.objects.kube.resource import (
-    NAMESPACES,
-    SERVICES,
-    LabelledMetadata,
-    ObjectName,
-    Resource,
-    workloads,
-)
+from hotupgrade_operator.objects.kube.resource import SERVICES, ObjectName, Resource, workloads
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 
 T = TypeVar("T", bound=ObjectName)
-
-
-class _Namespace(ObjectName, frozen=True):
-    metadata: LabelledMetadata
 
 
 class SelectionReader:
@@ -48,7 +37,7 @@ class SelectionReader:
             self._list(BUDGETS, namespace, DisruptionBudget),
             self._list_everywhere(POLICIES, namespace, NetworkPolicy),
             self._list_everywhere(DESTINATION_RULES, namespace, DestinationRule),
-            self._namespace_labels(namespace),
+            namespace_labels(self._api, namespace),
             self._of_workloads(namespace, ref),
         )
         return [
@@ -67,10 +56,6 @@ class SelectionReader:
                     kind, is_own=(kind, each.metadata.name) == (ref.kind, ref.name)
                 )
         return found
-
-    async def _namespace_labels(self, name: str) -> dict[str, str]:
-        raw = await ObjectClient(self._api, NAMESPACES).get("", name)
-        return (await decode_answer(raw, _Namespace)).metadata.labels if raw else {}
 
     async def _list_everywhere(self, resource: Resource, namespace: str, kind: type[T]) -> list[T]:
         """An operator that serves only some namespaces may not list the whole cluster."""

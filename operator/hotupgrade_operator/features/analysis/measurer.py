@@ -21,7 +21,7 @@ from hotupgrade_operator.features.analysis.queries import MetricQuery
 from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
-from hotupgrade_operator.runtime.tasks import NamespaceLimit
+from hotupgrade_operator.runtime.tasks import NamespaceLimit, cancel_all
 
 MAX_AT_ONCE = 4  # per namespace: a server that hangs delays only the analyses of its namespace
 
@@ -142,10 +142,7 @@ class QueryRunner:
         self.measurer.forget(hot_upgrade)
 
     async def close(self) -> None:
-        tasks = list(self._running.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await cancel_all(self._running.values())
         await self.measurer.close()
 
     async def _run(self, hot_upgrade: ObjectKey, query: MetricQuery, at: datetime) -> None:

@@ -12,7 +12,7 @@ from urllib.parse import urlencode
 
 import msgspec
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode, decode_or
 from hotupgrade_operator.clients.outbound.sender import (
     ANONYMOUS,
     SECONDS,
@@ -112,10 +112,7 @@ def _time(at: datetime) -> str:
 def _data(status: int, raw: bytes) -> _Data:
     if 300 <= status < 400:
         raise QueryError(f"status {status}: redirects are not followed")
-    try:
-        answer = decode(raw, _Answer)
-    except msgspec.DecodeError:
-        answer = _Answer()
+    answer = decode_or(raw, _Answer, _Answer())
     if status != 200 or answer.status != "success" or answer.data is None:
         why = REFUSALS.get(status) or ERRORS.get(answer.error_type, "it is not a query result")
         raise QueryError(f"status {status}: {why}")

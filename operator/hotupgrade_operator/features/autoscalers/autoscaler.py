@@ -9,7 +9,7 @@ from typing import ClassVar, Protocol, TypeVar
 
 import msgspec
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.resource import LABEL_HELD, WorkloadRef
 from hotupgrade_operator.objects.kube import json_patch
 from hotupgrade_operator.objects.kube.ownership import Owner
@@ -84,10 +84,7 @@ def name_of(autoscaler: Autoscaler) -> str:
 
 def original(metadata: Metadata, kind: type[Values]) -> Values:
     """Returns empty values if somebody has removed or damaged the annotation."""
-    try:
-        return decode(metadata.annotations.get(ANNOTATION, "{}"), kind)
-    except msgspec.DecodeError:
-        return kind()
+    return decode_or(metadata.annotations.get(ANNOTATION, ""), kind, kind())
 
 
 def mark(metadata: Metadata, hot_upgrade: str, values: msgspec.Struct) -> Object:

@@ -18,21 +18,12 @@ from hotupgrade_operator.features.autoscalers.horizontal_pod_autoscaler import (
     HorizontalPodAutoscaler,
 )
 from hotupgrade_operator.features.autoscalers.scaled_object import ScaledObject
-from hotupgrade_operator.objects.kube.resource import (
-    LabelledMetadata,
-    Object,
-    ObjectKey,
-    ObjectName,
-)
+from hotupgrade_operator.objects.kube.resource import LabelledObject, Object, ObjectKey
 
 log = logging.getLogger("hotupgrade.operator")
 
 CALL_SECONDS = 5.0  # an upgrade and a rollback wait for each call
 RETRY_SECONDS = 10.0
-
-
-class _Held(ObjectName, frozen=True):
-    metadata: LabelledMetadata
 
 
 @dataclass(frozen=True)
@@ -79,7 +70,8 @@ class Autoscalers:
     async def patch(self, namespace: str, kind: str, name: str, body: Object) -> None:
         """Raises ApiError, with a conflict if the object has changed since it was found."""
         try:
-            await self._patch(namespace, kind, name, body)
+            async with api_call(CALL_SECONDS):
+                await self._clients[kind].patch_for_owner(namespace, name, body)
         except ApiError as error:
             if not error.conflict:
                 failure = Failure(str(error), clock.monotonic() + RETRY_SECONDS)
@@ -107,7 +99,7 @@ class Autoscalers:
         return {
             (each.metadata.namespace, each.metadata.labels[LABEL_HELD])
             for objects in (self._clients.values() if self.enabled else ())
-            for each in await list_all(ObjectList(objects, LABEL_HELD, namespace), _Held)
+            for each in await list_all(ObjectList(objects, LABEL_HELD, namespace), LabelledObject)
         }
 
     def failure(self, namespace: str, autoscaler: Autoscaler) -> Failure | None:
@@ -122,10 +114,6 @@ class Autoscalers:
                 return ()
             raise
         return (await decode_answer(raw, Items[msgspec.Raw])).items
-
-    @api_call(CALL_SECONDS)
-    async def _patch(self, namespace: str, kind: str, name: str, body: Object) -> None:
-        await self._clients[kind].patch_for_owner(namespace, name, body)
 
 
 def _key(namespace: str, autoscaler: Autoscaler) -> tuple[str, str, str]:

@@ -55,12 +55,7 @@ def pods_to_try(view: NetworkView, starting: frozenset[str]) -> frozenset[str]:
         pod
         for pod in starting
         if view.host is not None
-        and (
-            view.isolating(pod, Direction.EGRESS)
-            or any(
-                path.decide(decisions).allowed is not Allowed.YES for path in view.fetch_paths(pod)
-            )
-        )
+        and (view.isolating(pod, Direction.EGRESS) or not view.can_fetch(pod, decisions))
     )
 
 

@@ -8,7 +8,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_operator.clients.api.call import ApiError, Items, decode_answer
-from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
+from hotupgrade_operator.clients.api.object_client import ObjectClient, Query, namespace_labels
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
 from hotupgrade_operator.features.network_policies.connections import (
     Endpoint,
@@ -16,18 +16,10 @@ from hotupgrade_operator.features.network_policies.connections import (
     PodEndpoint,
 )
 from hotupgrade_operator.features.network_policies.types import API_VERSION, KIND, POLICIES, Policy
-from hotupgrade_operator.objects.kube.resource import NAMESPACES, PODS, Watching
+from hotupgrade_operator.objects.kube.resource import PODS, Watching
 from hotupgrade_operator.objects.pod import Pod
 
 MAX_PODS = 50  # of the cluster's DNS: one that can be reached is enough
-
-
-class _Labels(msgspec.Struct, frozen=True):
-    labels: dict[str, str] = {}
-
-
-class _Namespace(msgspec.Struct):
-    metadata: _Labels = _Labels()
 
 
 class NetworkPolicyClient:
@@ -35,7 +27,7 @@ class NetworkPolicyClient:
 
     def __init__(self, api: client.ApiClient, watching: Watching) -> None:
         self._policies = ObjectClient(api, POLICIES)
-        self._namespaces = ObjectClient(api, NAMESPACES)
+        self._api = api
         self._pods = ObjectClient(api, PODS)
         self._answers = WatchedAnswers[tuple[Policy, ...]](partial(watching, POLICIES))
 
@@ -78,8 +70,7 @@ class NetworkPolicyClient:
 
     async def namespace_labels(self, name: str) -> dict[str, str]:
         """Returns {} if the namespace does not exist."""
-        raw = await self._namespaces.get("", name)
-        return (await decode_answer(raw, _Namespace)).metadata.labels if raw else {}
+        return await namespace_labels(self._api, name)
 
     async def pods_by_label(self, namespace: str, selector: str) -> tuple[Pod, ...]:
         """Returns at most MAX_PODS pods."""

@@ -91,7 +91,8 @@ class NetworkPolicyController:
             await self._apply(view.own, ())
             condition = blocked_paths.condition(spec.mode, view, [], (), blocking=False)
             return replace(plan, network=condition)
-        fetching, starting = fetching_pods(wanted, plan, _booting(pods)), starting_pods(plan)
+        booting = frozenset(pod.metadata.name for pod in pods if pod.booting)
+        fetching, starting = fetching_pods(wanted, plan, booting), starting_pods(plan)
         own = desired_policies(wanted.seen.name, spec, view, fetching, self._operator_peer())
         try:
             await self._apply(view.own, own)
@@ -186,10 +187,6 @@ def _without_starts(
         if not (isinstance(action, StartUpgrade | Enlarge) and action.pod.name in blocked)
     )
     return replace(plan, stages=in_stages(wanted, actions), network=condition)
-
-
-def _booting(pods: Sequence[Pod]) -> frozenset[str]:
-    return frozenset(pod.metadata.name for pod in pods if pod.booting)
 
 
 def _name(policy: Policy) -> str:

@@ -58,13 +58,8 @@ class NetworkObserver:
         spaces = sorted(
             {namespace, *(pod.metadata.namespace for pod in (*operator, *source, *dns))}
         )
-        labels = dict(
-            zip(
-                spaces,
-                await asyncio.gather(*(self._client.namespace_labels(s) for s in spaces)),
-                strict=True,
-            )
-        )
+        found = await asyncio.gather(*(self._client.namespace_labels(space) for space in spaces))
+        labels = dict(zip(spaces, found, strict=True))
         policies = await asyncio.gather(*(self._client.in_namespace(space) for space in spaces))
 
         def endpoints(pods: Sequence[Pod]) -> tuple[Endpoint, ...]:

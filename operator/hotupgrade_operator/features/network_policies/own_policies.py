@@ -15,7 +15,7 @@ import msgspec
 from hotupgrade_api import resource
 from hotupgrade_api.resource import IMAGE_REVISION, LABEL_NAME, NetworkPolicyMode, NewPodsRevision
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.features.network_policies.connections import Allowed, Decisions, Endpoint
+from hotupgrade_operator.features.network_policies.connections import Decisions, Endpoint
 from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
 from hotupgrade_operator.features.network_policies.types import (
     API_VERSION,
@@ -70,14 +70,17 @@ def desired_policies(
         policy_types=(Direction.INGRESS,),
     )
     egress = Spec(egress=tuple(_egress(network, view)), policy_types=(Direction.EGRESS,))
+    decisions = Decisions(view.policies)
+    without_agent = [pod for pod in view.pods if not view.agent_path(pod).is_open(decisions)]
     policies = [
         _extended(policy, hot_upgrade, ingress)
-        for policy in _selecting(view, _without_agent_access(view), Direction.INGRESS)
+        for policy in _selecting(view, without_agent, Direction.INGRESS)
     ]
     if egress.egress:
+        without_host = [p for p in view.pods if p in fetching and not view.can_fetch(p, decisions)]
         policies += [
             _extended(policy, hot_upgrade, egress)
-            for policy in _selecting(view, _without_host_access(view, fetching), Direction.EGRESS)
+            for policy in _selecting(view, without_host, Direction.EGRESS)
         ]
     return tuple(policies)
 
@@ -105,25 +108,6 @@ def _host_network_peer(operator: Endpoint) -> Peer | None:
     if not operator.address or operator.pod is not None:
         return None
     return Peer(ip_block=IPBlock(str(ip_network(operator.address))))
-
-
-def _without_agent_access(view: NetworkView) -> list[str]:
-    decisions = Decisions(view.policies)
-    return [
-        pod
-        for pod in view.pods
-        if view.agent_path(pod).decide(decisions).allowed is not Allowed.YES
-    ]
-
-
-def _without_host_access(view: NetworkView, fetching: frozenset[str]) -> list[str]:
-    decisions = Decisions(view.policies)
-    return [
-        pod
-        for pod in view.pods
-        if pod in fetching
-        and any(p.decide(decisions).allowed is not Allowed.YES for p in view.fetch_paths(pod))
-    ]
 
 
 def _selecting(view: NetworkView, pods: list[str], direction: Direction) -> list[Policy]:

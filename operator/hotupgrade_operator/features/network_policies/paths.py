@@ -5,6 +5,7 @@ from dataclasses import dataclass, field
 
 from hotupgrade_api.artifact_host import Host
 from hotupgrade_operator.features.network_policies.connections import (
+    Allowed,
     Connection,
     Decision,
     Decisions,
@@ -32,6 +33,9 @@ class Path:
             (decisions.decide(connection) for connection in self.connections),
             key=lambda decision: decision.allowed,
         )
+
+    def is_open(self, decisions: Decisions) -> bool:
+        return self.decide(decisions).allowed is Allowed.YES
 
 
 @dataclass(frozen=True)
@@ -69,6 +73,9 @@ class NetworkView:
             Connection(end, server, _dns_port(server), "UDP") for server in self.dns or (UNKNOWN,)
         )
         return Path("pod to DNS", servers), source
+
+    def can_fetch(self, pod: str, decisions: Decisions) -> bool:
+        return all(path.is_open(decisions) for path in self.fetch_paths(pod))
 
     def isolating(self, pod: str, direction: Direction) -> tuple[Policy, ...]:
         """Returns the policies that select the pod, without the operator's own."""

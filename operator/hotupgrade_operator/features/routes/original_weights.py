@@ -10,7 +10,7 @@ from typing import TypeVar
 
 import msgspec
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_operator.objects.kube.json_patch import Metadata, Operation, Patch, same
 from hotupgrade_operator.objects.kube.resource import Resource
 
@@ -23,10 +23,8 @@ W = TypeVar("W")  # the OriginalWeights of a provider
 def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
     """Returns the entries by HotUpgrade. Ignores an annotation that the operator did not write."""
     raw = metadata.annotations.get(ANNOTATION, "{}")
-    try:  # mypy takes kind for a value, not for a type
-        return decode(raw, dict[str, kind])  # type: ignore[valid-type]
-    except msgspec.DecodeError:
-        return {}
+    # mypy takes kind for a value, not for a type.
+    return decode_or(raw, dict[str, kind], {})  # type: ignore[valid-type]
 
 
 def names(metadata: Metadata) -> tuple[str, ...]:

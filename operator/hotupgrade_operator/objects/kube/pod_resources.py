@@ -36,6 +36,11 @@ def resource_names(spec: Object, kind: str) -> set[str]:
     return {name for part in _of_containers(spec) for name in part.get(kind) or {}}
 
 
+def memory_of(owner: Object, kind: str = "limits") -> int:
+    """Returns the bytes in the `requests` or `limits` (`kind`) of a container or pod spec, or 0."""
+    return int(_own(owner, kind, "memory") or 0)
+
+
 def _of_containers(spec: Object) -> list[Object]:
     containers = [*spec["containers"], *(spec.get("initContainers") or [])]
     return [container.get("resources") or {} for container in containers]

@@ -58,7 +58,7 @@ def _limits(own: _Amounts, of_pod: _Amounts) -> Limits:
     return Limits(int(memory), float(cpus or shared), float(shared))
 
 
-class _ResizePolicy(msgspec.Struct, frozen=True, rename="camel", gc=False):
+class ResizePolicy(msgspec.Struct, frozen=True, rename="camel", gc=False):
     resource_name: str = ""
     restart_policy: str = ""
 
@@ -91,7 +91,7 @@ class _RegularContainer(_Container, frozen=True, rename="camel", gc=False):
     image: str = ""
     image_pull_policy: str = ""
     resources: _Resources = _Resources()
-    resize_policy: tuple[_ResizePolicy, ...] = ()
+    resize_policy: tuple[ResizePolicy, ...] = ()
     env: tuple[_Variable, ...] = ()
     lifecycle: Lifecycle = Lifecycle()
     startup_probe: _Probe | None = None

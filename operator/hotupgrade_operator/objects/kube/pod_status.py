@@ -9,12 +9,12 @@ UNREADY = re.compile(r"containers with unready status: \[(.+)\]")  # the kubelet
 NOT_STARTED = ("CreateContainerError", "RunContainerError", "StartError")
 
 
-class _Waiting(msgspec.Struct, frozen=True, gc=False):
+class Waiting(msgspec.Struct, frozen=True, gc=False):
     reason: str = ""
     message: str = ""
 
 
-class _Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
+class Running(msgspec.Struct, frozen=True, rename="camel", gc=False):
     started_at: str | None = None
 
 
@@ -24,8 +24,8 @@ class _Terminated(msgspec.Struct, frozen=True, gc=False):
 
 
 class _State(msgspec.Struct, frozen=True, gc=False):
-    waiting: _Waiting | None = None
-    running: _Running | None = None
+    waiting: Waiting | None = None
+    running: Running | None = None
     terminated: _Terminated | None = None
 
 

@@ -54,6 +54,10 @@ def workloads(kind: str) -> Resource:
     return Resource("apps", "v1", f"{kind.lower()}s")
 
 
+def annotations_of(whole: Object) -> dict[str, str]:
+    return (whole.get("metadata") or {}).get("annotations") or {}
+
+
 class Metadata(msgspec.Struct, frozen=True, rename="camel"):
     name: str = ""
     namespace: str = ""
@@ -76,3 +80,7 @@ class ObjectName(msgspec.Struct, frozen=True):
         """Returns the resourceVersion, or 0 if it is no number. It rises per kind (KEP-5504)."""
         text = self.metadata.resource_version
         return int(text) if text.isdigit() else 0
+
+
+class LabelledObject(ObjectName, frozen=True):
+    metadata: LabelledMetadata

@@ -6,7 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Sequence
 
 import msgspec
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_operator.objects.kube.resource import Object
 
 Annotations = dict[str, str]
@@ -79,7 +79,7 @@ def exclude_ports(annotations: Annotations, ports: Collection[int]) -> Annotatio
 
 
 def include_ports(annotations: Annotations, ports: Collection[int]) -> Annotations:
-    return _with(annotations, _without(annotations.get(EXCLUDED_PORTS, ""), _texts(ports)))
+    return _with(annotations, _without(annotations.get(EXCLUDED_PORTS, ""), ports))
 
 
 def exclude_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
@@ -88,8 +88,7 @@ def exclude_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> lis
 
 
 def include_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
-    ours = _texts(ports)
-    return [_with_option(container, lambda text: _without(text, ours)) for container in init]
+    return [_with_option(container, lambda text: _without(text, ports)) for container in init]
 
 
 def _path(action: Object | None) -> str:
@@ -102,23 +101,16 @@ def _probers(containers: Iterable[Object]) -> Object:
 
 
 def _originals(variable: Object) -> dict[str, Object]:
-    try:
-        return decode((variable.get("value") or "").encode(), dict[str, Object])
-    except msgspec.DecodeError:
-        return {}
+    return decode_or((variable.get("value") or "").encode(), dict[str, Object], {})
 
 
 def _with_ports(text: str, ports: Collection[int]) -> str:
-    return ",".join(filter(None, [_without(text, _texts(ports)), *map(str, sorted(ports))]))
+    return ",".join(filter(None, [_without(text, ports), *map(str, sorted(ports))]))
 
 
-def _texts(ports: Collection[int]) -> set[str]:
-    return {str(port) for port in ports}
-
-
-def _without(text: str, ports: set[str]) -> str:
+def _without(text: str, ports: Collection[int]) -> str:
     named = [port.strip() for port in text.split(",")]
-    return ",".join(port for port in named if port and port not in ports)
+    return ",".join(port for port in named if port and port not in map(str, ports))
 
 
 def _with(annotations: Annotations, ports: str) -> Annotations:

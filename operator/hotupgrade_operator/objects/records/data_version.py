@@ -10,7 +10,7 @@ restore creates first.
 import msgspec
 
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 
 ANNOTATION = "hotupgrade.io/data-version"
 
@@ -38,7 +38,4 @@ def encode(version: DataVersion | None) -> str | None:
 
 def read(annotation: str) -> DataVersion | None:
     """Returns None if the annotation is missing or damaged."""
-    try:
-        return decode(annotation, DataVersion) if annotation else None
-    except msgspec.DecodeError:
-        return None
+    return decode_or(annotation, DataVersion, None) if annotation else None

@@ -9,6 +9,7 @@ from datetime import datetime
 import msgspec
 
 from hotupgrade_api.json_input import decode
+from hotupgrade_operator.objects.kube.pod_spec import ResizePolicy
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
 from hotupgrade_operator.objects.kube.timestamps import format_time
 
@@ -49,17 +50,12 @@ class _Resources(msgspec.Struct, frozen=True):
     limits: _Amounts = _Amounts()
 
 
-class _ResizePolicy(msgspec.Struct, frozen=True, rename="camel"):
-    resource_name: str = ""
-    restart_policy: str = ""
-
-
 class Container(msgspec.Struct, frozen=True, rename="camel"):
     """The fields of a container that a resize depends on."""
 
     name: str
     resources: _Resources = _Resources()
-    resize_policy: tuple[_ResizePolicy, ...] = ()
+    resize_policy: tuple[ResizePolicy, ...] = ()
 
     @property
     def memory(self) -> Memory:

@@ -28,11 +28,11 @@ from typing import Any
 
 import msgspec
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.objects.app_init_containers import with_image, with_init_image
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.objects.template_image import (
     differ_only_in_image,
     digest_without_image,
@@ -186,21 +186,16 @@ def read_hold(workload: Object) -> Hold:
         return FREE
     if (record := hold_record(workload)) is None:
         return Hold(HoldState.NEW if is_held_by_field(workload) else HoldState.STALE)
-    name, _, failure = _annotations(workload).get(ANNOTATION_STATE, "").partition(": ")
+    notes = annotations_of(workload)
+    name, _, failure = notes.get(ANNOTATION_STATE, "").partition(": ")
     state = HoldState(name) if name in REPORTED.values() else HoldState.NEW
     template = workload["spec"]["template"]
-    count = _annotations(workload).get(ANNOTATION_REPLACED, "")
+    count = notes.get(ANNOTATION_REPLACED, "")
     replaced = int(count[:9]) if count.isdecimal() else 0
     is_edited, new_settings = record.is_edited(template), record.new_settings(template)
-    started, is_guarded = _started(workload), ANNOTATION_GUARDED in _annotations(workload)
+    started = decode_or(notes.get(ANNOTATION_STARTED, ""), StartedVersion, NOT_STARTED)
+    is_guarded = ANNOTATION_GUARDED in notes
     return Hold(state, record, failure, is_edited, new_settings, replaced, started, is_guarded)
-
-
-def _started(workload: Object) -> StartedVersion:
-    try:
-        return decode(_annotations(workload).get(ANNOTATION_STARTED, "{}"), StartedVersion)
-    except msgspec.DecodeError:
-        return NOT_STARTED
 
 
 def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
@@ -233,9 +228,8 @@ def hold_record(workload: Object) -> HoldRecord | None:
     """Returns None without a valid record, or if the image changed while the webhook was down."""
     if not is_labelled(workload):
         return None
-    try:
-        hold = decode(_annotations(workload).get(ANNOTATION_HOLD, ""), HoldRecord)
-    except msgspec.DecodeError:
+    hold = decode_or(annotations_of(workload).get(ANNOTATION_HOLD, ""), HoldRecord, None)
+    if hold is None:
         return None
     return hold if image_of(workload["spec"]["template"], hold.container) == hold.image else None
 
@@ -266,12 +260,12 @@ def is_labelled(workload: Object) -> bool:
 
 def has_lost_label(workload: Object) -> bool:
     """Returns whether a user removed the hold's label. A replaced object lacks the record too."""
-    return not is_labelled(workload) and ANNOTATION_HOLD in _annotations(workload)
+    return not is_labelled(workload) and ANNOTATION_HOLD in annotations_of(workload)
 
 
 def is_held_by_field(workload: Object) -> bool:
     """Recognizes the hold of commit 5c3b093, which set the label and one of HOLD_FIELDS."""
-    without_record = is_labelled(workload) and ANNOTATION_HOLD not in _annotations(workload)
+    without_record = is_labelled(workload) and ANNOTATION_HOLD not in annotations_of(workload)
     return without_record and HOLD_FIELDS[workload["kind"]].is_held(workload)
 
 
@@ -320,7 +314,3 @@ HOLD_FIELDS: Mapping[str, HoldField] = MappingProxyType(
         "DaemonSet": HoldField(("updateStrategy", "type"), held="OnDelete", free="RollingUpdate"),
     }
 )
-
-
-def _annotations(workload: Object) -> dict[str, str]:
-    return workload["metadata"].get("annotations") or {}

@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 import msgspec
 
 from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.objects.kube.pod_status import Waiting
 
 PREFIX = "hotupgrade-image-"  # of their names
 # These may be added again under another name, because only the operator knows their names and each
@@ -34,11 +35,6 @@ NOT_ALLOWED = re.compile(r"\b40[13]\b|unauthorized|forbidden|denied|no basic aut
 NO_PERMISSION = 'cannot patch resource "pods/ephemeralcontainers"'  # in the words of RBAC
 
 
-class _Waiting(msgspec.Struct, frozen=True):
-    reason: str = ""
-    message: str = ""
-
-
 class _Terminated(msgspec.Struct, frozen=True, rename="camel"):
     exit_code: int = 0
     reason: str = ""
@@ -47,7 +43,7 @@ class _Terminated(msgspec.Struct, frozen=True, rename="camel"):
 
 
 class _State(msgspec.Struct, frozen=True):
-    waiting: _Waiting | None = None
+    waiting: Waiting | None = None
     terminated: _Terminated | None = None
 
 
@@ -136,9 +132,7 @@ def _read(status: EphemeralStatus) -> ImageContainer:
     if waiting is not None and waiting.reason not in STARTING:
         return ImageContainer(status.name, problem=pull_problem(waiting.reason, waiting.message))
     if ended is None:
-        return ImageContainer(
-            status.name, abandoned=waiting == _Waiting() and bool(status.image_id)
-        )
+        return ImageContainer(status.name, abandoned=waiting == Waiting() and bool(status.image_id))
     problem, outdated = "", ended.exit_code == WRONG_USAGE and not ended.message
     if outdated:
         problem = (

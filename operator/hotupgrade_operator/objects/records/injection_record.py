@@ -3,17 +3,14 @@
 import msgspec
 
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.resource import ANNOTATION_INJECTED
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 
 
 def read_record(annotation: str) -> InjectionRecord:
     """Returns the default record if the pod has none, or somebody has damaged it."""
-    try:
-        return decode(annotation or "{}", InjectionRecord)
-    except msgspec.DecodeError:
-        return InjectionRecord()
+    return decode_or(annotation or "{}", InjectionRecord, InjectionRecord())
 
 
 def record_of(pod: Object) -> InjectionRecord:
@@ -25,7 +22,3 @@ def with_record(pod: Object, record: InjectionRecord, annotations: dict[str, str
     note = {ANNOTATION_INJECTED: msgspec.json.encode(record).decode()}
     metadata = {**pod.get("metadata", {}), "annotations": {**annotations, **note}}
     return {**pod, "metadata": metadata}
-
-
-def annotations_of(pod: Object) -> dict[str, str]:
-    return pod.get("metadata", {}).get("annotations") or {}

@@ -8,7 +8,7 @@ answered.
 import msgspec
 
 from hotupgrade_api.boot_config import BootConfig
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 
 ANNOTATION = "hotupgrade.io/running-version"
 
@@ -19,8 +19,5 @@ def encode(config: BootConfig | None) -> str:
 
 def read(annotation: str) -> BootConfig | None:
     """Returns None if the annotation is missing or damaged."""
-    try:
-        config = decode(annotation or "{}", BootConfig)
-    except msgspec.DecodeError:
-        return None
-    return config if config.artifact else None
+    config = decode_or(annotation, BootConfig, None)
+    return config if config is not None and config.artifact else None
