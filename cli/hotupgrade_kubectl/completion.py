@@ -20,11 +20,10 @@ from hotupgrade_kubectl.commands import connection_options
 from hotupgrade_kubectl.commands.enable_options import SHORT_NAMES
 from hotupgrade_kubectl.commands.undo import stable_versions_of
 from hotupgrade_kubectl.main import parser
-from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES, Resource, workloads
+from hotupgrade_operator.for_plugin.objects import resources
 
 FILES, NO_FILES = ":0", ":4"  # Cobra's ShellCompDirective
 TIMEOUT_SECONDS = 5.0  # the user's shell waits
-NAMESPACES = Resource("", "v1", "namespaces")
 
 Choices = dict[str, str]  # words with their descriptions
 
@@ -126,14 +125,14 @@ async def _in_cluster(what: str, positionals: list[str], options: ConnectionOpti
         cluster = Cluster(api, namespace)
         match what, positionals:
             case "namespace", _:
-                return await Cluster(api, "").names(NAMESPACES)
+                return await Cluster(api, "").names(resources.NAMESPACES)
             case "name", _:
-                return await cluster.names(HOT_UPGRADES)
+                return await cluster.names(resources.HOT_UPGRADES)
             case "workload", _:
                 return [
                     f"{kind.lower()}/{name}"
                     for kind in SHORT_NAMES
-                    for name in await cluster.names(workloads(kind))
+                    for name in await cluster.names(resources.workloads(kind))
                 ]
             case "pod", [name, *_]:
                 return [pod.name for pod in await cluster.pods(name)]

@@ -41,12 +41,6 @@ UNITS = {"h": 3600, "m": 60, "s": 1}
 VERBS = (Verb.PROMOTE, Verb.PAUSE, Verb.RESUME, Verb.ABORT, Verb.RETRY, Verb.RESTART, Verb.UNDO)
 
 
-def _output_options() -> argparse.ArgumentParser:
-    options = argparse.ArgumentParser(add_help=False)
-    options.add_argument("-o", "--output", choices=["json"], help="output for programs")
-    return options
-
-
 def ordered(words: Sequence[str]) -> list[str]:
     """Moves options behind the verb, where argparse expects them: kubectl accepts them anywhere."""
     before = argparse.ArgumentParser(
@@ -68,7 +62,8 @@ def parser() -> argparse.ArgumentParser:
     program_version.add_to(whole)
     verbs = whole.add_subparsers(dest="verb", required=True, metavar="VERB")
     options = connection_options.parser()
-    output = _output_options()
+    output = argparse.ArgumentParser(add_help=False)
+    output.add_argument("-o", "--output", choices=["json"], help="output for programs")
     name = argparse.ArgumentParser(add_help=False)
     name.add_argument("name", metavar="NAME", help="the HotUpgrade's name")
 
@@ -206,11 +201,9 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
         case "status" if arguments.wait:
             await wait(cluster, console, arguments.name, arguments.timeout)
         case "status" if arguments.watch:
-            query = show.StatusQuery(arguments.name, arguments.processes)
-            await show.watch(cluster, console, query)
+            await show.watch(cluster, console, arguments.name, arguments.processes)
         case "status":
-            query = show.StatusQuery(arguments.name, arguments.processes)
-            await show.status(cluster, console, query, as_json)
+            await show.status(cluster, console, arguments.name, arguments.processes, as_json)
         case "list":
             await show.list_all(cluster, console, arguments.all_namespaces, as_json)
         case "history":

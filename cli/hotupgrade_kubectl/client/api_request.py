@@ -6,15 +6,18 @@ The Kubernetes client has a class for each kind, but importing them takes longer
 from collections.abc import AsyncGenerator, Iterator, Mapping
 from contextlib import contextmanager
 from http import HTTPStatus
-from typing import Any
+from typing import Any, Generic, TypeVar
 
 import aiohttp
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode, decode_shared
 from hotupgrade_kubectl.command_failed import CommandFailed
 
+T = TypeVar("T")
+
+PAGE_SIZE = 500
 TIMEOUT_SECONDS = 30.0
 WATCH_SECONDS = 20  # less than the timeout, which then finds a dead connection
 FIELD_MANAGER = "kubectl-hotupgrade"  # the history names it
@@ -47,12 +50,49 @@ class _Failure(msgspec.Struct):
     message: str = ""
 
 
+class _ListMetadata(msgspec.Struct, rename="camel"):
+    resource_version: str = ""
+    continue_: str = msgspec.field(default="", name="continue")
+
+
+class Page(msgspec.Struct, Generic[T]):
+    items: list[T]
+    metadata: _ListMetadata = msgspec.field(default_factory=_ListMetadata)
+
+
 async def get(
     api: client.ApiClient, what: str, path: str, query: Mapping[str, str] | None = None
 ) -> bytes:
     """The response's body. what: the action, for error messages. Raises NotFound and
     CannotReach."""
     return await _answer(api, what, ("GET", path), query_params=list((query or {}).items()))
+
+
+async def read(
+    api: client.ApiClient,
+    what: str,
+    path: str,
+    kind: type[T],
+    query: Mapping[str, str] | None = None,
+) -> T:
+    """As get, but decoded."""
+    try:
+        return decode_shared(await get(api, what, path, query), kind)
+    except msgspec.DecodeError as error:
+        raise CannotReach(f"cannot {what}: cannot read the answer: {error}") from error
+
+
+async def pages(
+    api: client.ApiClient, what: str, path: str, kind: type[Page[T]], selector: Mapping[str, str]
+) -> AsyncGenerator[Page[T], None]:
+    """All pages of a list. Raises as get does."""
+    query = {**selector, "limit": str(PAGE_SIZE)}
+    while True:
+        page = await read(api, what, path, kind, query)
+        yield page
+        if not page.metadata.continue_:
+            return
+        query["continue"] = page.metadata.continue_
 
 
 async def watch(
@@ -77,23 +117,12 @@ async def create(api: client.ApiClient, what: str, path: str, whole: Mapping[str
 
 async def dry_run(
     api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]
-) -> list[str]:
-    """As create, but it stores nothing. Returns the API server's warnings."""
+) -> tuple[bytes, list[str]]:
+    """As create, but it stores nothing. Also returns the API server's warnings."""
+    request = {"header_params": {**JSON}, "query_params": [("dryRun", "All")], "body": whole}
     with _reaching(what):
-        response = await _response(api, what, ("POST", path), **_as_dry_run(whole))
-        await response.read()
-    return [*response.response.headers.getall("Warning", ())]
-
-
-async def dry_run_answer(
-    api: client.ApiClient, what: str, path: str, whole: Mapping[str, Any]
-) -> bytes:
-    """As dry_run, but it returns the object that would be stored."""
-    return await _answer(api, what, ("POST", path), **_as_dry_run(whole))
-
-
-def _as_dry_run(whole: Mapping[str, Any]) -> dict[str, Any]:
-    return {"header_params": {**JSON}, "query_params": [("dryRun", "All")], "body": whole}
+        response = await _response(api, what, ("POST", path), **request)
+        return await response.read(), [*response.response.headers.getall("Warning", ())]
 
 
 async def merge(

@@ -2,80 +2,53 @@
 
 import asyncio
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Any, Generic, TypeVar
+from typing import Any, TypeVar
 
 import msgspec
 from kubernetes.aio import client
 
-from hotupgrade_api.json_input import decode_shared
+from hotupgrade_api.json_input import decode
 from hotupgrade_api.request import Request
 from hotupgrade_api.resource import ANNOTATION_REQUEST, KIND, LABEL_NAME, WorkloadRef
 from hotupgrade_kubectl.client import api_request
-from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, Refused
+from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, NotFound, Page, Refused
 from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.for_plugin.objects import (
-    CLAIMS,
-    EVENTS,
-    HOT_UPGRADES,
-    NODES,
-    PODS,
-    Claim,
-    NodeObject,
-    Resource,
-    Workload,
-    read_workload,
-    workloads,
-)
+from hotupgrade_operator.for_plugin import objects
+from hotupgrade_operator.for_plugin.objects import NodeObject, Resource, Workload, resources
 
 T = TypeVar("T")
 
-PAGE = 500
+REVIEWS = Resource("authorization.k8s.io", "v1", "selfsubjectaccessreviews")
 MOST_AT_ONCE = 10
 NOT_INSTALLED = "install the chart of hotupgrade first"
 MOST_PAGE_BYTES = 1 << 18
-_last_workload = lru_cache(maxsize=1)(read_workload)  # most polls of `status --wait` get the same
-
-
-class _ListMetadata(msgspec.Struct):
-    continue_: str = msgspec.field(default="", name="continue")
-
-
-class _Page(msgspec.Struct, Generic[T]):
-    items: list[T]
-    metadata: _ListMetadata = msgspec.field(default_factory=_ListMetadata)
-
-
-class _Name(msgspec.Struct):
-    name: str
-
-
-class _Named(msgspec.Struct):
-    metadata: _Name
+# Most polls of `status --wait` get the same answer.
+_last_workload = lru_cache(maxsize=1)(objects.read_workload)
 
 
 class _Written(msgspec.Struct):
     spec: dict[str, Any] = {}
 
 
+class _Allowed(msgspec.Struct):
+    allowed: bool = False
+
+
+class _Review(msgspec.Struct):
+    status: _Allowed
+
+
+@dataclass(frozen=True)
 class Cluster:
     """One namespace, unless a method says otherwise."""
 
-    def __init__(self, api: client.ApiClient, namespace: str) -> None:
-        self._api = api
-        self._namespace = namespace
-
-    @property
-    def api(self) -> client.ApiClient:
-        return self._api
-
-    @property
-    def namespace(self) -> str:
-        return self._namespace
+    api: client.ApiClient
+    namespace: str
 
     async def hot_upgrade(self, name: str) -> HotUpgrade:
         """Raises NotFound and CannotReach, as the others do."""
@@ -86,33 +59,35 @@ class Cluster:
         return (await self._read_hot_upgrade(name, _Written)).spec
 
     async def create_hot_upgrade(self, whole: Mapping[str, Any]) -> None:
-        what = f"create a HotUpgrade in namespace {self._namespace}"
+        what = f"create a HotUpgrade in namespace {self.namespace}"
+        path = resources.HOT_UPGRADES.path(self.namespace)
         try:
-            await api_request.create(self._api, what, HOT_UPGRADES.path(self._namespace), whole)
+            await api_request.create(self.api, what, path, whole)
         except NotFound as error:
             raise NotFound(f"{error}; {NOT_INSTALLED}") from error
 
     async def patch_hot_upgrade(self, name: str, patch: Mapping[str, Any]) -> None:
-        what = f"patch HotUpgrade {name} in namespace {self._namespace}"
-        await api_request.merge(self._api, what, HOT_UPGRADES.path(self._namespace, name), patch)
+        what = f"patch HotUpgrade {name} in namespace {self.namespace}"
+        path = resources.HOT_UPGRADES.path(self.namespace, name)
+        await api_request.merge(self.api, what, path, patch)
 
     async def delete_hot_upgrade(self, name: str) -> None:
-        what = f"delete HotUpgrade {name} in namespace {self._namespace}"
-        await api_request.delete(self._api, what, HOT_UPGRADES.path(self._namespace, name))
+        what = f"delete HotUpgrade {name} in namespace {self.namespace}"
+        await api_request.delete(self.api, what, resources.HOT_UPGRADES.path(self.namespace, name))
 
     async def hot_upgrades(self, everywhere: bool) -> list[HotUpgrade]:
         what = f"list HotUpgrades in {self._where(everywhere)}"
-        path = HOT_UPGRADES.path("" if everywhere else self._namespace)
+        path = resources.HOT_UPGRADES.path("" if everywhere else self.namespace)
         try:
-            raw = await api_request.get(self._api, what, path)
+            found = await api_request.read(self.api, what, path, Page[StoredHotUpgrade])
         except NotFound as error:
             raise NotFound(f"{error}; {NOT_INSTALLED}") from error
-        return [each.read() for each in _decoded(what, raw, _Page[StoredHotUpgrade]).items]
+        return [each.read() for each in found.items]
 
     async def names(self, resource: Resource) -> list[str]:
-        what = f"list {resource.plural}"
-        raw = await api_request.get(self._api, what, resource.path(self._namespace))
-        return sorted(each.metadata.name for each in _decoded(what, raw, _Page[_Named]).items)
+        what, path = f"list {resource.plural}", resource.path(self.namespace)
+        found = await api_request.read(self.api, what, path, Page[objects.ObjectName])
+        return sorted(each.metadata.name for each in found.items)
 
     async def snapshot(self, name: str) -> Snapshot:
         hot_upgrade, pods, events = await asyncio.gather(
@@ -132,8 +107,8 @@ class Cluster:
                 async with limit:
                     what = f"read the metrics of the agent in {pod.name}"
                     target = f"{pod.name}:{pod.metrics_port}"
-                    path = PODS.path(self._namespace, target, "proxy", "metrics")
-                    raw = await api_request.get(self._api, what, path)
+                    path = resources.PODS.path(self.namespace, target, "proxy", "metrics")
+                    raw = await api_request.get(self.api, what, path)
             except (CannotReach, NotFound) as error:
                 return Processes(unknown=str(error))
             return read(raw[:MOST_PAGE_BYTES].decode(errors="replace"))
@@ -148,9 +123,9 @@ class Cluster:
 
     async def workload(self, ref: WorkloadRef) -> bytes:
         """A workload of apps/v1, as the API server returns it."""
-        what = f"read {ref.kind} {ref.name} in namespace {self._namespace}"
-        resource = workloads(ref.kind)
-        return await api_request.get(self._api, what, resource.path(self._namespace, ref.name))
+        what = f"read {ref.kind} {ref.name} in namespace {self.namespace}"
+        resource = resources.workloads(ref.kind)
+        return await api_request.get(self.api, what, resource.path(self.namespace, ref.name))
 
     async def read_workload(self, ref: WorkloadRef) -> Workload:
         try:
@@ -162,82 +137,90 @@ class Cluster:
         """Adds the access modes of its claims, if the user may read all of them."""
         claims = dict(workload.claims or {})
         for name in workload.writable_claims(container).difference(claims):
-            what = f"read PersistentVolumeClaim {name} in namespace {self._namespace}"
+            what = f"read PersistentVolumeClaim {name} in namespace {self.namespace}"
+            path = resources.CLAIMS.path(self.namespace, name)
             try:
-                raw = await api_request.get(self._api, what, CLAIMS.path(self._namespace, name))
+                claim = await api_request.read(self.api, what, path, objects.Claim)
             except (NotFound, Refused):
                 return workload
-            claims[name] = _decoded(what, raw, Claim).spec.access_modes
+            claims[name] = claim.spec.access_modes
         return replace(workload, claims=claims)
 
     async def patch_template(self, ref: WorkloadRef, template: Mapping[str, Any]) -> None:
         """Changes the pod template of a workload of apps/v1. Containers are merged by name."""
-        what = f"patch {ref.kind} {ref.name} in namespace {self._namespace}"
-        path = workloads(ref.kind).path(self._namespace, ref.name)
+        what = f"patch {ref.kind} {ref.name} in namespace {self.namespace}"
+        path = resources.workloads(ref.kind).path(self.namespace, ref.name)
         await api_request.merge(
-            self._api, what, path, {"spec": {"template": template}}, api_request.STRATEGIC_MERGE
+            self.api, what, path, {"spec": {"template": template}}, api_request.STRATEGIC_MERGE
         )
 
     async def route_object(self, resource: Resource, name: str) -> bytes:
         """A route, or an object that it refers to, as the API server returns it."""
-        what = f"read {resource.plural} {name} in namespace {self._namespace}"
-        return await api_request.get(self._api, what, resource.path(self._namespace, name))
+        what = f"read {resource.plural} {name} in namespace {self.namespace}"
+        return await api_request.get(self.api, what, resource.path(self.namespace, name))
 
     async def pods(self, name: str) -> list[Pod]:
         """The pods with the HotUpgrade's label."""
-        what = f"list the pods in namespace {self._namespace}"
+        what = f"list the pods in namespace {self.namespace}"
         selector = {"labelSelector": f"{LABEL_NAME}={name}"}
-        return await self._pages(what, PODS.path(self._namespace), selector, _Page[Pod])
+        return await self._all(what, resources.PODS.path(self.namespace), selector, Page[Pod])
 
     async def objects(self, resource: Resource, everywhere: bool) -> list[dict[str, Any]]:
         """As they are stored."""
         what = f"list {resource.plural} in {self._where(everywhere)}"
-        path = resource.path("" if everywhere else self._namespace)
-        return await self._pages(what, path, {}, _Page[dict[str, Any]])
+        path = resource.path("" if everywhere else self.namespace)
+        return await self._all(what, path, {}, Page[dict[str, Any]])
 
     async def nodes(self) -> list[NodeObject]:
         """Empty if the user may not list them."""
         try:
-            return await self._pages("list the nodes", NODES.path(""), {}, _Page[NodeObject])
+            return await self._all("list the nodes", objects.NODES.path(""), {}, Page[NodeObject])
         except (NotFound, Refused):
             return []
 
     async def log(self, pod: str, query: Mapping[str, str]) -> bytes:
-        what = f"read the log of {pod} in namespace {self._namespace}"
-        return await api_request.get(self._api, what, PODS.path(self._namespace, pod, "log"), query)
+        what = f"read the log of {pod} in namespace {self.namespace}"
+        path = resources.PODS.path(self.namespace, pod, "log")
+        return await api_request.get(self.api, what, path, query)
 
     async def events(self, name: str) -> list[Event]:
         """The oldest first."""
-        what = f"list the events in namespace {self._namespace}"
+        what = f"list the events in namespace {self.namespace}"
         selector = f"involvedObject.kind={KIND},involvedObject.name={name}"
-        query = {"fieldSelector": selector}
-        raw = await api_request.get(self._api, what, EVENTS.path(self._namespace), query)
-        events = _decoded(what, raw, _Page[Event]).items
-        return sorted(events, key=lambda event: event.last_timestamp or "")
+        path, query = resources.EVENTS.path(self.namespace), {"fieldSelector": selector}
+        events = await api_request.read(self.api, what, path, Page[Event], query)
+        return sorted(events.items, key=lambda event: event.last_timestamp or "")
+
+    async def may(self, verb: str, resource: Resource, **target: str) -> bool:
+        """Whether the user has this right. target: name and subresource.
+
+        https://kubernetes.io/docs/reference/access-authn-authz/authorization/#checking-api-access
+        """
+        what = f"ask for the right to {verb} {resource.plural}"
+        wanted = {"verb": verb, "group": resource.group, "resource": resource.plural}
+        review = {
+            "apiVersion": f"{REVIEWS.group}/{REVIEWS.version}",
+            "kind": "SelfSubjectAccessReview",
+            "spec": {"resourceAttributes": {**wanted, "namespace": self.namespace, **target}},
+        }
+        try:
+            raw = await api_request.create(self.api, what, REVIEWS.path(), review)
+            return decode(raw, _Review).status.allowed
+        except Forbidden:  # a cluster can withhold this right, too
+            return False
+        except msgspec.DecodeError as error:
+            raise Refused(f"cannot {what}: cannot read the answer: {error}") from error
 
     def _where(self, everywhere: bool) -> str:
-        return "all namespaces" if everywhere else f"namespace {self._namespace}"
+        return "all namespaces" if everywhere else f"namespace {self.namespace}"
 
-    async def _pages(
-        self, what: str, path: str, selector: Mapping[str, str], kind: type[_Page[T]]
+    async def _all(
+        self, what: str, path: str, selector: Mapping[str, str], kind: type[Page[T]]
     ) -> list[T]:
-        query = {**selector, "limit": str(PAGE)}
-        found: list[T] = []
-        while True:
-            page = _decoded(what, await api_request.get(self._api, what, path, query), kind)
-            found += page.items
-            if not page.metadata.continue_:
-                return found
-            query["continue"] = page.metadata.continue_
+        pages = api_request.pages(self.api, what, path, kind, selector)
+        return [item async for page in pages for item in page.items]
 
     async def _read_hot_upgrade(self, name: str, kind: type[T]) -> T:
-        what = f"read HotUpgrade {name} in namespace {self._namespace}"
-        raw = await api_request.get(self._api, what, HOT_UPGRADES.path(self._namespace, name))
-        return _decoded(what, raw, kind)
-
-
-def _decoded(what: str, raw: bytes, kind: type[T]) -> T:
-    try:
-        return decode_shared(raw, kind)
-    except msgspec.DecodeError as error:
-        raise CannotReach(f"cannot {what}: cannot read the answer: {error}") from error
+        what = f"read HotUpgrade {name} in namespace {self.namespace}"
+        path = resources.HOT_UPGRADES.path(self.namespace, name)
+        return await api_request.read(self.api, what, path, kind)

@@ -20,10 +20,6 @@ from hotupgrade_api import clock
 from hotupgrade_kubectl.command_failed import CommandFailed
 
 
-class CannotLogIn(CommandFailed):
-    """The plugin failed when its credential had expired."""
-
-
 class Client(client.ApiClient):
     """Renews its login before each request. The library has a hook only for tokens."""
 
@@ -94,7 +90,7 @@ class Loader(KubeConfigLoader):
         return True
 
     async def refresh(self, api: Client) -> None:
-        """Raises CannotLogIn."""
+        """Raises CommandFailed if the credential has expired, and the plugin fails."""
         configuration: Any = api.configuration
         if "tokenFile" in self._user:  # such a token is rotated, for example by a kubelet
             with suppress(ConfigException):  # while the file is replaced, the last token is valid
@@ -111,7 +107,7 @@ class Loader(KubeConfigLoader):
                     await api.show(self.cert_file, self.key_file)
                     configuration.cert_file = self.cert_file
             except (ConfigException, OSError) as error:
-                raise CannotLogIn(f"cannot log in again: {error}") from error
+                raise CommandFailed(f"cannot log in again: {error}") from error
             if hasattr(self, "token"):
                 configuration.api_key["BearerToken"] = self.token
 

@@ -10,38 +10,24 @@ from typing import Generic, TypeVar
 
 import msgspec
 from kubernetes.aio import client
+from msgspec import Raw
 
 from hotupgrade_api import clock
 from hotupgrade_api.json_input import decode, decode_shared
-from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, get, watch
+from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, Page, pages, watch
 from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_operator.for_plugin.objects import ObjectName
 
 T = TypeVar("T")
 
-PAGE = 500
 IDLE_SECONDS = 30.0  # without a reader for so long, it stops
 PAUSE_SECONDS = 1.0  # between two lists, and between two watches
 OBJECTS_A_SECOND = 100  # a long list is repeated less often
 
 
-class _Metadata(msgspec.Struct, rename="camel"):
-    name: str = ""
-    namespace: str = ""
-    resource_version: str = ""
-    continue_: str = msgspec.field(default="", name="continue")
-
-
-class _Object(msgspec.Struct):
-    metadata: _Metadata = msgspec.field(default_factory=_Metadata)
-
-
-class _List(_Object):
-    items: list[msgspec.Raw] = []
-
-
 class _Change(msgspec.Struct):
     type: str
-    object: msgspec.Raw
+    object: Raw
 
 
 class Mirror(Generic[T]):
@@ -55,7 +41,7 @@ class Mirror(Generic[T]):
         what: str,
         path: str,
         query: Mapping[str, str],
-        read: Callable[[msgspec.Raw], T],
+        read: Callable[[Raw], T],
     ) -> None:
         self._api, self._what, self._path, self._query, self._read = api, what, path, query, read
         self._items: dict[tuple[str, str], T] = {}
@@ -104,17 +90,13 @@ class Mirror(Generic[T]):
 
     async def _list(self) -> str:
         """The list's resourceVersion; empty after an error."""
-        query, found = {**self._query, "limit": str(PAGE)}, {}
+        found = {}
         try:
-            while True:
-                page = decode_shared(await get(self._api, self._what, self._path, query), _List)
+            async for page in pages(self._api, self._what, self._path, Page[Raw], self._query):
                 for raw in page.items:
-                    meta = decode(raw, _Object).metadata
-                    found[meta.namespace, meta.name] = self._read(raw)
-                if not page.metadata.continue_:
-                    self._items, self._error = found, None
-                    return page.metadata.resource_version
-                query["continue"] = page.metadata.continue_
+                    found[decode(raw, ObjectName).key] = self._read(raw)
+            self._items, self._error = found, None
+            return page.metadata.resource_version
         except msgspec.DecodeError as error:
             self._error = CannotReach(f"cannot {self._what}: cannot read the answer: {error}")
         except CommandFailed as error:
@@ -131,10 +113,10 @@ class Mirror(Generic[T]):
                 change = decode_shared(line, _Change)
                 if change.type == "ERROR":
                     return ""
-                meta = decode(change.object, _Object).metadata
-                version = meta.resource_version
+                changed = decode(change.object, ObjectName)
+                version = changed.metadata.resource_version
                 if change.type == "DELETED":
-                    self._items.pop((meta.namespace, meta.name), None)
+                    self._items.pop(changed.key, None)
                 elif change.type != "BOOKMARK":
-                    self._items[meta.namespace, meta.name] = self._read(change.object)
+                    self._items[changed.key] = self._read(change.object)
         return version

@@ -15,7 +15,7 @@ def proxy_for(url: str) -> str | None:
     parts = urlsplit(url)
     host, port = parts.hostname or "", f":{parts.port}" if parts.port else ""
     proxies = getproxies_environment()
-    if _is_own(host) or covers(proxies.get("no", ""), host):
+    if is_loopback(host) or covers(proxies.get("no", ""), host):
         return None
     if proxy_bypass(host + port, proxies):
         return None
@@ -33,7 +33,7 @@ def proxy_problem(url: str) -> str:
     return f"{found}: must be http:// or https://"
 
 
-def _is_own(host: str) -> bool:
+def is_loopback(host: str) -> bool:
     try:
         return host == "localhost" or ipaddress.ip_address(host).is_loopback
     except ValueError:

@@ -1,14 +1,14 @@
 """Reads the configuration of a container image from its registry. No layer is pulled.
 
 https://github.com/opencontainers/distribution-spec/blob/main/spec.md#pull
+https://github.com/opencontainers/image-spec
 """
 
 import hashlib
-import ipaddress
 from collections.abc import Iterator, Mapping
 from http import HTTPStatus
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Annotated, Any, TypeVar
 from urllib.parse import urlsplit
 
 import docker.auth
@@ -19,8 +19,8 @@ import requests
 
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
+from hotupgrade_kubectl.client.proxy import is_loopback
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.objects.image import Configuration, Manifest
 from hotupgrade_operator.for_plugin.objects import TAG, tag_of
 
 T = TypeVar("T")
@@ -37,6 +37,45 @@ MANIFESTS = (
 DENIED = (HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
 # Azure's registry, which gives out identity tokens, takes one as the password of this user.
 TOKEN_USER = "00000000-0000-0000-0000-000000000000"  # noqa: S105  (no secret)
+Digest = Annotated[str, msgspec.Meta(pattern=r"^sha(256|512):[0-9a-f]+\Z")]
+
+
+class _Platform(msgspec.Struct, frozen=True):
+    os: str = ""
+    architecture: str = ""
+
+
+class _Descriptor(msgspec.Struct, frozen=True):
+    digest: Digest
+    platform: _Platform = _Platform()
+
+
+class Manifest(msgspec.Struct, frozen=True):
+    """Of one image, or an index with one image for each platform."""
+
+    config: _Descriptor | None = None
+    manifests: tuple[_Descriptor, ...] = ()
+
+    def for_linux(self, architecture: str) -> str:
+        """The digest of the index's image for this architecture, or else for any. Empty: none."""
+        linux = [each for each in self.manifests if each.platform.os == "linux"]
+        linux.sort(key=lambda each: each.platform.architecture != architecture)
+        return linux[0].digest if linux else ""
+
+
+class _Process(msgspec.Struct, frozen=True, rename="pascal"):
+    entrypoint: list[str] | None = None
+    cmd: list[str] | None = None
+
+
+class Configuration(msgspec.Struct, frozen=True):
+    config: _Process | None = None
+
+    def of_image(self, ref: str) -> ImageConfig:
+        process = self.config or _Process()
+        # `ENTRYPOINT [""]` resets that of the base image.
+        entrypoint = [] if process.entrypoint == [""] else process.entrypoint or []
+        return ImageConfig(ref=ref, entrypoint=entrypoint, cmd=process.cmd or [])
 
 
 class CannotReadImage(CommandFailed):
@@ -121,17 +160,10 @@ class _Repository:
             return self._session.get(f"{self._url}/{path}", headers=self._headers, stream=True)
         except requests.exceptions.SSLError:
             url = urlsplit(self._url)
-            if url.scheme == "http" or not _is_loopback(url.hostname or ""):
+            if url.scheme == "http" or not is_loopback(url.hostname or ""):
                 raise
         self._url = url._replace(scheme="http").geturl()
         return self._get(path)
-
-
-def _is_loopback(host: str) -> bool:
-    try:
-        return ipaddress.ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
 
 
 def find_login(registry: str, environment: Mapping[str, str]) -> tuple[str, str] | None:

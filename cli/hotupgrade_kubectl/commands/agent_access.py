@@ -7,7 +7,6 @@ import msgspec
 import yaml
 
 from hotupgrade_api.resource import HotUpgradeSpec, NetworkPolicyMode
-from hotupgrade_kubectl.client.access import may
 from hotupgrade_kubectl.client.api_request import NotFound, Refused
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import network
@@ -51,5 +50,4 @@ async def arrange(
 
 async def _may_manage(cluster: Cluster) -> bool:
     """The chart's admission policy demands these rights of the HotUpgrade's author."""
-    verbs = ("create", "delete")
-    return all([await may(cluster.api, v, POLICIES, namespace=cluster.namespace) for v in verbs])
+    return all([await cluster.may(verb, POLICIES) for verb in ("create", "delete")])

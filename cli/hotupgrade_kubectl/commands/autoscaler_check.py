@@ -1,43 +1,33 @@
 """What `enable` says about autoscalers that the added containers would mislead."""
 
 from contextlib import suppress
-from dataclasses import dataclass
 
 import msgspec
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
-from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run_answer
+from hotupgrade_kubectl.client.api_request import CannotReach, NotFound, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.lint.template import Object
 from hotupgrade_operator.for_plugin import features
-from hotupgrade_operator.for_plugin.objects import PODS
+from hotupgrade_operator.for_plugin.objects import Object, resources
 
 UNCHECKED = "The condition Preflight will show whether the added containers mislead an autoscaler."
 
 
-@dataclass(frozen=True)
-class Enabled:
-    """What is about to be enabled."""
-
-    name: str  # of the HotUpgrade
-    spec: HotUpgradeSpec
-    workload: Object  # as the API server has it
-    stops_first: bool
-
-
-async def warnings(cluster: Cluster, enabled: Enabled) -> list[str]:
-    """Lines for people. Writes nothing. Raises NotInjected and msgspec.DecodeError."""
-    ref = enabled.spec.workload_ref
+async def warnings(
+    cluster: Cluster, name: str, spec: HotUpgradeSpec, workload: Object, stops_first: bool
+) -> list[str]:
+    """Lines for people about the HotUpgrade with this name and spec. workload: as the API server
+    has it. Writes nothing. Raises NotInjected and msgspec.DecodeError."""
+    ref = spec.workload_ref
     if ref.kind == "DaemonSet":  # it cannot be scaled
         return []
     found, lines = await _autoscalers(cluster, ref)
     if not found:
         return lines
-    ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, enabled)
-    template = enabled.workload["spec"]["template"]
-    pod = features.FuturePod(template, admitted, ranges, enabled.stops_first)
-    for each in features.misled_autoscalers(found, enabled.spec, pod):
+    ranges, admitted = await _limit_ranges(cluster), await _admitted(cluster, name, spec, workload)
+    pod = features.FuturePod(workload["spec"]["template"], admitted, ranges, stops_first)
+    for each in features.misled_autoscalers(found, spec, pod):
         lines += [f"Warn: {each.advice}", *[f"    {each.command}"] * bool(each.command)]
     return lines
 
@@ -73,13 +63,15 @@ async def _stored(
     return [each for each in found if each.spec.scale_target_ref.is_workload(ref)]
 
 
-async def _admitted(cluster: Cluster, enabled: Enabled) -> Object | None:
+async def _admitted(
+    cluster: Cluster, name: str, spec: HotUpgradeSpec, workload: Object
+) -> Object | None:
     """A pod as the API server would create it, with the sidecars of other webhooks, and with an
     agent as the chart's values make it. None if that is refused, as to a user who may only read."""
-    pod = features.pod_for_dry_run(enabled.name, enabled.spec, enabled.workload)
+    pod = features.pod_for_dry_run(name, spec, workload)
     what = f"try a pod in namespace {cluster.namespace}"
     try:
-        raw = await dry_run_answer(cluster.api, what, PODS.path(cluster.namespace), pod)
+        raw, _ = await dry_run(cluster.api, what, resources.PODS.path(cluster.namespace), pod)
     except (NotFound, CannotReach):
         return None
     return decode(raw, Object)

@@ -8,7 +8,7 @@ from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_kubectl.client.api_request import NotFound, Refused, dry_run
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.lint import enabling
-from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES
+from hotupgrade_operator.for_plugin.objects import resources
 
 NOT_SERVED = "the operator does not serve the namespace"  # as in admission-namespaces.yaml
 NO_SCOPE_IMAGE = "the operator will refuse scope Image"  # as in admission-scope.yaml
@@ -21,8 +21,9 @@ async def allows_scope_image(cluster: Cluster, ref: WorkloadRef) -> bool:
     spec["artifact"] = enabling.with_scope(spec["artifact"], OciScope.IMAGE)
     whole = enabling.new_hot_upgrade("dry-run", namespace, spec, {})
     what = f"try a HotUpgrade in namespace {namespace}"
+    path = resources.HOT_UPGRADES.path(namespace)
     try:
-        warnings = await dry_run(cluster.api, what, HOT_UPGRADES.path(namespace), whole)
+        _, warnings = await dry_run(cluster.api, what, path, whole)
     except (NotFound, Refused) as error:
         _, found, rest = str(error).partition(NOT_SERVED)
         if found:

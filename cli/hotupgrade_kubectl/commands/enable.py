@@ -33,13 +33,8 @@ from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
 from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
-from hotupgrade_operator.for_plugin import objects
-from hotupgrade_operator.for_plugin.manifests import (
-    OVERLAPPING,
-    NotInjected,
-    plan_release,
-    scope_of,
-)
+from hotupgrade_operator.for_plugin import manifests, objects
+from hotupgrade_operator.for_plugin.manifests import NotInjected, plan_release
 from hotupgrade_operator.for_plugin.objects import Container, Template, Workload
 
 ARCHITECTURE = "kubernetes.io/arch"
@@ -216,7 +211,7 @@ def _adds_later(asked: Enable, changes: _Changes, workload: Workload, whole_imag
 
 
 def _scope(spec: Object) -> OciScope:
-    return scope_of(msgspec.convert(spec, HotUpgradeSpec))
+    return manifests.scope_of(msgspec.convert(spec, HotUpgradeSpec))
 
 
 def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images: bool) -> bool:
@@ -224,7 +219,7 @@ def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images
     if not asked.is_interactive or asked.overlap or asked.dry_run or changes.stored is not None:
         return False
     spec = msgspec.convert(_choose(asked, changes, workload, whole_images)[0].spec, HotUpgradeSpec)
-    return plan_release(spec, workload, whole_images=True).delivery.way in OVERLAPPING
+    return plan_release(spec, workload, whole_images=True).delivery.way in manifests.OVERLAPPING
 
 
 def _confirms(console: Console) -> bool:
@@ -278,8 +273,7 @@ async def _about_autoscalers(
 ) -> list[str]:
     spec = msgspec.convert(changes.spec, HotUpgradeSpec)
     stops_first = plan_release(spec, workload, whole_images=whole_images).record.stop_first
-    enabled = autoscaler_check.Enabled(changes.name, spec, whole, stops_first)
-    return await autoscaler_check.warnings(cluster, enabled)
+    return await autoscaler_check.warnings(cluster, changes.name, spec, whole, stops_first)
 
 
 async def _write(

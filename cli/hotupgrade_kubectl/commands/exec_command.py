@@ -12,9 +12,7 @@ import sys
 from asyncio.subprocess import DEVNULL, PIPE
 from collections.abc import Sequence
 
-import msgspec
-
-from hotupgrade_api.json_input import decode
+from hotupgrade_api.json_input import decode_or
 from hotupgrade_api.launcher_status import LauncherStatus, ProcessState
 from hotupgrade_api.pod_layout import STORE_PATH
 from hotupgrade_api.store_records import LAUNCHER
@@ -70,11 +68,9 @@ async def _twin_serves(pod: Pod, namespace: str, arguments: argparse.Namespace) 
     kubectl = await asyncio.create_subprocess_exec(
         "kubectl", *words, stdin=DEVNULL, stdout=PIPE, stderr=DEVNULL
     )
-    try:
-        status = decode((await kubectl.communicate())[0], LauncherStatus)
-    except msgspec.DecodeError:
-        return False
-    return any(g.state is ProcessState.SERVING and not g.remote for g in status.generations)
+    status = decode_or((await kubectl.communicate())[0], LauncherStatus, None)
+    processes = status.generations if status else []
+    return any(each.state is ProcessState.SERVING and not each.remote for each in processes)
 
 
 def kubectl_words(

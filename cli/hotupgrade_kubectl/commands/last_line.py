@@ -13,7 +13,7 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects import older_status
 from hotupgrade_operator.for_plugin import logs
 from hotupgrade_operator.for_plugin.objects import format_time
-from hotupgrade_operator.for_plugin.statuses import entry
+from hotupgrade_operator.for_plugin.statuses import revisions
 
 LIMITS = {"tailLines": "5000", "limitBytes": str(4 << 20)}
 # While a container restarts, its new log is empty, and the kubelet may have removed the old one.
@@ -24,7 +24,7 @@ async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
     """The message stays as it is if no line can be read."""
     with suppress(CannotReach, NotFound, ValueError):
         status = (await cluster.hot_upgrade(name)).status
-        rejected = entry(status, status.rejected_revision)
+        rejected = revisions.entry(status, status.rejected_revision)
         if rejected and (line := await _read(cluster, name, status, rejected)):
             return message.replace(
                 rejected.message, f"{rejected.message}; {logs.LAST_LINE}{line}", 1

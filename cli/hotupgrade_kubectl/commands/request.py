@@ -18,10 +18,6 @@ from hotupgrade_kubectl.output.progress import progress
 POLL_SECONDS = 0.5
 
 
-class RequestFailed(CommandFailed):
-    """The request is impossible now, was refused, or no operator handled it."""
-
-
 def new_request(verb: Verb, revision: str = "") -> Request:
     """revision: for `undo-to`."""
     token = secrets.token_hex(8)
@@ -31,13 +27,13 @@ def new_request(verb: Verb, revision: str = "") -> Request:
 async def request(
     cluster: Cluster, console: Console, name: str, wanted: Request, seconds: float
 ) -> None:
-    """seconds: the timeout for the operator; 0: does not wait for it. Raises RequestFailed."""
+    """seconds: the timeout for the operator; 0: does not wait for it. Raises CommandFailed."""
     verb, is_sent = wanted.verb, False
     try:
         async with asyncio.timeout(seconds or None):
             before = await _current(cluster, name, seconds > 0)
             if why := refusal(wanted, before, clock.now()):
-                raise RequestFailed(f"{why} ({progress(before)})")
+                raise CommandFailed(f"{why} ({progress(before)})")
             await cluster.request(name, wanted)
             is_sent = True
             if not seconds:
@@ -48,12 +44,12 @@ async def request(
             )
     except TimeoutError:
         state = "an operator can still handle the request" if is_sent else "no request was sent"
-        raise RequestFailed(
+        raise CommandFailed(
             f"cannot {verb.value}: no operator responded within {seconds:g} s ({state}): "
             "check that one runs and holds its Lease"
         ) from None
     if why := after.status.request_refused:  # the upgrade changed after the check above
-        raise RequestFailed(f"{why} ({progress(after)})")
+        raise CommandFailed(f"{why} ({progress(after)})")
     show_line(console, f"{name}: {verb.value} is done: {progress(after)}")
 
 

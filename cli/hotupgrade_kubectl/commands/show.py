@@ -1,7 +1,6 @@
 """The commands that only read: `status`, `list` and `history`."""
 
 import asyncio
-from dataclasses import dataclass
 
 import msgspec
 from rich.console import Console
@@ -15,35 +14,29 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output import status_tree, tables
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
-from hotupgrade_operator.for_plugin.statuses import entry, records_of
+from hotupgrade_operator.for_plugin.statuses import records_of, revisions
 
 WATCH_SECONDS = 1.0
 
 
-@dataclass(frozen=True)
-class StatusQuery:
-    """processes: whether to read the metrics of each pod's agent."""
-
-    name: str
-    processes: bool = False
-
-
-async def status(cluster: Cluster, console: Console, query: StatusQuery, as_json: bool) -> None:
-    found = await _snapshot(cluster, query)
+async def status(
+    cluster: Cluster, console: Console, name: str, processes: bool, as_json: bool
+) -> None:
+    found = await _snapshot(cluster, name, processes)
     if as_json:
         show_json(console, found)
     else:
         console.print(_tree(found))
 
 
-async def watch(cluster: Cluster, console: Console, query: StatusQuery) -> None:
+async def watch(cluster: Cluster, console: Console, name: str, processes: bool) -> None:
     """Until it is interrupted. Without a terminal, prints the whole status after each change."""
-    before = found = await _snapshot(cluster, query)
+    before = found = await _snapshot(cluster, name, processes)
     if not console.is_terminal:
         console.print(_tree(found))
         while True:
             await asyncio.sleep(WATCH_SECONDS)
-            found = await _snapshot(cluster, query)
+            found = await _snapshot(cluster, name, processes)
             if found != before:
                 before = found
                 console.print(_tree(found))
@@ -51,7 +44,7 @@ async def watch(cluster: Cluster, console: Console, query: StatusQuery) -> None:
         while True:
             live.update(fitting(found, console), refresh=True)
             await asyncio.sleep(WATCH_SECONDS)
-            found = await _snapshot(cluster, query)
+            found = await _snapshot(cluster, name, processes)
 
 
 async def list_all(cluster: Cluster, console: Console, everywhere: bool, as_json: bool) -> None:
@@ -83,19 +76,20 @@ def _history_json(status: HotUpgradeStatus) -> object:
         return status.history
     entries = []
     for record in status.upgrades:
-        known = entry(status, record.revision) or HistoryEntry(revision=record.revision)
+        known = revisions.entry(status, record.revision) or HistoryEntry(revision=record.revision)
         time = record.ended_at or record.started_at
         old = HistoryEntry(revision="", time=time, artifact=known.artifact, base=known.base)
         entries.append(msgspec.to_builtins(old) | msgspec.to_builtins(record))
     return entries
 
 
-async def _snapshot(cluster: Cluster, query: StatusQuery) -> Snapshot:
-    found = await cluster.snapshot(query.name)
-    if not query.processes:
+async def _snapshot(cluster: Cluster, name: str, processes: bool) -> Snapshot:
+    """processes: whether to read the metrics of each pod's agent."""
+    found = await cluster.snapshot(name)
+    if not processes:
         return found
-    processes = await cluster.processes(status_tree.shown_pods(found))
-    return msgspec.structs.replace(found, processes=processes)
+    by_pod = await cluster.processes(status_tree.shown_pods(found))
+    return msgspec.structs.replace(found, processes=by_pod)
 
 
 def fitting(found: Snapshot, console: Console) -> Tree:

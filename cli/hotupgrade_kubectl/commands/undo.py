@@ -5,10 +5,11 @@ from rich.console import Console
 
 from hotupgrade_api.request import Verb
 from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
+from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.commands.request import new_request, request
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
-from hotupgrade_operator.for_plugin.objects import app_container, follows_workload
+from hotupgrade_operator.for_plugin.objects import follows_workload, pod_template
 from hotupgrade_operator.for_plugin.statuses import stable_versions
 
 
@@ -37,20 +38,20 @@ async def _set_image(cluster: Cluster, console: Console, found: HotUpgrade, to: 
     workload = f"{ref.kind.lower()}/{ref.name}"
     read = await cluster.read_workload(ref)
     images = {each.name: each.image for each in read.containers}
-    container = app_container(list(images), found.spec.container)
+    container = pod_template.app_container(list(images), found.spec.container)
     if container not in images:
-        raise RequestFailed(f"cannot undo: spec.container must name a container of {workload}")
+        raise CommandFailed(f"cannot undo: spec.container must name a container of {workload}")
     versions = stable_versions_of(found)
     others = (each.key for each in versions if each.key != images[container])
     image = _named(versions, to) if to else next(others, "")
     if not image:
-        raise RequestFailed(
+        raise CommandFailed(
             f"cannot undo: no earlier image of {workload} is recorded as stable; set one with "
             f"`kubectl set image`, or run `kubectl rollout undo {workload}`; the data may have "
             "been migrated"
         )
     if image == images[container]:
-        raise RequestFailed(f"cannot undo: {workload} has the image {image} already")
+        raise CommandFailed(f"cannot undo: {workload} has the image {image} already")
     change = {"containers": [{"name": container, "image": image}]}
     init = read.spec.template.spec.init_containers
     if same := [each.name for each in init if each.image == images[container]]:
@@ -63,4 +64,4 @@ def _named(versions: list[stable_versions.StableVersion], name: str) -> str:
     try:
         return stable_versions.named(versions, name).key
     except LookupError as error:
-        raise RequestFailed(f"cannot undo: {error}") from None
+        raise CommandFailed(f"cannot undo: {error}") from None

@@ -23,10 +23,6 @@ REFUSED_SECONDS = 30.0  # an API server that starts refuses requests until it ha
 PULL_SECONDS = 60.0  # a node tries three times meanwhile
 
 
-class NotDone(CommandFailed):
-    """The upgrade failed, or did not end in time."""
-
-
 @dataclass(frozen=True)
 class _State:
     """is_known: False if the text says why the state of the upgrade is not known yet."""
@@ -53,14 +49,10 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
                 if state.done:
                     return
     except TimeoutError:
-        raise NotDone(f"{name}: not done within {seconds:g} s: {why}") from None
-    raise await _failure(cluster, name, why)
-
-
-async def _failure(cluster: Cluster, name: str, text: str) -> NotDone:
+        raise CommandFailed(f"{name}: not done within {seconds:g} s: {why}") from None
     from hotupgrade_kubectl.commands import last_line  # noqa: PLC0415  (loads slowly)
 
-    return NotDone(f"{name}: {await last_line.with_last_line(cluster, name, text)}")
+    raise CommandFailed(f"{name}: {await last_line.with_last_line(cluster, name, why)}")
 
 
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:

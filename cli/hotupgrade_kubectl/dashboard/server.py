@@ -26,7 +26,7 @@ from hotupgrade_kubectl.client.api_request import CannotReach, Forbidden, NotFou
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.commands.dashboard_options import Dashboard
-from hotupgrade_kubectl.commands.request import RequestFailed, new_request, request
+from hotupgrade_kubectl.commands.request import new_request, request
 from hotupgrade_kubectl.commands.undo import undo
 from hotupgrade_kubectl.dashboard import guard
 from hotupgrade_kubectl.dashboard.source import Source
@@ -185,7 +185,7 @@ async def carry_out(cluster: Cluster, name: str, press: Press) -> str:
     """Carries out a button, with the code of the command that has its name. Returns what that
     prints, without the state: the page shows that. Raises CommandFailed."""
     if press.state != state_of(await cluster.hot_upgrade(name), press.verb):
-        raise RequestFailed(
+        raise CommandFailed(
             f"cannot {press.verb}: the upgrade has changed since the page showed this button"
         )
     output = io.StringIO()

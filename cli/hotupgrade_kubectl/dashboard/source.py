@@ -9,7 +9,6 @@ from kubernetes.aio import client
 
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME
-from hotupgrade_kubectl.client.access import may
 from hotupgrade_kubectl.client.api_request import Forbidden
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.mirror import Mirror
@@ -20,7 +19,7 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
-from hotupgrade_operator.for_plugin.objects import HOT_UPGRADES, PODS, workloads
+from hotupgrade_operator.for_plugin.objects import resources
 
 HOT_UPGRADE_SECONDS, EVENTS_SECONDS, AGENT_SECONDS, RIGHTS_SECONDS = 0.9, 3.0, 2.0, 10.0
 AGENT_TIMEOUT_SECONDS = 10.0
@@ -96,13 +95,13 @@ class Source:
 
     async def rights(self, found: HotUpgrade) -> Rights:
         ref, namespace = found.spec.workload_ref, found.metadata.namespace
-        ask = partial(may, self._api, namespace=namespace)
+        ask = Cluster(self._api, namespace).may
 
         async def read() -> Rights:
             return Rights(
-                request=await ask("patch", HOT_UPGRADES, name=found.name),
-                set_image=await ask("patch", workloads(ref.kind), name=ref.name),
-                read_agents=await ask("get", PODS, subresource="proxy"),
+                request=await ask("patch", resources.HOT_UPGRADES, name=found.name),
+                set_image=await ask("patch", resources.workloads(ref.kind), name=ref.name),
+                read_agents=await ask("get", resources.PODS, subresource="proxy"),
             )
 
         return await self._rights.get((namespace, found.name), read)
@@ -123,7 +122,7 @@ class Source:
         return Mirror(
             self._api,
             f"list HotUpgrades in {where}",
-            HOT_UPGRADES.path(self.scope),
+            resources.HOT_UPGRADES.path(self.scope),
             {},
             lambda raw: decode(raw, StoredHotUpgrade).read(),
         )
@@ -134,7 +133,7 @@ class Source:
             self._pods[namespace, name] = Mirror(
                 self._api,
                 f"list the pods in namespace {namespace}",
-                PODS.path(namespace),
+                resources.PODS.path(namespace),
                 {"labelSelector": f"{LABEL_NAME}={name}"},
                 lambda raw: decode(raw, Pod),
             )

@@ -12,30 +12,13 @@ from hotupgrade_api.resource_status import HotUpgradeStatus, PreflightLevel
 from hotupgrade_api.restart import OF_TEMPLATE, RestartOn
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_operator.for_plugin.manifests import (
-    ALLOW,
-    KUBERNETES,
-    NO_PROBE,
-    Cause,
-    Delivery,
-    Facts,
-    Finding,
-    Obstacle,
-    Planned,
-    Way,
-    delivery,
-    lasting_mounts,
-    plan_release,
-    startup,
-)
+from hotupgrade_operator.for_plugin import manifests, objects
+from hotupgrade_operator.for_plugin.manifests import Delivery, Facts, Planned, overlap_checks
 from hotupgrade_operator.for_plugin.objects import (
-    PROXIES,
-    TAG,
     Container,
-    Probe,
     Template,
     follows_workload,
-    image_source,
+    pod_template,
 )
 from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
@@ -98,7 +81,7 @@ class UnknownContainer(CannotEnable):
 def find_container(template: Template, workload: str, wanted: str) -> Container:
     """The app's container: the first of these signs that only one has. Raises CannotEnable."""
     containers = template.spec.containers
-    own = [each for each in containers if each.name not in PROXIES]
+    own = [each for each in containers if each.name not in objects.PROXIES]
     default = template.metadata.annotations.get(DEFAULT_CONTAINER)
     app_names = {template.metadata.labels.get(key) for key in ("app.kubernetes.io/name", "app")}
     signs = (
@@ -107,7 +90,7 @@ def find_container(template: Template, workload: str, wanted: str) -> Container:
         [each for each in own if each.name == workload],
         [each for each in own if _image_name(each) == workload],
         [each for each in own if each.ports],
-        [each for each in own if each.readiness_probe != Probe()],
+        [each for each in own if each.readiness_probe != pod_template.Probe()],
         [each for each in own if each.name in app_names],
         [each for each in own if _image_name(each) in app_names],
         [each for each in own if f"-{each.name}-" in f"-{workload}-"],  # Helm adds to the name
@@ -183,9 +166,11 @@ def labelled(workload: Object, name: str) -> Object:
 def with_findings(found: Planned, status: HotUpgradeStatus) -> Planned:
     """Adds what the operator has learned from the API server."""
 
-    def of(level: PreflightLevel) -> tuple[Obstacle, ...]:
+    def of(level: PreflightLevel) -> tuple[manifests.Obstacle, ...]:
         return tuple(
-            Obstacle(Cause.REQUIRES_RESTART, Finding(each.field, each.message), check)
+            manifests.Obstacle(
+                manifests.Cause.REQUIRES_RESTART, manifests.Finding(each.field, each.message), check
+            )
             for each in status.preflight
             for check in (PreflightCheck.ADMISSION, PreflightCheck.INJECTION)
             if (each.check, each.level) == (check, level)
@@ -236,20 +221,22 @@ def what_goes_hot(found: Planned) -> list[str]:
 
 def _about_signs(facts: Facts) -> str:
     """What depends on the running app."""
-    planned = delivery(replace(facts, identity_sign=KUBERNETES))
+    planned = manifests.delivery(replace(facts, identity_sign=manifests.KUBERNETES))
     then = "the old process stops first" if planned.stops_first else _not_hot(facts, planned)
     allow = " If it only reads from such a service, and locks nothing, add --overlap Allow."
     return (
-        f"If the app connects to {KUBERNETES} or a service registry, or locks a file in a volume, "
-        f"{then}.{'' if lasting_mounts(facts) else allow}"
+        f"If the app connects to {manifests.KUBERNETES} or a service registry, or locks a file "
+        f"in a volume, {then}.{'' if overlap_checks.lasting_mounts(facts) else allow}"
     )
 
 
 def _about_backups(facts: Facts, planned: Delivery) -> list[str]:
     spec, workload = facts.spec, facts.workload
-    if not any(lasting_mounts(facts)):
+    if not any(overlap_checks.lasting_mounts(facts)):
         return []
-    if image_source(spec.artifact) and (planned.way is not Way.KEEPER or facts.reruns.names):
+    if manifests.image_source(spec.artifact) and (
+        planned.way is not manifests.Way.KEEPER or facts.reruns.names
+    ):
         return [f"A release {ADDS_CONTAINERS}"]
     restarts = spec.restart_on and any(workload.objects.values())
     return [f"New configuration without a new image {ADDS_CONTAINERS}"] if restarts else []
@@ -257,14 +244,8 @@ def _about_backups(facts: Facts, planned: Delivery) -> list[str]:
 
 def warnings(found: Planned) -> list[str]:
     """Of a workload whose releases go hot."""
-    texts = [*unprobed(found), *(each.message for each in found.delivery.warnings)]
+    texts = [*found.unprobed, *(each.message for each in found.delivery.warnings)]
     return [] if found.delivery.obstacles else [f"Warn: {each}" for each in texts]
-
-
-def unprobed(found: Planned) -> list[str]:
-    """The warning for an app without any probe."""
-    lacks_probe = found.record.health.startswith(NO_PROBE) and not found.facts.spec.health.kind
-    return [found.record.health] if lacks_probe else []
 
 
 def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
@@ -276,7 +257,7 @@ def _about_the_stop(facts: Facts, planned: Delivery) -> list[str]:
     lines += _about_the_gap(facts, planned) + _about_two_processes(facts, planned)
     if planned.goes_back:
         return [*lines, "If the new version fails, the previous one starts again."]
-    paths = ", ".join(mount.mount_path for mount, _ in lasting_mounts(facts))
+    paths = ", ".join(mount.mount_path for mount, _ in overlap_checks.lasting_mounts(facts))
     data = f", because it may have migrated the data{f' in {paths}' if paths else ''}"
     return [
         *lines,
@@ -291,11 +272,11 @@ def _about_the_gap(facts: Facts, planned: Delivery) -> list[str]:
     return lines + [f"{each.text[0].upper()}{each.text[1:]}." for each in timers(facts, planned)]
 
 
-def timers(facts: Facts, planned: Delivery) -> list[Finding]:
+def timers(facts: Facts, planned: Delivery) -> list[manifests.Finding]:
     """What the probes add to a release that stops first."""
     if not planned.stops_first or (facts.spec.handoff.shorten_gap and not planned.has_peers):
         return []
-    times, _ = startup(msgspec.to_builtins(facts.app))
+    times, _ = manifests.startup(msgspec.to_builtins(facts.app))
     waits = {
         "a probe's initialDelaySeconds": times.delay_seconds,
         "the readiness probe's successThreshold": times.steady_seconds,
@@ -304,14 +285,16 @@ def timers(facts: Facts, planned: Delivery) -> list[Finding]:
     if not named:
         return []
     if planned.has_peers:
-        return [Finding("", f"while other pods serve, the new process waits for {named}")]
-    return [Finding("", f"clients also wait for {named}", SHORTEN)]
+        return [manifests.Finding("", f"while other pods serve, the new process waits for {named}")]
+    return [manifests.Finding("", f"clients also wait for {named}", SHORTEN)]
 
 
 def with_other_overlap(found: Planned, overlap: Overlap) -> Delivery:
     facts, changed = found.facts, msgspec.structs.replace
     spec = changed(facts.spec, handoff=changed(facts.spec.handoff, overlap=overlap))
-    return plan_release(spec, facts.workload, whole_images=facts.can_change_images).delivery
+    return manifests.plan_release(
+        spec, facts.workload, whole_images=facts.can_change_images
+    ).delivery
 
 
 def _not_hot(facts: Facts, planned: Delivery) -> str:
@@ -345,10 +328,12 @@ def _goes_hot_with_scope_image(found: Planned, overlap: Overlap) -> bool:
 
 def _about_two_processes(facts: Facts, planned: Delivery) -> list[str]:
     """Not for an app with data: two servers would write the same files."""
-    if lasting_mounts(facts) or all(each.finding.remedy != ALLOW for each in planned.reasons):
+    if overlap_checks.lasting_mounts(facts) or all(
+        each.finding.remedy != overlap_checks.ALLOW for each in planned.reasons
+    ):
         return []
     return ["If two processes may run at a time, enable it with --overlap Allow."]
 
 
 def _image_name(container: Container) -> str:
-    return TAG.sub("", container.image.partition("@")[0]).rpartition("/")[2]
+    return objects.TAG.sub("", container.image.partition("@")[0]).rpartition("/")[2]

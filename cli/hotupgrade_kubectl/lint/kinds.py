@@ -1,9 +1,7 @@
 """Pure: finds mistakes in `kind` and `apiVersion` of HotUpgrades and workloads."""
 
-import difflib
-
 from hotupgrade_api.resource import API_VERSION, GROUP, KIND, TEMPLATE_KIND
-from hotupgrade_kubectl.lint.structure import Wrong
+from hotupgrade_kubectl.lint.structure import Wrong, closest
 from hotupgrade_operator.for_plugin.objects import APPS, KINDS
 
 LIKE = 0.85  # HotUpgrad is like HotUpgrade; Upgrade, a kind of Harvester, is not
@@ -13,20 +11,14 @@ def wrong(api_version: str, kind: str) -> list[Wrong]:
     if not kind:
         return [(("kind",), "is missing", f"must be the kind of the object, such as {KIND}")]
     group = api_version.partition("/")[0]
-    meant = _like(kind, (KIND, TEMPLATE_KIND))
+    meant = closest(kind, (KIND, TEMPLATE_KIND), LIKE)
     if group == GROUP or meant:
         meant = meant or (TEMPLATE_KIND if "template" in kind.lower() else KIND)
         return _must_be(f"{GROUP}/{API_VERSION}", meant, api_version, kind)
     # Groups of others have a dot, and may have their own StatefulSet.
-    if "." not in group and (meant := _like(kind, KINDS)):
+    if "." not in group and (meant := closest(kind, KINDS, LIKE)):
         return _must_be(APPS, meant, api_version, kind)
     return []
-
-
-def _like(kind: str, known: tuple[str, ...]) -> str:
-    by_lower = {each.lower(): each for each in known}
-    near = difflib.get_close_matches(kind.lower(), by_lower, n=1, cutoff=LIKE)
-    return by_lower[near[0]] if near else ""
 
 
 def _must_be(right_version: str, right: str, api_version: str, kind: str) -> list[Wrong]:

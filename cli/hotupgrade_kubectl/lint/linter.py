@@ -5,7 +5,7 @@ error the later checks are skipped.
 """
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from functools import cache
 from typing import Any
 
@@ -15,21 +15,12 @@ import msgspec
 from hotupgrade_api import crd
 from hotupgrade_api.analysis import AnalysisTemplateSpec
 from hotupgrade_api.resource import GROUP, KIND, TEMPLATE_KIND, HotUpgradeSpec
-from hotupgrade_kubectl.lint import (
-    kinds,
-    object_metadata,
-    pods,
-    routes,
-    rules,
-    structure,
-    templates,
-    urls,
-)
+from hotupgrade_kubectl.lint import kinds, object_metadata, pods, references, structure, urls
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
 from hotupgrade_operator.for_plugin.features import cel, problem_of_spec, template_problem
 from hotupgrade_operator.for_plugin.manifests import check_spec_size
-from hotupgrade_operator.for_plugin.objects import is_domain
+from hotupgrade_operator.for_plugin.objects import labels
 from hotupgrade_operator.for_plugin.statuses import decode_problem
 
 
@@ -82,7 +73,7 @@ def _one(document: Document, rest: Index, has_metadata: bool) -> list[Finding]:
         remedy = "`kubectl apply --dry-run=server` checks the rules"
         warning = document.finding(("spec",), why, remedy, Severity.WARNING)
         return [warning, *_as_operator(document, value, rest)]
-    findings = [document.finding(*broken) for broken in rules.broken(value, schema)]
+    findings = [document.finding(*broken) for broken in _broken_rules(value, schema)]
     return findings or _as_operator(document, value, rest)
 
 
@@ -95,10 +86,10 @@ def _as_operator(document: Document, value: dict[str, Any], rest: Index) -> list
         check_spec_size(_as_sent(value["spec"]))
     except msgspec.DecodeError as error:
         return [document.finding(("spec",), decode_problem(error))]
-    why = problem_of_spec(spec) or templates.problem_of_use(document, spec, rest)
-    found = [*_reported(document, why), *templates.absent(document, spec, rest)]
+    why = problem_of_spec(spec) or references.problem_of_templates(document, spec, rest)
+    found = [*_reported(document, why), *references.absent_templates(document, spec, rest)]
     found += pods.checked(document, spec, rest)
-    return [*found, *routes.checked(document, spec, rest), *urls.checked(document)]
+    return [*found, *references.checked_route(document, spec, rest), *urls.checked(document)]
 
 
 def _as_sent(value: object) -> bytes:
@@ -107,7 +98,7 @@ def _as_sent(value: object) -> bytes:
 
 
 def _name(document: Document) -> list[Finding]:
-    if is_domain(document.name):
+    if labels.is_domain(document.name):
         return []
     what = f"{document.name!r} is not a valid name" if document.name else "is missing"
     remedy = "must consist of lower case letters, digits, - and ., such as web-1"
@@ -126,3 +117,26 @@ def _parted(why: str) -> tuple[Path, str]:
         return ("spec",), why
     parts = re.findall(r"\w+", found[1])
     return tuple(int(p) if p.isdigit() else p for p in parts), why[found.end() :]
+
+
+def _broken_rules(
+    value: Any, schema: structure.Schema, path: Path = ()
+) -> Iterator[tuple[Path, str]]:
+    """Path and message of each broken CEL rule. value: matches the schema's structure.
+
+    Rules with `oldSelf` apply only to updates:
+    https://kubernetes.io/docs/tasks/extend-kubernetes/custom-resources/custom-resource-definitions/#transition-rules
+    """
+    for rule in schema.get("x-kubernetes-validations", []):
+        if "oldSelf" in rule["rule"]:
+            continue
+        if not cel.compile(rule["rule"], {"self": cel.Kind.ANY}).evaluate({"self": value}):
+            yield path, rule["message"]
+    if isinstance(value, dict):
+        for name, part in value.items():
+            inner = schema.get("properties", {}).get(name) or schema.get("additionalProperties")
+            if inner:
+                yield from _broken_rules(part, inner, (*path, name))
+    elif isinstance(value, list):
+        for index, part in enumerate(value):
+            yield from _broken_rules(part, schema.get("items", {}), (*path, index))

@@ -13,7 +13,7 @@ import jsonschema
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
 from hotupgrade_kubectl.lint.structure import Wrong
-from hotupgrade_operator.for_plugin.objects import FORM, KEY_FORM, is_key, is_value
+from hotupgrade_operator.for_plugin.objects import labels
 
 _TEXT = {"type": "string"}
 _TEXTS = {"type": "object", "additionalProperties": _TEXT}
@@ -78,14 +78,14 @@ def _malformed(metadata: dict[str, Any]) -> Iterator[Wrong]:
         remedy = "must have at most 63 lower case letters, digits and -"
         yield ("namespace",), f"{namespace!r} is not a valid name", remedy
     for key, value in metadata.get("labels", {}).items():
-        if not (is_key(key) and is_value(value)):
-            yield ("labels", key), f"{value!r} is invalid", FORM
+        if not (labels.is_key(key) and labels.is_value(value)):
+            yield ("labels", key), f"{value!r} is invalid", labels.FORM
     for key in metadata.get("annotations", {}):
-        if not is_key(key.lower()):
-            yield ("annotations", key), "is not a valid key", KEY_FORM
+        if not labels.is_key(key.lower()):
+            yield ("annotations", key), "is not a valid key", labels.KEY_FORM
     for index, finalizer in enumerate(metadata.get("finalizers", [])):
-        if not is_key(finalizer):
-            yield ("finalizers", index), f"{finalizer!r} is invalid", KEY_FORM
+        if not labels.is_key(finalizer):
+            yield ("finalizers", index), f"{finalizer!r} is invalid", labels.KEY_FORM
     for field in ("creationTimestamp", "deletionTimestamp"):
         if field in metadata and not _TIMESTAMP.fullmatch(metadata[field]):
             yield (field,), f"{metadata[field]!r} is not a timestamp", "remove the field"

@@ -3,41 +3,25 @@
 It calls the functions that the operator uses.
 """
 
+from collections.abc import Iterator
 from dataclasses import replace
+from functools import cache
+from itertools import product
 from typing import Any
 
+import jsonschema
 import msgspec
 
-from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_PORT, METRICS_PORT
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
-from hotupgrade_kubectl.lint import object_metadata
-from hotupgrade_kubectl.lint import template as types
+from hotupgrade_api.structural_schema import structural
+from hotupgrade_kubectl.lint import object_metadata, structure
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
-from hotupgrade_kubectl.lint.template import Object
-from hotupgrade_operator.for_plugin.manifests import (
-    ARTIFACT_VARIABLE,
-    NO_PROBE,
-    WORKLOADS,
-    NotInjected,
-    can_replace,
-    kind_problem,
-    plan_release,
-    port_conflict,
-    scratch_volumes,
-)
-from hotupgrade_operator.for_plugin.objects import (
-    Claim,
-    Container,
-    LabelSelector,
-    Template,
-    Workload,
-    kernels_for,
-    pod_of,
-    read_workload,
-    without_nulls,
-)
+from hotupgrade_kubectl.lint.structure import Wrong
+from hotupgrade_operator.for_plugin import manifests, objects
+from hotupgrade_operator.for_plugin.manifests import NotInjected, plan_release, workload_rules
+from hotupgrade_operator.for_plugin.objects import Object, Template, Workload, labels, without_nulls
 
 MOST_NAMES = 10  # in a message
 TEMPLATE: Path = ("spec", "template")
@@ -50,8 +34,9 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     ref = spec.workload_ref
     group = ref.api_version.rpartition("/")[0]
     workload = rest.find(group, ref.kind, hot_upgrade.namespace, ref.name)
-    if why := kind_problem(ref):
-        return [hot_upgrade.finding(("spec", "workloadRef", "kind"), why, f"must be {WORKLOADS}")]
+    if why := workload_rules.kind_problem(ref):
+        remedy = f"must be {workload_rules.WORKLOADS}"
+        return [hot_upgrade.finding(("spec", "workloadRef", "kind"), why, remedy)]
     if workload is None:
         names = ", ".join(rest.names(group, ref.kind)[:MOST_NAMES])
         remedy = f"did you mean {names}?" if names else "check both files together"
@@ -65,20 +50,24 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
         template = msgspec.convert(raw, Template)
     except msgspec.ValidationError as error:
         return [workload.finding(TEMPLATE, f"cannot read the pod template: {error}")]
-    found = [*_label(hot_upgrade, workload, template), *_ports(workload, pod_of(template)["spec"])]
+    found = _label(hot_upgrade, workload, template)
+    found += _ports(workload, objects.pod_of(template)["spec"])
     found += _selector(workload, whole.get("selector"), template)
     try:
         planned = plan_release(spec, workload_of(workload, spec, rest), whole_images=True)
     except (NotInjected, ValueError) as error:
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
-    facts, decided, record = planned.facts, planned.delivery, planned.record
+    facts, decided = planned.facts, planned.delivery
     found += _replaces(hot_upgrade, facts.app, spec)
     warnings = [f"no release goes hot: {each.message}" for each in decided.obstacles if each.check]
-    usual = set(scratch_volumes(facts))  # no fault of a manifest; `enable` and Preflight name them
+    # No fault of a manifest; `enable` and Preflight name them.
+    usual = set(manifests.overlap_checks.scratch_volumes(facts))
     warnings = warnings or [each.message for each in decided.warnings if each.finding not in usual]
     found += [workload.finding(CONTAINERS, each, severity=Severity.WARNING) for each in warnings]
-    return [*found, *_probes(workload, record, spec)]
+    for each in planned.unprobed:
+        found.append(workload.finding(CONTAINERS, each, "set spec.health", Severity.WARNING))
+    return found
 
 
 def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Workload:
@@ -89,16 +78,17 @@ def workload_of(document: Document, spec: HotUpgradeSpec, rest: Index) -> Worklo
     written = {"metadata": {"ownerReferences": owners}, "spec": document.value.get("spec")}
     whole = msgspec.convert(without_nulls(written), Object)
     try:
-        workload = read_workload(msgspec.json.encode(whole), document.kind)
+        workload = objects.read_workload(msgspec.json.encode(whole), document.kind)
         if rest.nodes:
-            kernels = kernels_for(whole["spec"]["template"]["spec"], rest.nodes)
+            kernels = objects.kernels_for(whole["spec"]["template"]["spec"], rest.nodes)
             workload = replace(workload, kernels=kernels)
         claims = {}
         for name in workload.writable_claims(spec.container):
             claim = rest.find("", "PersistentVolumeClaim", document.namespace, name)
             if claim is None:
                 return workload
-            claims[name] = msgspec.convert(without_nulls(claim.value), Claim).spec.access_modes
+            read = msgspec.convert(without_nulls(claim.value), objects.Claim)
+            claims[name] = read.spec.access_modes
     except (msgspec.DecodeError, TypeError):
         return Workload(is_unreadable=True)
     return replace(workload, claims=claims)
@@ -110,21 +100,16 @@ def _misfits(workload: Document, template: Object) -> list[Finding]:
     def written(path: Path) -> str:
         return workload.written((*TEMPLATE, *path))
 
-    wrong = types.wrong(template, written)
+    wrong = structure.wrong(template, _template_validator(), written)
+    wrong = wrong or list(_quantities(template["spec"]))
     wrong = wrong or object_metadata.wrong(template.get("metadata") or {}, written)
     return [workload.finding((*TEMPLATE, *path), what, remedy) for path, what, remedy in wrong]
 
 
 def _ports(workload: Document, pod: Object) -> list[Finding]:
     """A warning, because the chart can set other ports for the agent."""
-    why = port_conflict(pod, {AGENT_PORT, METRICS_PORT})
+    why = manifests.port_conflict(pod, {AGENT_PORT, METRICS_PORT})
     return [workload.finding(CONTAINERS, why, severity=Severity.WARNING)] if why else []
-
-
-def _probes(workload: Document, record: InjectionRecord, spec: HotUpgradeSpec) -> list[Finding]:
-    if spec.health.kind or not record.health.startswith(NO_PROBE):
-        return []
-    return [workload.finding(CONTAINERS, record.health, "set spec.health", Severity.WARNING)]
 
 
 def _label(hot_upgrade: Document, workload: Document, template: Template) -> list[Finding]:
@@ -137,20 +122,21 @@ def _label(hot_upgrade: Document, workload: Document, template: Template) -> lis
     return [workload.finding((*TEMPLATE, "metadata", "labels"), message, remedy)]
 
 
-def _replaces(hot_upgrade: Document, app: Container, spec: HotUpgradeSpec) -> list[Finding]:
+def _replaces(hot_upgrade: Document, app: objects.Container, spec: HotUpgradeSpec) -> list[Finding]:
     """Otherwise only the launcher would report it, when the upgrade starts."""
     words = app.environment.words([*(app.command or spec.command), *app.args])
-    if spec.artifact is None or can_replace(spec.artifact, words):
+    if spec.artifact is None or workload_rules.can_replace(spec.artifact, words):
         return []
     message = f"{spec.artifact.replaces!r} is not a word of the container's command {words}"
-    remedy = f"must be one of its words, or use ${ARTIFACT_VARIABLE} in a shell command"
+    variable = workload_rules.ARTIFACT_VARIABLE
+    remedy = f"must be one of its words, or use ${variable} in a shell command"
     return [hot_upgrade.finding(("spec", "artifact", "replaces"), message, remedy)]
 
 
 def _selector(workload: Document, raw: Any, template: Template) -> list[Finding]:
     """raw: the selector, without empty fields."""
     try:
-        selector = msgspec.convert(raw or {}, LabelSelector)
+        selector = msgspec.convert(raw or {}, labels.LabelSelector)
     except msgspec.ValidationError as error:
         return [workload.finding(SELECTOR, f"cannot read the selector: {error}")]
     keys = selector.keys()
@@ -163,3 +149,27 @@ def _selector(workload: Document, raw: Any, template: Template) -> list[Finding]
         message = "does not select the pods of the template"
         return [workload.finding(SELECTOR, message, "must match spec.template.metadata.labels")]
     return []
+
+
+@cache
+def _template_validator() -> jsonschema.Draft4Validator:
+    types = [Template, objects.pod_template.VolumeSource]
+    schemas, definitions = msgspec.json.schema_components(types)
+    template, source = (structural(each, definitions, {}) for each in schemas)
+    volume = template["properties"]["spec"]["properties"]["volumes"]["items"]
+    volume |= {"properties": {"name": {"type": "string"}}, "required": ["name"]}
+    volume["additionalProperties"] = source  # each kind of volume has a key of its own
+    return jsonschema.Draft4Validator(template)
+
+
+def _quantities(spec: Object) -> Iterator[Wrong]:
+    """Those that cannot be read. The schema has no type for them."""
+    owners: dict[Path, Object] = {("spec",): spec}
+    for field in ("containers", "initContainers"):
+        owners |= {("spec", field, at): each for at, each in enumerate(spec.get(field, []))}
+    for (path, owner), kind in product(owners.items(), ("limits", "requests")):
+        for name, value in owner.get("resources", {}).get(kind, {}).items():
+            try:
+                objects.parse_quantity(value)
+            except ValueError as error:
+                yield (*path, "resources", kind, name), str(error), ""

@@ -11,7 +11,7 @@ from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, NetworkPolicyMod
 from hotupgrade_kubectl.lint import kinds, network
 from hotupgrade_kubectl.lint.choice import CANNOT_PLAN, is_workload, planned, workloads_with_specs
 from hotupgrade_kubectl.lint.document import Document, Index
-from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, unprobed, with_other_overlap
+from hotupgrade_kubectl.lint.enabling import UnknownContainer, timers, with_other_overlap
 from hotupgrade_operator.for_plugin.features import POLICY_KIND
 from hotupgrade_operator.for_plugin.manifests import Finding, Planned, Way, owner
 from hotupgrade_operator.for_plugin.objects import NodeObject
@@ -114,7 +114,7 @@ def _filled(row: Scanned, plan: Planned, policies: Sequence[Document]) -> Scanne
     if obstacles := obstacles + [each.finding for each in found.obstacles]:
         way = WAYS[Way.ROLLING if found.way else None]
         return msgspec.structs.replace(row, way=way, obstacles=_notes(obstacles))
-    texts = unprobed(plan)
+    texts = plan.unprobed
     if LABEL_NAME in plan.facts.workload.spec.template.metadata.labels and not row.enabled:
         texts.append(SPEC_UNKNOWN.format(label=LABEL_NAME))
     warnings = [*(Finding("", text) for text in texts), *(each.finding for each in found.warnings)]

@@ -5,7 +5,7 @@ The schema is OpenAPI 3.0's dialect, whose exclusiveMinimum is a flag, as in JSO
 
 import difflib
 import re
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 import jsonschema
@@ -162,11 +162,15 @@ def _needed(error: Any, name: str) -> str:
     return f"must be {kind}" if kind else ""
 
 
-def _nearest(name: str, known: Iterable[str]) -> str:
-    names = list(known)
-    by_lower = {each.lower(): each for each in names}
-    near = difflib.get_close_matches(name.lower(), by_lower, n=1)
-    wanted = by_lower[near[0]] if near else f"one of {', '.join(names)}"
+def closest(name: str, known: Iterable[str], cutoff: float = 0.6) -> str:
+    """The known name that was probably meant, in any letter case; empty if none is so similar."""
+    by_lower = {each.lower(): each for each in known}
+    near = difflib.get_close_matches(name.lower(), by_lower, n=1, cutoff=cutoff)
+    return by_lower[near[0]] if near else ""
+
+
+def _nearest(name: str, known: Sequence[str]) -> str:
+    wanted = closest(name, known) or f"one of {', '.join(known)}"
     return f"must be {wanted}"
 
 

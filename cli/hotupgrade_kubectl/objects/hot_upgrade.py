@@ -8,7 +8,7 @@ from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
 from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus
 from hotupgrade_kubectl.objects import older_status
 from hotupgrade_operator.for_plugin import statuses
-from hotupgrade_operator.for_plugin.statuses import ConditionType
+from hotupgrade_operator.for_plugin.statuses import ConditionType, revisions
 
 
 class _Annotations(msgspec.Struct, frozen=True):
@@ -51,12 +51,12 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     @property
     def artifact(self) -> Artifact | None:
         """The spec's; an image has its digest, as soon as the operator knows it."""
-        return statuses.wanted_artifact(self.spec.artifact, self.status)
+        return revisions.wanted_artifact(self.spec.artifact, self.status)
 
     @property
     def wanted(self) -> str:
         """The spec's revision."""
-        return statuses.wanted_revision(self.artifact, self.status)
+        return revisions.wanted_revision(self.artifact, self.status)
 
     @property
     def is_rejected(self) -> bool:
@@ -92,7 +92,7 @@ class HotUpgrade(msgspec.Struct, frozen=True):
         return self.status.is_true(condition)
 
     def name_of(self, revision: str, version: str) -> str:
-        return statuses.version_name(revision, version, self.status)
+        return revisions.version_name(revision, version, self.status)
 
     @property
     def stable(self) -> str:

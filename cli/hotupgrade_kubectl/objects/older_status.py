@@ -10,7 +10,7 @@ from hotupgrade_api.resource_status import (
 )
 from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.for_plugin.objects import HoldState, Workload
-from hotupgrade_operator.for_plugin.statuses import WAITED_FOR, PreflightCheck, Reason, may_roll
+from hotupgrade_operator.for_plugin.statuses import PreflightCheck, Reason, condition, may_roll
 
 
 def is_halted(status: HotUpgradeStatus) -> bool:
@@ -39,7 +39,7 @@ def delivery(spec: HotUpgradeSpec, status: HotUpgradeStatus) -> DeliveryStatus:
         (status.image.refused and status.phase != Phase.STABLE, unable, status.image.refused),
         (ready.reason == Reason.WORKLOAD_ROLLING, rolls, ready.message),
         (spec.strategy.type == "RollingUpdate", rolls, "spec.strategy.type is RollingUpdate"),
-        (checked.reason in WAITED_FOR, blocked, checked.message),
+        (checked.reason in condition.WAITED_FOR, blocked, checked.message),
         (checked.status == "False", unable, checked.message),
         (capable.status == "False", unable, capable.message),
         (fallback.status == "True", rolls, recorded or why),

@@ -1,7 +1,7 @@
 """`lint --cluster`: preflight checks of a HotUpgrade by name, or of a manifest before it is
 applied. Nothing is written to the cluster."""
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -24,10 +24,6 @@ from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 T = TypeVar("T")
 
 
-class NotChecked(CommandFailed):
-    """The operator has not run the preflight checks for the current spec."""
-
-
 @dataclass(frozen=True)
 class Preflight:
     """name: NAMESPACE/NAME."""
@@ -37,10 +33,10 @@ class Preflight:
 
 
 async def by_name(api: client.ApiClient, namespace: str, name: str) -> Preflight:
-    """Raises NotChecked, NotFound and CannotReach."""
+    """Raises CommandFailed, also if the operator has not checked the current spec."""
     found = await Cluster(api, namespace).hot_upgrade(name)
     if why := not_checked(found):
-        raise NotChecked(f"cannot check {name}: {why}")
+        raise CommandFailed(f"cannot check {name}: {why}")
     return Preflight(f"{namespace}/{name}", found.status.preflight)
 
 
@@ -64,8 +60,7 @@ async def by_manifest(
         applied = None
     findings = of_manifest(spec, workload, pods, applied)
     if workload.found and all(finding.check != PreflightCheck.ROUTES for finding in findings):
-        labels = workload.spec.template.metadata.labels or None  # empty for a custom workload
-        findings += await Routes(cluster, hot_upgrade, rest, labels).findings(spec)
+        findings += await _of_route(cluster, hot_upgrade, spec, workload, rest)
     return Preflight(f"{namespace}/{hot_upgrade.name}", findings)
 
 
@@ -86,40 +81,31 @@ async def _of_cluster(cluster: Cluster, spec: HotUpgradeSpec) -> Workload:
         return Workload(found=False)
 
 
-@dataclass(frozen=True)
-class Routes:
-    """Whether the route of one manifest could be steered, by the operator's own rules.
+async def _of_route(
+    cluster: Cluster, hot_upgrade: Document, spec: HotUpgradeSpec, workload: Workload, rest: Index
+) -> list[PreflightFinding]:
+    """Whether the route could be steered, by the operator's own rules. Empty without a route."""
 
-    rest: every object of the files. pods: the labels of the workload's.
-    """
-
-    cluster: Cluster
-    hot_upgrade: Document
-    rest: Index
-    pods: Mapping[str, str] | None
-
-    async def findings(self, spec: HotUpgradeSpec) -> list[PreflightFinding]:
-        """Empty if the spec has no route."""
-        if (routing := spec.traffic_routing) is None:
-            return []
-        try:
-            return await route_findings(routing, self.hot_upgrade.name, self.pods, self._one)
-        except CannotReach as error:
-            level = PreflightLevel.WARN.value
-            return [PreflightFinding(check=PreflightCheck.ROUTES, level=level, message=str(error))]
-
-    async def _one(self, resource: Resource, name: str, kind: type[T]) -> T | None:
-        """The object from the files, or else from the cluster; None if it exists in neither. Raises
-        CannotReach."""
-        singular, namespace = resource.plural.removesuffix("s"), self.hot_upgrade.namespace
-        if each := self.rest.find(resource.group, singular, namespace, name):
+    async def read(resource: Resource, name: str, kind: type[T]) -> T | None:
+        """The object from the files, or else from the cluster; None if it exists in neither."""
+        singular = resource.plural.removesuffix("s")
+        if each := rest.find(resource.group, singular, hot_upgrade.namespace, name):
             raw = msgspec.json.encode(without_nulls(each.value))
         else:
             try:
-                raw = await self.cluster.route_object(resource, name)
+                raw = await cluster.route_object(resource, name)
             except NotFound:
                 return None
         try:
             return decode(raw, kind)
         except msgspec.DecodeError as error:
             raise CannotReach(f"cannot read {resource.plural} {name}: {error}") from error
+
+    if spec.traffic_routing is None:
+        return []
+    labels = workload.spec.template.metadata.labels or None  # empty for a custom workload
+    try:
+        return await route_findings(spec.traffic_routing, hot_upgrade.name, labels, read)
+    except CannotReach as error:
+        level = PreflightLevel.WARN.value
+        return [PreflightFinding(check=PreflightCheck.ROUTES, level=level, message=str(error))]

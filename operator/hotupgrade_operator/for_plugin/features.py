@@ -10,19 +10,8 @@ from hotupgrade_api.analysis import Analysis, AnalysisTemplateSpec
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec
 from hotupgrade_operator.admission.injection.inject import inject, without_injection
-from hotupgrade_operator.features.analysis import cel
-from hotupgrade_operator.features.analysis.templates import (
-    TemplateError,
-    Templates,
-    expanded,
-    metrics_of,
-    template_names,
-)
-from hotupgrade_operator.features.analysis.validation import (
-    ANY_HOSTS,
-    analysis_problem,
-    metrics_problem,
-)
+from hotupgrade_operator.features.analysis import cel, templates, validation
+from hotupgrade_operator.features.analysis.templates import TemplateError, template_names
 from hotupgrade_operator.features.autoscalers.misreadings import Misreading, misreadings, pod_size
 from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     ResourceAutoscaler,
@@ -30,20 +19,9 @@ from hotupgrade_operator.features.autoscalers.resource_autoscaler import (
     StoredHorizontal,
     StoredScaledObject,
 )
-from hotupgrade_operator.features.network_policies.connections import (
-    Connection,
-    Decisions,
-    Endpoint,
-    PodEndpoint,
-)
-from hotupgrade_operator.features.network_policies.types import (
-    API_VERSION,
-    KIND,
-    POLICIES,
-    Metadata,
-    Policy,
-    Spec,
-)
+from hotupgrade_operator.features.network_policies import connections, types
+from hotupgrade_operator.features.network_policies.connections import Endpoint, PodEndpoint
+from hotupgrade_operator.features.network_policies.types import API_VERSION, KIND, POLICIES
 from hotupgrade_operator.for_plugin.manifests import injection_for
 from hotupgrade_operator.for_plugin.objects import pod_of, without_nulls
 from hotupgrade_operator.objects.kube.dry_run import plain_pod, to_inject
@@ -69,11 +47,12 @@ def template_problem(template: AnalysisTemplateSpec) -> str:
     """Begins with the path of a field; empty if there is none."""
     args = {each.name: SOME_VALUE for each in template.args if each.value is None}
     try:
-        metrics = metrics_of(msgspec.structs.replace(template, provider=None), args)
+        metrics = templates.metrics_of(msgspec.structs.replace(template, provider=None), args)
     except TemplateError as error:
         return f"spec: {error}"
     provider = template.provider or msgspec.convert(SOME_ANALYSIS, Analysis).provider
-    why = metrics_problem(Analysis(provider=provider, metrics=metrics), ANY_HOSTS)
+    analysis = Analysis(provider=provider, metrics=metrics)
+    why = validation.metrics_problem(analysis, validation.ANY_HOSTS)
     return f"spec.{why}" if why else ""
 
 
@@ -97,13 +76,13 @@ def opening_policy(namespace: str, name: str) -> Object:
 
 def problem_of_spec(spec: HotUpgradeSpec) -> str:
     """With its analysis. Empty if there is none."""
-    return spec_problem(spec) or analysis_problem(spec)
+    return spec_problem(spec) or validation.analysis_problem(spec)
 
 
-def expansion_problem(spec: HotUpgradeSpec, templates: Templates) -> str:
+def expansion_problem(spec: HotUpgradeSpec, known: templates.Templates) -> str:
     """Why the spec cannot use these templates; empty if it can."""
     try:
-        expanded(spec, templates)
+        templates.expanded(spec, known)
     except TemplateError as error:
         return str(error)
     return ""
@@ -116,11 +95,12 @@ def blocking_policies(
     read = []
     for name, written in specs:
         with suppress(msgspec.ValidationError):  # the API server would refuse it
-            spec = msgspec.convert(without_nulls(written), Spec)
-            read.append(Policy(Metadata(namespace, name), spec))
+            spec = msgspec.convert(without_nulls(written), types.Spec)
+            read.append(types.Policy(types.Metadata(namespace, name), spec))
     pod = PodEndpoint(namespace, labels)
-    connection = Connection(Endpoint(pod=OPERATOR), Endpoint(pod=pod), AGENT_PORT)
-    return sorted({each.metadata.name for each in Decisions(read).decide(connection).selected_by})
+    connection = connections.Connection(Endpoint(pod=OPERATOR), Endpoint(pod=pod), AGENT_PORT)
+    decision = connections.Decisions(read).decide(connection)
+    return sorted({each.metadata.name for each in decision.selected_by})
 
 
 def pod_for_dry_run(hot_upgrade: str, spec: HotUpgradeSpec, workload: Object) -> Object:

@@ -16,13 +16,9 @@ from hotupgrade_operator.objects.default_probes import NO_PROBE, startup
 from hotupgrade_operator.objects.hot_upgrade import check_spec_size
 from hotupgrade_operator.objects.kube.pod_template import Template
 from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.delivery import overlap_checks
 from hotupgrade_operator.release.delivery.cluster_checks import owner
 from hotupgrade_operator.release.delivery.facts import Facts, scope_of
-from hotupgrade_operator.release.delivery.overlap_checks import (
-    ALLOW,
-    lasting_mounts,
-    scratch_volumes,
-)
 from hotupgrade_operator.release.delivery.table import delivery
 from hotupgrade_operator.release.model.delivery import (
     OVERLAPPING,
@@ -36,12 +32,7 @@ from hotupgrade_operator.release.model.identity import KUBERNETES
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.status.preflight import template_findings
-from hotupgrade_operator.release.validation.workload import (
-    ARTIFACT_VARIABLE,
-    WORKLOADS,
-    can_replace,
-    kind_problem,
-)
+from hotupgrade_operator.release.validation import workload as workload_rules
 from hotupgrade_operator.release.wanted.drift import missing_launcher
 
 
@@ -52,6 +43,12 @@ class Planned:
     facts: Facts
     delivery: Delivery
     record: InjectionRecord
+
+    @property
+    def unprobed(self) -> list[str]:
+        """The warning for an app without any probe."""
+        lacks_probe = self.record.health.startswith(NO_PROBE) and not self.facts.spec.health.kind
+        return [self.record.health] if lacks_probe else []
 
 
 def plan_release(spec: HotUpgradeSpec, workload: Workload, *, whole_images: bool) -> Planned:

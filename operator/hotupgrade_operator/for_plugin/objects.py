@@ -5,45 +5,20 @@ from typing import Any
 import msgspec
 
 from hotupgrade_api.json_input import decode
-from hotupgrade_operator.objects.kube.labels import (
-    FORM,
-    KEY_FORM,
-    LabelSelector,
-    is_domain,
-    is_key,
-    is_value,
-)
+from hotupgrade_operator.objects.kube import labels, pod_template
+from hotupgrade_operator.objects.kube import resource as resources
 from hotupgrade_operator.objects.kube.node import NODES, NodeObject, kernels_for
 from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner, is_member
-from hotupgrade_operator.objects.kube.pod_template import (
-    Container,
-    Probe,
-    Template,
-    VolumeSource,
-    app_container,
-)
+from hotupgrade_operator.objects.kube.pod_template import Container, Template
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
-from hotupgrade_operator.objects.kube.resource import (
-    CLAIMS,
-    EVENTS,
-    HOT_UPGRADES,
-    PODS,
-    Object,
-    Resource,
-    workloads,
-)
+from hotupgrade_operator.objects.kube.resource import Object, ObjectName, Resource
 from hotupgrade_operator.objects.kube.service_mesh import PROXIES
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, HoldState
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.workload import Claim, Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
-from hotupgrade_operator.release.model.image_source import (
-    TAG,
-    follows_workload,
-    image_source,
-    tag_of,
-)
+from hotupgrade_operator.release.model.image_source import TAG, follows_workload, tag_of
 from hotupgrade_operator.release.validation.workload import APPS, KINDS
 
 

@@ -10,26 +10,13 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, may_roll
-from hotupgrade_operator.release.model.condition import (
-    WAITED_FOR,
-    ConditionType,
-    PreflightCheck,
-    Reason,
-)
+from hotupgrade_operator.release.model import condition, revisions
+from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.image_source import followed_scope
 from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.metric_results import PAUSING
 from hotupgrade_operator.release.model.observation import UNREAD, Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolved
-from hotupgrade_operator.release.model.revisions import (
-    entry,
-    last_accepted,
-    previous_stable,
-    target_of,
-    version_name,
-    wanted_artifact,
-    wanted_revision,
-)
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout import stable_versions
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS, handle
@@ -49,10 +36,13 @@ def why_refused(  # noqa: PLR0913
     now: datetime,
 ) -> str:
     """Empty if the operator would carry it out. invalid: why it has refused the spec, if it has."""
-    resolved = msgspec.structs.replace(spec, artifact=wanted_artifact(spec.artifact, status))
+    artifact = revisions.wanted_artifact(spec.artifact, status)
+    resolved = msgspec.structs.replace(spec, artifact=artifact)
     seen = Observation(*key, "", generation, resolved, status, request=str(request))
     found = Invalid(invalid) if invalid else Resolved()
-    target = last_accepted(status) if invalid else target_of(seen, resolved, status)
+    target = (
+        revisions.last_accepted(status) if invalid else revisions.target_of(seen, resolved, status)
+    )
     scope = followed_scope(spec.artifact)
     decided = delivery(Facts.of_reconcile(seen, resolved, scope, "", ""))
     release = Release.LEFT_TO_WORKLOAD if scope else Release.NAMED

@@ -11,7 +11,7 @@ from hotupgrade_kubectl.commands.undo import stable_versions_of
 from hotupgrade_kubectl.dashboard.view.words import Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.for_plugin.objects import follows_workload
-from hotupgrade_operator.for_plugin.statuses import previous_stable, stable_versions
+from hotupgrade_operator.for_plugin.statuses import revisions, stable_versions
 
 # The label, its tone, and the question before it is carried out.
 REQUESTS = {
@@ -62,7 +62,7 @@ def buttons(found: HotUpgrade, rights: Rights, now: datetime) -> list[Button]:
     useful = {Verb.PROMOTE_FULL: has_steps, Verb.RESTART: found.status.phase == Phase.STABLE}
     for verb, (label, tone, question) in REQUESTS.items():
         is_useful = useful.get(verb, True)
-        if rights.request and is_useful and _is_possible(found, Request(verb, "page"), now):
+        if rights.request and is_useful and not refusal(Request(verb, "page"), found, now):
             asked = question.format(target=found.target, stable=found.stable)
             made.append(Button(label, tone, asked, Press(verb, state_of(found, verb))))
     # After a rollback, the workload still names the failed image.
@@ -81,7 +81,7 @@ def undo_button(
         question = f"Set the image of {ref.kind} {ref.name} to {version.key}?"
     else:
         wanted = Request(Verb.UNDO_TO, f"{version.key}/page")
-        allowed = rights.request and _is_possible(found, wanted, now)
+        allowed = rights.request and not refusal(wanted, found, now)
         name = found.name_of(version.key, "")
         question = f"Go back to {name} in every pod, without steps?"
     if found.is_halted or found.delivery.way == DeliveryWay.STOP_FIRST:
@@ -95,9 +95,5 @@ def _previous(found: HotUpgrade) -> stable_versions.StableVersion | None:
     versions = stable_versions_of(found)
     if follows_workload(found.spec.artifact):
         return next((each for each in versions if each.key != found.status.image.ref), None)
-    revision = previous_stable(found.status).revision
+    revision = revisions.previous_stable(found.status).revision
     return next((each for each in versions if each.key == revision), None)
-
-
-def _is_possible(found: HotUpgrade, request: Request, now: datetime) -> bool:
-    return not refusal(request, found, now)

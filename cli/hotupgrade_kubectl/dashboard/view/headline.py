@@ -8,7 +8,7 @@ from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.words import Label, Tone
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.for_plugin.objects import seconds_since
-from hotupgrade_operator.for_plugin.statuses import PAUSING, ConditionType, Reason, entry
+from hotupgrade_operator.for_plugin.statuses import PAUSING, ConditionType, Reason, revisions
 
 PHASES: dict[str, Label] = {
     Phase.STABLE: Label("Stable", Tone.GOOD),
@@ -79,7 +79,7 @@ def _all_run(found: HotUpgrade) -> str:
 def _rolled_back(found: HotUpgrade, now: datetime) -> tuple[str, str]:
     status = found.status
     name = found.name_of(status.rejected_revision, "")
-    known = entry(status, status.rejected_revision)
+    known = revisions.entry(status, status.rejected_revision)
     why = f"{known.reason}: {known.message}" if known else ""
     if status.phase == Phase.ROLLING_BACK:
         back = f"{status.updated_pods:,} of {words.counted(status.pods, 'pod')}"

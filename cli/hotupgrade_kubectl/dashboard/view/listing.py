@@ -5,16 +5,10 @@ from datetime import datetime
 
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.resource_status import DeliveryWay, Phase
+from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.headline import REPLACING, headline, needs_attention, phase
 from hotupgrade_kubectl.dashboard.view.paging import Paging, Query, paged
-from hotupgrade_kubectl.dashboard.view.words import (
-    Label,
-    Tone,
-    View,
-    arriving,
-    condition,
-    is_upgrading,
-)
+from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_operator.for_plugin.statuses import ConditionType
 
@@ -22,7 +16,7 @@ MOST_ROWS = 48
 FILTERS: dict[str, tuple[str, Callable[[HotUpgrade], bool]]] = {
     "": ("All", lambda _: True),
     "attention": ("Needs attention", needs_attention),
-    "upgrading": ("Upgrading", is_upgrading),
+    "upgrading": ("Upgrading", words.is_upgrading),
 }
 
 
@@ -68,7 +62,12 @@ def listing(found: Sequence[HotUpgrade], namespace: str, query: Query, now: date
     _, is_wanted = FILTERS.get(query.only, FILTERS[""])
     wanted = [each for each in found if is_wanted(each) and query.matches(_words(each))]
     wanted.sort(
-        key=lambda h: (not needs_attention(h), not is_upgrading(h), h.metadata.namespace, h.name)
+        key=lambda h: (
+            not needs_attention(h),
+            not words.is_upgrading(h),
+            h.metadata.namespace,
+            h.name,
+        )
     )
     rows, paging = paged(wanted, query, MOST_ROWS)
     scope = f"namespace {namespace}" if namespace else "all namespaces"
@@ -77,7 +76,7 @@ def listing(found: Sequence[HotUpgrade], namespace: str, query: Query, now: date
 
 def summary(found: HotUpgrade, now: datetime) -> Summary:
     status, ref, steps = found.status, found.spec.workload_ref, len(found.spec.strategy.steps)
-    at_step = is_upgrading(found) and status.current_step_index < steps
+    at_step = words.is_upgrading(found) and status.current_step_index < steps
     return Summary(
         namespace=found.metadata.namespace,
         name=found.name,
@@ -96,11 +95,11 @@ def _shares(found: HotUpgrade) -> list[Share]:
     status = found.status
     if not status.pods or found.is_halted:  # its weights count a pod without a process as stable
         return []
-    if is_upgrading(found):
-        other = Share(arriving(found), status.weights.update, Tone.NEW)
+    if words.is_upgrading(found):
+        other = Share(words.arriving(found), status.weights.update, Tone.NEW)
     elif status.phase == Phase.ROLLING_BACK:
         other = Share(found.name_of(status.rejected_revision, ""), status.weights.update, Tone.BAD)
-    elif condition(found, ConditionType.READY).reason in REPLACING:
+    elif words.condition(found, ConditionType.READY).reason in REPLACING:
         return []  # the status does not tell the pods of two images apart
     else:
         return [Share(found.stable, 100, Tone.GOOD)]
@@ -108,7 +107,7 @@ def _shares(found: HotUpgrade) -> list[Share]:
 
 
 def _words(found: HotUpgrade) -> str:
-    names = (found.spec.workload_ref.name, phase(found).text, found.stable, arriving(found))
+    names = (found.spec.workload_ref.name, phase(found).text, found.stable, words.arriving(found))
     return " ".join((f"{found.metadata.namespace}/{found.name}", *names))
 
 
@@ -116,7 +115,7 @@ def way(found: HotUpgrade) -> Label:
     """Whether the present upgrade, or the next one, is hot or replaces pods, and why."""
     why = f"because {without_secrets(found.delivery.message)}"
     match found.delivery.way:
-        case DeliveryWay.SIDE_BY_SIDE if is_upgrading(found):
+        case DeliveryWay.SIDE_BY_SIDE if words.is_upgrading(found):
             return Label("Hot", Tone.GOOD, "the pods keep running")
         case DeliveryWay.SIDE_BY_SIDE:
             return Label("Hot", Tone.GOOD, "the pods are ready for a hot upgrade")

@@ -7,16 +7,9 @@ from datetime import datetime
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.launcher_status import ProcessState
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_kubectl.dashboard.view import words
 from hotupgrade_kubectl.dashboard.view.paging import Paging, Query, paged
-from hotupgrade_kubectl.dashboard.view.words import (
-    Label,
-    Tone,
-    View,
-    arriving,
-    counted,
-    duration,
-    revision_tones,
-)
+from hotupgrade_kubectl.dashboard.view.words import Label, Tone, View
 from hotupgrade_kubectl.objects import agent_metrics
 from hotupgrade_kubectl.objects.agent_metrics import Process, Processes
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
@@ -75,7 +68,7 @@ def pods(seen: Snapshot, query: Query, now: datetime) -> Pods:
         "failed",
         "in a hot upgrade",
         "not ready",
-        arriving(found),
+        words.arriving(found),
         found.stable,
         "other version",
     )
@@ -137,10 +130,12 @@ def _card(seen: Snapshot, pod: Pod, kind: str, now: datetime) -> Card:
     if pod.name in seen.processes and (state := agent_metrics.gap_state(measured)):
         notes.append(Label(state.capitalize(), Tone.WAITS, agent_metrics.GAP_STATES[state]))
     if restarts := pod.restarts + measured.app_restarts:
-        notes.append(Label(counted(restarts, "restart"), Tone.WAITS))
+        notes.append(Label(words.counted(restarts, "restart"), Tone.WAITS))
     for each in found.status.connections:
         if each.pod == pod.name and each.cut:
-            notes.append(Label(f"{counted(each.cut, 'connection')} cut by the drain", Tone.WAITS))
+            notes.append(
+                Label(f"{words.counted(each.cut, 'connection')} cut by the drain", Tone.WAITS)
+            )
         if each.pod == pod.name and not measured.running and (each.old or each.new):
             notes.append(Label("Open connections", Tone.PLAIN, f"{each.old} old, {each.new} new"))
     notes += filter(None, [instant_rollback(found, measured, now)])
@@ -160,7 +155,7 @@ def _row(found: HotUpgrade, process: Process) -> ProcessRow:
     name = found.name_of(program_of(process.revision), "")
     return ProcessRow(
         version=f"{name} restarted" if restart_of(process.revision) else name,
-        tone=revision_tones(found).get(process.revision, Tone.PLAIN),
+        tone=words.revision_tones(found).get(process.revision, Tone.PLAIN),
         state=process.state,
         share=process.weight,
         connections=process.connections,
@@ -193,5 +188,9 @@ def instant_rollback(found: HotUpgrade, measured: Processes, now: datetime) -> L
         left = window - seconds_since(status.window_started_at, now)
     else:
         left = 0
-    text = f"{duration(left)} left" if left > 0 or measured.flipped_at else "until the upgrade ends"
+    text = (
+        f"{words.duration(left)} left"
+        if left > 0 or measured.flipped_at
+        else "until the upgrade ends"
+    )
     return Label("Instant rollback", Tone.GOOD, text)
