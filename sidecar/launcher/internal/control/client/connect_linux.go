@@ -39,7 +39,11 @@ func isSameSocket(a, b string) bool { return sockaddr.RealPath(a) == sockaddr.Re
 // connect uses the address that clients use. A mark on the connection selects the process.
 func (u ProbeURL) connect(g protocol.ProcessGeneration, socket protocol.SocketStatus) (Connection, error) {
 	if u.unix != "" {
-		return netfd.DialUnix(socket.ProbePath, probeTimeout)
+		connection, err := netfd.DialUnix(socket.ProbePath, probeTimeout)
+		if err != nil {
+			return nil, err
+		}
+		return connection, nil
 	}
 	if u.localhost && strings.HasPrefix(socket.Address, "[::1]") {
 		u.to = netip.AddrPortFrom(netip.IPv6Loopback(), u.to.Port())

@@ -22,8 +22,8 @@ func Sleep(c Clock, cancel <-chan struct{}, d time.Duration) (canceled bool) {
 func Finishes(timeout time.Duration, work func()) (inTime bool) {
 	done := make(chan struct{})
 	go func() {
-		defer close(done)
 		work()
+		close(done)
 	}()
 	select {
 	case <-done:
