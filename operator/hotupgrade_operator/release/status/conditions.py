@@ -65,7 +65,7 @@ def conditions(
     stalled = refused or rejected is not None or stuck
     changes_pods = plan.goal in MOVES_PODS and not (complete or stuck)
     moving = (wanted.is_pulling or changes_pods) and not completion.is_scaled_to_zero(wanted)
-    ends_rollout = complete and ready.reason in (Reason.WORKLOAD_ROLLING, Reason.UPGRADING)
+    ends_rollout = complete and (after.awaits_last_pod or ready.reason == Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
     progress, other = progress_text(wanted, after, plan), other_image(plan)
     return {

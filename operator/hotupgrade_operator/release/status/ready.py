@@ -290,8 +290,7 @@ def _in_progress(
         return false(plan.network.reason, f"{progress}; {plan.network.message}")
     if not plan.standings:
         return _no_pods(wanted)
-    # Only the reason says that a rolling update has not ended. If it changed while the last pod's
-    # agent starts, the release would succeed before that pod is ready.
+    # The last pod of a rolling update may wait for its agent. That is no hot upgrade.
     rolls = None if wanted.release.holds_rollout else _waits_for_workload(wanted, after, progress)
     return rolls or false(Reason.UPGRADING, progress)
 

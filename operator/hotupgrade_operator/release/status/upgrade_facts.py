@@ -100,9 +100,7 @@ def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: 
         return False
     if not wanted.follows_workload:
         return True
-    if plan.goal in AFTER_REJECTION or status.awaits_last_pod:
-        return False
-    if status.pods and not status.ready_pods:
+    if plan.goal in AFTER_REJECTION or (status.pods and not status.ready_pods):
         return False
     # With OnDelete or a partition, pods keep the old image although no rollout is under way.
     replaced = not wanted.seen.workload.unrollable or status.image_version != ""

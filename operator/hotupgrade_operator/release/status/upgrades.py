@@ -110,7 +110,8 @@ class _Change:
         if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
-        if facts.has_arrived(wanted, plan, after, self._complete):
+        still_rolls = after.awaits_last_pod and last.method == Method.ROLLED
+        if facts.has_arrived(wanted, plan, after, self._complete) and not still_rolls:
             measured = [] if after.going_back else after.analysis
             last = replace(self._end(last, measured), result=Result.STABLE.value)
         return [*records[:-1], last]
@@ -170,7 +171,9 @@ class _Change:
         ended = self._end(last, before.analysis)
         is_new = last.revision != (running(records) or NO_RECORD).revision
         is_stable = last.revision == self._after.stable_revision != IMAGE_REVISION
-        if is_stable and is_new and before.phase != Phase.ROLLING_BACK:
+        # No pod has the version before it, so a rollback of the next one returns to it.
+        has_rolled = before.awaits_last_pod and before.ready_pods and before.phase == Phase.STABLE
+        if has_rolled or (is_stable and is_new and before.phase != Phase.ROLLING_BACK):
             return [*records[:-1], replace(ended, result=Result.STABLE.value)]
         return [*records[:-1], replace(ended, result=Result.SUPERSEDED.value, method=last.method)]
 

@@ -75,12 +75,28 @@ def test_a_recreate_rollout_ends_with_its_last_ready_pod(start, sees_no_pods, re
         for ready in (False, True):
             w.settle()
             assert w.condition("Ready")[0] == "False"
+            assert w.condition("Reconciling")[0] == "True"
             assert w.seen.status.upgrades[-1].result == ""
             w.put(msgspec.structs.replace(each, ready=ready))
     w.change_workload(creation_failure="")
     w.settle()
     assert w.condition("Ready")[0] == "True"
     assert w.seen.status.upgrades[-1].result == "Stable"
+
+
+def test_a_rolled_version_that_lacks_a_replica_is_the_one_before_the_next():
+    w = settled()
+    w.change_workload(replicas=3, spec=labelled(w))
+    w.roll_out("app:2")
+    w.reconcile()
+    w.change_workload(rolling=False)
+    w.seen = replace(w.seen, pods=(pod("new-0", "app:2"), pod("new-1", "app:2")))
+    w.settle()
+    assert w.seen.status.upgrades[-1].result == ""
+    w.roll_out("app:3")
+    w.reconcile()
+    before, last = w.seen.status.upgrades[-2:]
+    assert (before.image, before.result, last.previous) == ("app:2", "Stable", "2")
 
 
 def test_an_outage_between_releases_is_no_rollout():
