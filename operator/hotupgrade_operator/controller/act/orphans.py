@@ -19,9 +19,11 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod
-from hotupgrade_operator.objects.records.hold import read_hold
+from hotupgrade_operator.objects.records.hold import read_hold, read_started
 from hotupgrade_operator.objects.records.injection_record import read_record
+from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
 from hotupgrade_operator.release.model.memory_headroom import live_processes
 from hotupgrade_operator.release.ways.keeper import way_back
@@ -51,16 +53,18 @@ class OrphanCleanup:
     ) -> None:
         """Deletes the pods that have stopped for the new image; call it before the rollout's hold
         ends. Without the HotUpgrade, nothing runs their failed init container again, and a
-        StatefulSet replaces no pod while one is not ready. Raises ApiError."""
+        StatefulSet replaces no pod while one is not ready. The hold is stale if another image has
+        come since the HotUpgrade was deleted. Raises ApiError."""
         unready = [pod for pod in self._pods.pods_of(*hot_upgrade) if not pod.ready]
         workload = await rollout.read(hot_upgrade[0], stateful_set) if unready else None
-        if workload is None or (hold := read_hold(workload)).record is None:
+        if workload is None:
             return
+        hold, template = read_hold(workload), workload["spec"]["template"]
         stopped = {
             pod.metadata.name: pod.metadata.uid
             for pod in unready
-            if pod.metadata.name in hold.started.pods and _has_agent(pod)
-            if read_record(pod.metadata.annotations.injected).image != hold.record.image
+            if pod.metadata.name in read_started(workload).pods and _has_agent(pod)
+            if not _has_image_of(pod, template)
         }
         try:
             await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)
@@ -146,6 +150,11 @@ def _waits_for_operator(progress: Progress) -> bool:
         return stop.permit is not Permit.START or progress.awaits is not None
     is_held = progress.state is PodState.HOLDING
     return is_held or progress.awaits is Role.TWIN or bool(progress.awaits_init)
+
+
+def _has_image_of(pod: Pod, template: Object) -> bool:
+    record = read_record(pod.metadata.annotations.injected)
+    return bool(record.image) and record.image == image_of(template, record.container)
 
 
 def _has_agent(pod: Pod) -> bool:

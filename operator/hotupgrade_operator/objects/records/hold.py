@@ -193,9 +193,14 @@ def read_hold(workload: Object) -> Hold:
     count = notes.get(ANNOTATION_REPLACED, "")
     replaced = int(count[:9]) if count.isdecimal() else 0
     is_edited, new_settings = record.is_edited(template), record.new_settings(template)
-    started = decode_or(notes.get(ANNOTATION_STARTED, ""), StartedVersion, NOT_STARTED)
-    is_guarded = ANNOTATION_GUARDED in notes
+    started, is_guarded = read_started(workload), ANNOTATION_GUARDED in notes
     return Hold(state, record, failure, is_edited, new_settings, replaced, started, is_guarded)
+
+
+def read_started(workload: Object) -> StartedVersion:
+    """Also reads that of a stale hold."""
+    text = annotations_of(workload).get(ANNOTATION_STARTED, "")
+    return decode_or(text, StartedVersion, NOT_STARTED)
 
 
 def metadata_patch(hot_upgrade: str, hold: Hold) -> Object:
