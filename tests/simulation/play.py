@@ -30,12 +30,12 @@ class Simulated:
     writes: int
 
 
-def simulate(story, enabled=True):
+def simulate(story, enabled=True, player_class=Player):
     with tempfile.TemporaryDirectory(dir=MEMORY if MEMORY.is_dir() else None) as folder:
-        return contextvars.copy_context().run(_simulate, story, enabled, Path(folder))
+        return contextvars.copy_context().run(_simulate, story, enabled, player_class, Path(folder))
 
 
-def _simulate(story, enabled, root):
+def _simulate(story, enabled, player_class, root):
     with ExitStack() as stack:
         loop = stack.enter_context(_loop())
         clock.CURRENT.set(loop.clock)
@@ -43,7 +43,7 @@ def _simulate(story, enabled, root):
         stack.enter_context(_image_of_agent(root))
         world = World(loop, root, story)
         stack.enter_context(_logging_to(world))
-        player = Player(world, story, enabled)
+        player = player_class(world, story, enabled)
         player.notes = world.notes
         try:
             error = player.attempt(player.deploy)

@@ -33,6 +33,7 @@ class Workload:
     found: bool = True
     uid: str = ""
     hold: Hold = FREE
+    may_have_missed_pod: bool = False  # during its hold: records/watched_set.py
     data_version: DataVersion | None = None
     data_version_refusal: str = ""  # why the operator may not write it, in the API server's words
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names

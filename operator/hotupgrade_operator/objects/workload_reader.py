@@ -20,6 +20,7 @@ from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records import data_version
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, read_hold
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods
+from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_image import digest_without_image
 from hotupgrade_operator.objects.template_settings import settings_digest
 from hotupgrade_operator.objects.workload import Workload
@@ -89,6 +90,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
         hold=hold,
+        may_have_missed_pod=held and may_have_missed_pod(whole),
         rolling=not held and _rolling(found, spec, kind),
         only_unobserved=_is_unobserved(found) and not has_old_pods(whole),
         token=spec.template.metadata.annotations.get(ANNOTATION_ROLLED, ""),

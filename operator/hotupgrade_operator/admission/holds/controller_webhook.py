@@ -10,13 +10,14 @@ from hotupgrade_api import clock
 from hotupgrade_api.resource import LABEL_HELD
 from hotupgrade_operator.admission import admission_review
 from hotupgrade_operator.admission.admission_review import Request
-from hotupgrade_operator.admission.holds import held_controllers, watched_set
+from hotupgrade_operator.admission.holds import held_controllers
 from hotupgrade_operator.admission.holds.held_controllers import held_status
 from hotupgrade_operator.admission.injection_reader import spec_for_new_pod
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.objects.kube.labels import node_name
 from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.records import watched_set
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS, hold_record, read_hold
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.facts import Facts
@@ -129,7 +130,8 @@ class ControllerWebhook:
         if is_empty:
             return True
         revisions = await self._cluster.held_rollouts[workload["kind"]].revisions(workload)
-        return not watched_set.has_status_of_before(workload, revisions)
+        templates = {each.label: each.template for each in revisions}
+        return not watched_set.has_status_of_before(workload, templates)
 
 
 def _with_status(before: Object, made: Object) -> Object:

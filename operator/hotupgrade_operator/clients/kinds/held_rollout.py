@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Collection, Mapping
+from dataclasses import replace
 
 from kubernetes.aio import client
 
@@ -14,6 +15,7 @@ from hotupgrade_operator.clients.kinds.revision_writers import ReplicaSetWriter,
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
 from hotupgrade_operator.objects.records import hold as holds
 from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, read_hold
+from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
 from hotupgrade_operator.objects.template_settings import TemplateSettings
@@ -57,6 +59,8 @@ class HeldRollout:
             return
         if self._enabled and isinstance(self._writer, ReplicaSetWriter):
             await self._writer.add_revision(workload)
+        if may_have_missed_pod(workload):  # the plan's cache may not have shown that yet
+            reported = replace(reported, is_guarded=False)
         await self._patch(workload, {"annotations": holds.state_annotation(reported)}, {})
 
     @api_call()

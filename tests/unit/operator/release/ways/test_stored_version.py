@@ -279,6 +279,16 @@ def test_only_a_deployment_is_guarded_if_more_than_the_image_has_changed(kind):
     assert (hold.rolls, bool(hold.failure), hold.is_guarded) == (True, True, kind == "Deployment")
 
 
+def test_hold_that_may_have_missed_a_pod_is_not_guarded():
+    w = releasing(2, paused=True)
+    run(w, 5)
+    w.change_workload(may_have_missed_pod=True)
+    w.request("abort/1")
+    run(w, 2)
+    hold = w.seen.workload.hold
+    assert (bool(hold.failure), hold.is_guarded) == (True, False)
+
+
 def test_pod_that_has_got_the_rejected_image_ends_the_rollback():
     w = aborted_before_any_start()
     w.put(replace(pod("web-1", "app:2"), injected=False, agent=None, revision_label=""))

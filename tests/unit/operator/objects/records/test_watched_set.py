@@ -5,17 +5,16 @@ from datetime import UTC, datetime
 import pytest
 
 from hotupgrade_api.stop_first import StartedVersion
-from hotupgrade_operator.admission.holds.watched_set import (
-    has_status_of_before,
-    may_have_missed_pod,
-    with_condition,
-)
 from hotupgrade_operator.objects.records.hold import (
     ANNOTATION_GUARDED,
     ANNOTATION_STATE,
     started_annotation,
 )
-from hotupgrade_operator.objects.template_edit import Revision
+from hotupgrade_operator.objects.records.watched_set import (
+    has_status_of_before,
+    may_have_missed_pod,
+    with_condition,
+)
 from tests.worlds.held_workloads import HELD, changed, template
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -75,8 +74,8 @@ def test_doubt_lasts_from_the_first_write_that_the_webhook_has_missed(workload, 
     ],
 )
 def test_pod_may_come_before_the_first_status_of_the_hold(workload, is_of_before):
-    revisions = [Revision(n, str(n), template(f"web:{n}")) for n in (1, 2)]
-    assert has_status_of_before(workload, revisions) == is_of_before
+    templates = {str(n): template(f"web:{n}") for n in (1, 2)}
+    assert has_status_of_before(workload, templates) == is_of_before
 
 
 NEW_DAEMONS = {**HELD, "kind": "DaemonSet", "status": {"currentNumberScheduled": 0}}
@@ -121,4 +120,4 @@ def test_condition_of_an_earlier_hold_does_not_count_for_a_daemon_set():
 
 def test_status_of_a_daemon_set_never_counts_as_one_from_before_the_hold():
     """It looks the same after all its pods have got the new image."""
-    assert not has_status_of_before(daemons(BEFORE_HOLD), [Revision(1, "1", template("web:1"))])
+    assert not has_status_of_before(daemons(BEFORE_HOLD), {"1": template("web:1")})

@@ -7,14 +7,13 @@ the counts of each later one. After a write that the webhook has missed, the con
 counts than the status. Or it is gone, because the controllers of older versions drop it.
 """
 
-from collections.abc import Iterable
+from collections.abc import Mapping
 from datetime import datetime
 
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.objects.records.hold import Hold, hold_record, read_hold
 from hotupgrade_operator.objects.records.revision_labels import has_old_pods, updated_pods
-from hotupgrade_operator.objects.template_edit import Revision
 from hotupgrade_operator.objects.template_image import image_of
 
 WATCHED = "hotupgrade.io/Watched"
@@ -52,12 +51,11 @@ def may_have_missed_pod(workload: Object) -> bool:
     return not (_condition(workload) or goes_back(read_hold(workload)))
 
 
-def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> bool:
+def has_status_of_before(workload: Object, templates: Mapping[str, Object]) -> bool:
     """Returns whether the status predates the hold, and so cannot have the condition. The
     controller creates a missing pod first, as when one edit changes the image and scales up. The
-    status of a DaemonSet names no revision, so it stays in doubt."""
-    hold, name = hold_record(workload), _update_revision(workload)
-    template = next((each.template for each in revisions if each.label == name), None)
+    status of a DaemonSet names no revision, so it stays in doubt. `templates` are by revision."""
+    hold, template = hold_record(workload), templates.get(_update_revision(workload))
     if hold is None or template is None or has_old_pods(workload):
         return False
     return image_of(template, hold.container) == hold.good_image
@@ -65,7 +63,8 @@ def has_status_of_before(workload: Object, revisions: Iterable[Revision]) -> boo
 
 def goes_back(hold: Hold) -> bool:
     """Returns whether new pods get the good image even in doubt. In a guarded hold, the chart's
-    admission-rejected.yaml refuses a pod with the rejected image, so none can be missed."""
+    admission-rejected.yaml refuses a pod with the rejected image, so none can be missed. A hold
+    that is in doubt already gets no guard."""
     return hold.has_good_image or (hold.is_guarded and not hold.started.revision)
 
 
