@@ -78,6 +78,11 @@ FOUND = (
         "failed-migration-outlasts-its-hot-upgrade",
         "StatefulSet 3 migration Image steps: fails-once failed +0 delete-hotupgrade / 9712",
     ),
+    found(
+        "release-just-after-the-hot-upgrade-is-deleted",
+        "StatefulSet 3 database Path quota repositories: unconfigured failed +0 release"
+        " +2 delete-hotupgrade +0 release / 8040 miss-webhook 35",
+    ),
 )
 
 
