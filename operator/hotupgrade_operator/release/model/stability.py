@@ -51,11 +51,13 @@ def turned_unready(standings: Standings, revision: str) -> AssessedPod | None:
         progress = pod.progress if pod.unready_since and pod.responds else None
         if progress is None or progress.revision != revision or standing is Standing.ABSENT:
             continue
-        counts = (
-            progress.state is PodState.WATCHING
-            or (progress.state is PodState.HOLDING and progress.weight > 0)
-            or (progress.state is PodState.COMMITTED and also_committed)
+        has_users = progress.state is PodState.WATCHING or (
+            progress.state is PodState.HOLDING and progress.weight > 0
         )
+        # A restarted container's launcher has no upgrade. Its agent is about to report that, and
+        # the version then gets one more try.
+        runs = has_users and pod.launcher is not None and pod.launcher.upgrade is not None
+        counts = runs or (progress.state is PodState.COMMITTED and also_committed)
         # Both times are from the node's clock. RFC 3339 texts in UTC sort by time.
         since = progress.weighted_at or progress.flipped_at or progress.started_at
         if counts and pod.unready_since >= format_time(datetime.fromtimestamp(since, UTC)):

@@ -3,6 +3,7 @@
 import msgspec
 import pytest
 
+from hotupgrade_api.launcher_status import UpgradeState, UpgradeStatus
 from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.revision import revision_of
 from hotupgrade_api.strategy import Pause, Step, Strategy
@@ -26,7 +27,13 @@ def flipped(seconds_ago, state=PodState.WATCHING):
     time = "weighted_at" if state is PodState.HOLDING else "flipped_at"
     w.progress(w.find("web-0"), **{time: NOW.timestamp() - seconds_ago})
     assert w.find("web-0").progress.state is state
+    set_launchers_upgrade(w, UpgradeStatus(id="1", state=UpgradeState.FLIPPED))
     return w
+
+
+def set_launchers_upgrade(w, upgrade):
+    pod = w.find("web-0")
+    w.change(pod, launcher=msgspec.structs.replace(pod.launcher, upgrade=upgrade))
 
 
 def set_ready(w, ready):
@@ -43,8 +50,16 @@ def test_pod_that_turns_unready_causes_a_rollback(state):
     assert set_ready(flipped(-5, state), False).rejection is None  # it was unready before
 
 
+@pytest.mark.parametrize("state", [PodState.WATCHING, PodState.HOLDING])
+def test_restart_that_the_agent_has_not_noticed_yet_causes_no_rollback(state):
+    w = flipped(5, state)
+    set_launchers_upgrade(w, None)
+    assert set_ready(w, False).rejection is None
+
+
 def test_dark_process_is_not_blamed():
     w = held()
+    set_launchers_upgrade(w, UpgradeStatus(id="1", state=UpgradeState.FLIPPED))
     w.progress(w.find("web-0"), weighted_at=NOW.timestamp() - 5)
     progress = w.find("web-0").progress
     assert (progress.state, progress.weight) == (PodState.HOLDING, 0)
