@@ -19,6 +19,9 @@ from hotupgrade_operator.objects.kube.field_names import changed_fields
 from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.hold import is_labelled
+from hotupgrade_operator.objects.records.replica_set_templates import has_template
+from hotupgrade_operator.objects.records.revision_labels import generations_behind, pods_with
+from hotupgrade_operator.objects.template_image import plain_template
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.objects.workload_reader import read_workload
 from hotupgrade_operator.release.delivery.facts import Facts
@@ -90,7 +93,8 @@ class RolloutWebhook:
             return workload
         facts = await self._facts(request, before, spec)
         found = delivery(facts) if facts else None
-        if facts and found and not is_labelled(before) and _rolls(facts, found, resource):
+        rolls = facts and found and not is_labelled(before) and _rolls(facts, found, resource)
+        if rolls or (facts and await self._has_unseen_edit(before)):
             return hold(before, workload, hot_upgrade="", container="")
         names = [container["name"] for container in template["spec"]["containers"]]
         container = app_container(names, spec.container)
@@ -107,6 +111,19 @@ class RolloutWebhook:
                 also, in_steps=found.can_roll_in_steps, briefly=prepares and not found.may_overlap
             )
         return hold(before, workload, name, container, user, also=also)
+
+    async def _has_unseen_edit(self, before: Object) -> bool:
+        """Returns whether the pods lack an edit that the controller has not reported yet. A hold
+        would take that edit for a part of their template, and the new version would lack it."""
+        if is_labelled(before) or generations_behind(before) <= 0:
+            return False
+        rollout, template = self._cluster.held_rollouts[before["kind"]], before["spec"]["template"]
+        owned = await rollout.owned(before)
+        if before["kind"] == "Deployment":
+            return any(e["spec"].get("replicas") and not has_template(e, template) for e in owned)
+        revisions = await rollout.revisions(before)
+        present = {each.label for each in revisions if each.template == plain_template(template)}
+        return len(pods_with(present, owned)) < len(owned)
 
     async def _facts(self, request: Request, before: Object, spec: HotUpgradeSpec) -> Facts | None:
         """Returns None if the template is unchanged, so that there is no rollout."""

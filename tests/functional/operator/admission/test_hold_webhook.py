@@ -142,6 +142,32 @@ def stateful_set(image: str) -> Object:
     return made | {"kind": "StatefulSet", "metadata": made["metadata"] | {"uid": "set"}}
 
 
+@pytest.mark.parametrize("kind", ["Deployment", "StatefulSet", "DaemonSet"])
+@pytest.mark.parametrize("is_edited", [False, True], ids=["scaled", "edited"])
+async def test_new_image_is_not_held_after_an_edit_that_the_controller_has_not_seen(
+    kind, is_edited
+):
+    before, after = (stateful_set(image) | {"kind": kind} for image in ("web:1", "web:2"))
+    of_pods = copy.deepcopy(before["spec"]["template"])
+    for each in (before, after):
+        each["metadata"]["generation"] = 2
+        if is_edited:
+            each["spec"]["template"]["spec"]["containers"][1]["env"] = [{"name": "A", "value": "1"}]
+    labels = {"app": "web", "controller-revision-hash": "a"}
+    owned = {"name": "a", "labels": labels, "ownerReferences": [{"uid": "set", "kind": kind}]}
+    objects = {
+        "replicasets": {"spec": {"replicas": 2, "template": of_pods}},
+        "controllerrevisions": {"data": {"spec": {"template": of_pods}}},
+        "pods": {"spec": of_pods["spec"]},
+    }
+    async with webhook() as asked:
+        for plural, body in objects.items():
+            await asked.server.put(kind_of(plural), "default", {"metadata": owned, **body})
+        ref = {"apiVersion": "apps/v1", "kind": kind, "name": "web"}
+        await put_hot_upgrade(asked.server, artifact=FOLLOWS, workloadRef=ref)
+        assert bool(await changed(asked, before, after)) != is_edited
+
+
 async def put_failed_release(asked: Asked, states: dict[str, Object], **spec: Any) -> Object:
     """Returns the held StatefulSet. The pods 0 to 2 have had the version. states: of the app."""
     ref = {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "web"}
