@@ -34,6 +34,7 @@ class DeploymentController:
         status = {
             "observedGeneration": found["metadata"]["generation"],
             "replicas": count,
+            "readyReplicas": count,
             "availableReplicas": count,
             "updatedReplicas": pods.get(_image(found), 0),
         }

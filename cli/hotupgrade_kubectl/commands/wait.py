@@ -14,7 +14,13 @@ from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
-from hotupgrade_operator.for_plugin.objects import APPS, HOLD_FIELDS, Workload, follows_workload
+from hotupgrade_operator.for_plugin.objects import (
+    APPS,
+    HOLD_FIELDS,
+    KINDS,
+    Workload,
+    follows_workload,
+)
 from hotupgrade_operator.for_plugin.statuses import Reason, may_roll
 
 POLL_SECONDS = 0.5
@@ -32,6 +38,7 @@ class _State:
     done: bool = False
     failed: bool = False
     cannot_pull: bool = False  # a new pod
+    rolls: bool = False  # the workload of a named version has pods of an earlier template
 
 
 async def wait(cluster: Cluster, console: Console, name: str, seconds: float) -> None:
@@ -58,13 +65,13 @@ async def wait(cluster: Cluster, console: Console, name: str, seconds: float) ->
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
     """One for each poll, without end."""
     clock = asyncio.get_running_loop().time
-    has_answered, noticed, refused_at, pulled_at = False, None, None, clock()
+    has_answered, noticed, refused_at, pulled_at, has_rolled = False, None, None, clock(), False
     while True:
         try:
             found = await cluster.hot_upgrade(name)
             has_answered = True
-            state = await _state(cluster, found, noticed is None or clock() < noticed)
-            refused_at = None
+            state = await _state(cluster, found, noticed is None or clock() < noticed, has_rolled)
+            refused_at, has_rolled = None, has_rolled or state.rolls
         except Refused as error:
             refused_at = refused_at or clock()
             if noticed is None or clock() - refused_at > REFUSED_SECONDS:
@@ -84,19 +91,30 @@ async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
         await asyncio.sleep(POLL_SECONDS)
 
 
-async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
-    """is_early: the operator may not have noticed a new image yet. Raises CannotReach."""
+async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled: bool) -> _State:
+    """is_early: the operator may not have noticed a new image yet. has_rolled: an earlier poll has
+    seen a rolling update. Raises CannotReach."""
     if not found.is_observed:
         return _State("the operator has not seen it yet")
     if found.open_request:
         return _State(f"the operator has not handled the request {found.open_request} yet")
+    ref, status, text = found.spec.workload_ref, found.status, progress(found)
     done, failed = found.is_true("Ready"), found.is_true("Stalled")
+    if ref.api_version != APPS or ref.kind not in KINDS:  # a custom kind has no known counts
+        return _State(text, is_known=True, done=done, failed=failed)
+    follows = ref.kind in HOLD_FIELDS and follows_workload(found.spec.artifact)
     try:
-        workload = await _followed(cluster, found)
+        workload = await cluster.read_workload(ref)
     except NotFound:  # a Ready is from before the workload was deleted
-        workload, done = None, False
-    if workload is not None:
-        status = found.status
+        return _State(text, is_known=True, failed=failed)
+    except Forbidden as error:
+        if follows:  # only the workload shows that the status is about an earlier image
+            need = f"{found.name} follows its image, so --wait needs the right to get it"
+            raise Forbidden(f"{error}; {need}") from error
+        # A user of named versions need not have that right.
+        text += f"; the status may be old: {error}" if done else ""
+        return _State(text, is_known=True, done=done, failed=failed)
+    if follows:
         if not status.workload_generation:
             done = done and older_status.has_rolled_out(status, workload)
             failed = failed and older_status.is_current(status, workload, is_early)
@@ -104,35 +122,26 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool) -> _State:
             done = failed = False
         # If running pods cannot pull the image, new pods may still get it from a mirror.
         failed = failed and not (_is_unavailable(found) and may_roll(found.spec))
-    elif failed and found.status.halted_template:
-        failed = not await _has_changed(cluster, found)
-    cannot_pull = workload is not None and workload.rolling and _is_unavailable(found)
-    return _State(progress(found), is_known=True, done=done, failed=failed, cannot_pull=cannot_pull)
+    elif status.halted_template and status.workload_generation != workload.generation:
+        failed = False  # the workload may have a fix that the operator has not seen
+    # The operator awaits the rollout only of a workload whose image it follows.
+    rolls = not follows and workload.rolling and not workload.spec.paused
+    if done and (why := _unfinished(found, workload, rolls, has_rolled)):
+        done, text = False, f"{text}; {why}"
+    cannot_pull = follows and workload.rolling and _is_unavailable(found)
+    rolls = rolls and not workload.only_unobserved
+    return _State(text, True, done=done, failed=failed, cannot_pull=cannot_pull, rolls=rolls)
 
 
-async def _followed(cluster: Cluster, found: HotUpgrade) -> Workload | None:
-    """The workload whose image the HotUpgrade follows; None if it follows none. Only the workload
-    shows that the status is about an earlier image. Raises NotFound and CannotReach."""
-    ref = found.spec.workload_ref
-    can_be_followed = ref.api_version == APPS and ref.kind in HOLD_FIELDS
-    if not (can_be_followed and follows_workload(found.spec.artifact)):
-        return None
-    try:
-        return await cluster.read_workload(ref)
-    except Forbidden as error:
-        raise Forbidden(
-            f"{error}; {found.name} follows its image, so --wait needs the right to get it"
-        ) from error
-
-
-async def _has_changed(cluster: Cluster, found: HotUpgrade) -> bool:
-    """Whether the workload of a halted named version may have a fix that the operator has not seen.
-    A user of named versions need not have the right to read it. Raises CannotReach."""
-    try:
-        workload = await cluster.read_workload(found.spec.workload_ref)
-    except (Forbidden, NotFound):
-        return False
-    return workload.generation != found.status.workload_generation
+def _unfinished(found: HotUpgrade, workload: Workload, rolls: bool, has_rolled: bool) -> str:
+    """Why the workload contradicts the condition Ready, which stays true while no operator runs.
+    Ready leaves out pods that start, but a rolling update ends only when its last pod is ready."""
+    kind, ready, wanted = found.spec.workload_ref.kind, workload.ready_pods, workload.replicas or 0
+    if ready < min(wanted, max(found.status.ready_pods, 1)):
+        counts = f"{ready} of {wanted} pods of the {kind} are ready"
+        return f"{counts}, so the status may be old: if that lasts, check that the operator runs"
+    is_open = rolls or (has_rolled and ready < wanted)
+    return f"the rollout of the {kind} has not ended yet" if is_open else ""
 
 
 def _is_unavailable(found: HotUpgrade) -> bool:

@@ -49,7 +49,9 @@ class _Status(msgspec.Struct, rename="camel"):
 
     observed_generation: int | None = None
     replicas: int = 0
+    ready_replicas: int = 0
     updated_replicas: int = 0
+    number_ready: int = 0
     desired_number_scheduled: int = 0
     current_number_scheduled: int = 0
     updated_number_scheduled: int = 0
@@ -89,6 +91,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         hot_upgrade=found.metadata.labels[LABEL_HELD] if held else named,
         generation=found.metadata.generation,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
+        ready_pods=found.status.ready_replicas or found.status.number_ready,
         hold=hold,
         may_have_missed_pod=held and may_have_missed_pod(whole),
         rolling=not held and _rolling(found, spec, kind),

@@ -12,10 +12,22 @@ from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
 from tests.functional.operator.operator_parts import until
-from tests.worlds.held_workloads import deployment
+from tests.worlds import held_workloads
 
 WAIT = ("status", "web", "--wait", "--namespace", "default", "--timeout", "1")
 WAIT_LONG = (*WAIT[:-1], "60")
+
+
+def deployment(image: str, held: bool = False, **status: int):
+    return held_workloads.deployment(image, held) | {"status": {"readyReplicas": 3} | status}
+
+
+async def name_version(plugin: Plugin, **more) -> None:
+    """Makes a HotUpgrade of a named version whose condition Ready is true."""
+    conditions = [{"type": "Ready", "status": "True", "reason": "", "message": ""}]
+    status = {"conditions": conditions, "observedGeneration": 1}
+    body = {"metadata": {"name": "web"}, "spec": SPEC, "status": status | more}
+    await plugin.server.put(kind_of("hotupgrades"), "default", body)
 
 
 async def follow(plugin: Plugin, condition: str, image: str, **more) -> None:
@@ -44,6 +56,7 @@ async def test_wait_ends_with_the_upgrade(
     status = {"observedGeneration": 1, "phase": "Stable", "conditions": conditions}
     found = plugin.server.get("hotupgrades", "shop", "web") or {}
     await plugin.server.put(kind_of("hotupgrades"), "shop", {**found, "status": status})
+    await plugin.server.put(kind_of("deployments"), "shop", deployment("web:1"))
     answer = await plugin.run("status", "web", "--wait", "--timeout", "1")
     assert answer.code == expected, answer
     assert words in answer.output + answer.error
@@ -70,7 +83,7 @@ async def test_wait_goes_on_while_a_rolling_update_may_bring_the_image(plugin, r
 
 async def test_wait_ends_when_the_followed_image_is_in_every_pod(plugin: Plugin) -> None:
     await follow(plugin, "Ready", "web:2")
-    rolling = {**deployment("web:2"), "status": {"replicas": 4, "updatedReplicas": 1}}
+    rolling = deployment("web:2", replicas=4, updatedReplicas=1)
     await plugin.server.put(kind_of("deployments"), "default", rolling)
     assert (await plugin.run(*WAIT)).code == 1
     await plugin.server.put(kind_of("deployments"), "default", deployment("web:2"))
@@ -115,6 +128,7 @@ async def test_wait_outlasts_a_restart_of_the_api_server(plugin: Plugin) -> None
         status = {"observedGeneration": 1, "conditions": [condition]}
         await plugin.server.put(kind_of("hotupgrades"), "shop", {**found, "status": status})
 
+    await plugin.server.put(kind_of("deployments"), "shop", deployment("web:1"))
     await become("False")
     environment = {**os.environ, "KUBECONFIG": str(plugin.kubeconfig), "PYTHONUNBUFFERED": "1"}
     process = await asyncio.create_subprocess_exec(
@@ -209,6 +223,7 @@ async def test_wait_does_not_take_the_status_from_before_a_request(
         body = {"metadata": metadata, "spec": SPEC, "status": status}
         await plugin.server.put(kind_of("hotupgrades"), "default", body)
 
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:1"))
     await become(stale, "abort/0")
     waiting = asyncio.create_task(plugin.run(*WAIT_LONG))
     await until(lambda: waiting.done() or len(front.requests) > 1)
@@ -251,3 +266,49 @@ async def test_halt_of_a_named_version_counts_only_for_the_present_workload(plug
     await plugin.server.put(kind_of("hotupgrades"), "default", body)
     answer = await plugin.run(*(WAIT if behind else WAIT_LONG))
     assert (answer.code, "not done within" in answer.error) == (1, bool(behind))
+
+
+@pytest.mark.parametrize("is_named", [False, True])
+@pytest.mark.parametrize(
+    ("claimed", "ready", "replicas", "code"),
+    [(3, 0, 3, 1), (3, 2, 3, 1), (0, 0, 3, 1), (2, 2, 3, 0), (3, 0, 0, 0)],
+    ids=["no pod", "fewer pods", "scaled from zero", "a pod starts", "scaled to zero"],
+)
+async def test_wait_compares_a_stored_ready_with_the_workloads_ready_pods(
+    plugin, is_named, *, claimed, ready, replicas, code
+):
+    workload = deployment("web:2", readyReplicas=ready)
+    workload["spec"]["replicas"] = replicas
+    await plugin.server.put(kind_of("deployments"), "default", workload)
+    if is_named:
+        await name_version(plugin, readyPods=claimed)
+    else:
+        await follow(plugin, "Ready", "web:2", readyPods=claimed, workloadGeneration=1)
+    answer = await plugin.run(*(WAIT if code else WAIT_LONG))
+    words = f"{ready} of 3 pods of the Deployment are ready, so the status may be old"
+    assert (answer.code, words in " ".join(answer.error.split())) == (code, bool(code))
+
+
+async def test_wait_for_a_named_version_ends_with_the_last_pod_of_a_rolling_update(plugin, front):
+    async def waits_with(**status: int) -> bool:
+        await plugin.server.put(kind_of("deployments"), "default", deployment("web:1", **status))
+        before = len(front.requests)
+        await until(lambda: waiting.done() or len(front.requests) > before + 2)
+        return not waiting.done()
+
+    await name_version(plugin, readyPods=2)
+    waiting = asyncio.create_task(plugin.run(*WAIT_LONG))
+    assert await waits_with(replicas=3, updatedReplicas=2)
+    assert await waits_with(replicas=3, updatedReplicas=3, readyReplicas=2)
+    await plugin.server.put(kind_of("deployments"), "default", deployment("web:1"))
+    answer = await waiting
+    assert answer.code == 0
+    assert "the rollout of the Deployment has not ended yet" in " ".join(answer.output.split())
+
+
+async def test_wait_for_a_named_version_says_that_it_may_not_check_the_workload(plugin, front):
+    await name_version(plugin)
+    front.failures["deployments"] = 403
+    answer = await plugin.run(*WAIT_LONG)
+    assert answer.code == 0
+    assert "the status may be old: cannot read Deployment web" in " ".join(answer.output.split())
