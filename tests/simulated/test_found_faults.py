@@ -50,6 +50,14 @@ FOUND = (
         "DaemonSet 1 stateless Image webhook steps: good serving +1 restore +0 kill-app +0 undo;"
         " unconfigured done +0.6 undo / 8243",
     ),
+    found(
+        "edit-that-the-controller-has-not-seen",
+        "Deployment 1 migration Image: good before +0.6 edit / 5779",
+    ),
+    found(
+        "success-during-the-edit-of-a-named-version",
+        "StatefulSet 3 database Path named: good done +0 edit / 1",
+    ),
     found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
     found(
         "failure-of-the-named-version-before",
