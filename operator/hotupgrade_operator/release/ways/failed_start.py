@@ -125,7 +125,25 @@ def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """A pod is replaced only when its successor can get a launcher, which needs the command."""
     if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
-    return pod.keeps_crashing or (_keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod))
+    if pod.keeps_crashing and not (
+        wanted.spec.workload_ref.kind == "Deployment" and _restarts(pod)
+    ):
+        return True
+    return _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)
+
+
+def _restarts(pod: AssessedPod) -> bool:
+    """Returns whether a crashed container runs again, or is about to, and so may open the data. The
+    kubelet reports a start late, and a recovery's new name for the image ends its back-off."""
+    twin, again, both = pod.twin, pod.recovery, pod.agent.launchers if pod.agent else None
+    if both.app if both else pod.responds:
+        return True
+    if not (twin and again and again.awaits and pod.crash_looping) or pod.image_change_refused:
+        return False
+    return (
+        twin.app.version.upgrade != again.id
+        or twin.app.status.restart_count == twin.changes.restarts
+    )
 
 
 def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
