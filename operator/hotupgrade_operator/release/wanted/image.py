@@ -71,6 +71,8 @@ def followed_image(seen: Observation) -> str:
     only_restarts = hold.has_good_image and hold.record and hold.record.good_settings
     # Pods that a partition or OnDelete leaves behind must not follow the others.
     is_free = not (seen.workload.held or seen.workload.left_behind)
+    # After a rolling update has taken over, the watch may still show a pod that got the image hot.
+    is_free = is_free and not (seen.memory.image.refused and seen.memory.image.ref == image)
     got_hot = pods_with_good_image(seen, image) if is_free else []
     in_pods = any(pod.first_image not in ("", image) for pod in got_hot)
     came_hot = stable(seen.memory).image == image or in_pods

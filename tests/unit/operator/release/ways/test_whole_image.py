@@ -11,7 +11,9 @@ from hotupgrade_api.resource import Source
 from hotupgrade_api.strategy import EarlyStart, Strategy
 from hotupgrade_api.twin import Role
 from hotupgrade_operator.objects.kube.pod_spec import Limits
+from hotupgrade_operator.objects.records.hold import FREE
 from hotupgrade_operator.objects.records.image_container import EphemeralStatus, image_containers
+from hotupgrade_operator.release.wanted.image import followed_image
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import BEHIND_A_SCRIPT, digest, image_world
 from tests.worlds.stopping_world import with_launcher
@@ -230,6 +232,17 @@ def test_if_the_kubelet_reports_the_first_pod_unready_the_others_are_rolled():
     w.until(lambda: w.rolls)
     assert len({name for name, _, _ in w.changed}) == 1
     assert "unready while the image of container web-twin changed" in w.seen.status.image.refused
+
+
+def test_old_pod_that_the_watch_still_shows_after_that_rolling_update_starts_no_second_one():
+    w = twin_world(1)
+    w.reports_unready = True
+    w.set_image("app:2")
+    w.until(lambda: w.rolls)
+    w.put(msgspec.structs.replace(w.find("web-0"), running_image="app:2"))
+    ended = replace(w.seen.workload, hold=FREE, rolling=False)
+    assert ended.app("").image == "app:2"
+    assert followed_image(replace(w.seen, workload=ended)) == ""
 
 
 def test_a_later_change_of_ready_is_not_taken_for_that():
