@@ -4,6 +4,7 @@ from typing import TypeVar
 
 from msgspec.structs import replace
 
+from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_operator.objects.pod import Pod
 
@@ -19,8 +20,10 @@ def sharing(pod: Pod, other: Pod) -> Pod:
         annotations=_shared(mine.annotations, theirs.annotations),
         owner_references=_shared(mine.owner_references, theirs.owner_references),
     )
-    # Nobody asks for the init containers of a pod that has started.
-    status = replace(pod.status, init_container_statuses=()) if pod.started else pod.status
+    # Of a started pod's init containers, only an agent that has ended matters: `is_agent_newer`.
+    agent = (each for each in pod.status.init_container_statuses if each.name == AGENT_CONTAINER)
+    ended = tuple(each for each in agent if each.state.terminated or each.last_state.terminated)
+    status = replace(pod.status, init_container_statuses=ended) if pod.started else pod.status
     spec, status = _shared(pod.spec, other.spec), _shared(status, other.status)
     return replace(pod, metadata=meta, spec=spec, status=status)
 

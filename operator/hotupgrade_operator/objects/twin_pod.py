@@ -80,7 +80,8 @@ class ImageChange:
 
 @dataclass(frozen=True)
 class TwinPod:
-    """Ready last changed at `ready_changed`. With `shares_memory`, the pod has a memory limit."""
+    """Ready last changed at `ready_changed`. With `shares_memory`, the pod has a memory limit. With
+    `agent_restarted`, the agent's container has restarted since the last change."""
 
     app: Container
     twin: Container
@@ -88,6 +89,7 @@ class TwinPod:
     ready: bool = True
     ready_changed: str = ""
     shares_memory: bool = False
+    agent_restarted: bool = False
 
     def of(self, role: Role) -> Container:
         return self.app if role is Role.APP else self.twin
@@ -122,8 +124,10 @@ class TwinPod:
 
     @property
     def became_unready(self) -> bool:
-        """Returns whether the last change made the pod unready. What comes later is ignored."""
-        if not (self.has_restarted and self.changes.ready_since) or self.stayed_ready:
+        """Returns whether the last change made the pod unready. What comes later is ignored, and so
+        is a change during which the agent restarted: that makes a pod unready in every cluster."""
+        is_evidence = self.has_restarted and self.changes.ready_since and not self.agent_restarted
+        if not is_evidence or self.stayed_ready:
             return False
         started = datetime.fromisoformat(self.of(self.changes.role).status.started_at)
         latest = READY_AGAIN_SECONDS if self.ready else 0
@@ -183,13 +187,15 @@ def read_twin_pod(pod: Pod, app: str, twin: str) -> TwinPod | None:
     if first is None or second is None:
         return None
     ready = next((each for each in pod.status.conditions if each.type == "Ready"), None)
+    changes = decode_or(notes.image_changes, Changes, Changes())
     return TwinPod(
         app=first,
         twin=second,
-        changes=decode_or(notes.image_changes, Changes, Changes()),
+        changes=changes,
         ready=pod.ready,
         ready_changed=ready.since if ready else "",
         shares_memory=bool(pod.spec.resources.limits.memory),
+        agent_restarted=pod.is_agent_newer(changes.at),
     )
 
 
