@@ -58,6 +58,15 @@ FOUND = (
         "success-during-the-edit-of-a-named-version",
         "StatefulSet 3 database Path named: good done +0 edit / 1",
     ),
+    found(
+        "pod-is-deleted-while-its-container-restarts",
+        "Deployment 1 migration Image webhook restarts: hangs-once before +0.3 kill-twin"
+        " / 6915 kill-before-write 20 slow-agents 3 false-error 8",
+    ),
+    found(
+        "killed-agent-is-blamed-on-the-cluster",
+        "Deployment 2 stateless Image quota webhook: good stopping +4 kill-agent / 5259",
+    ),
     found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
     found(
         "failure-of-the-named-version-before",
