@@ -51,6 +51,7 @@ from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.status.upgrades import with_upgrades
 from hotupgrade_operator.release.wanted.spec_in_force import encode_spec
 from hotupgrade_operator.release.ways import missed_injection, rolling, stop_first
+from hotupgrade_operator.release.ways.failed_start import halted_template
 from hotupgrade_operator.release.ways.keeper import has_check_pods
 from hotupgrade_operator.release.ways.rolling import Replacement
 
@@ -69,7 +70,7 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
         plan.memory.written_to(before),
         observed_generation=wanted.seen.generation,
         workload_generation=workload.generation if follows or is_halted else 0,
-        halted_template=workload.template_digest if is_halted and not follows else "",
+        halted_template=halted_template(wanted, plan.memory) if is_halted and not follows else "",
         pods=sum(1 for p in wanted.pods if not p.is_ending),
         updated_pods=flipped(plan.standings),
         ready_pods=sum(1 for p in wanted.pods if p.ready and not p.is_ending),

@@ -97,17 +97,30 @@ def resumed(wanted: Wanted, memory: Memory, now: datetime) -> Memory:
     ]
     are_ready = all(pod.ready and not pod.is_ending for pod in pods)
     is_healthy = are_ready and any(_has_recovered(pod, failed, now) for pod in pods)
-    if failed.reason in DECIDED or not (is_healthy or _is_edited(wanted, memory)):
+    may_be_fixed = _is_edited(wanted, memory) and not _awaits_deletion(wanted, failed)
+    if failed.reason in DECIDED or not (is_healthy or may_be_fixed):
         return memory
-    return replace(without_rejection(memory), update_revision="")
+    return replace(without_rejection(memory), update_revision="", halted_template="")
+
+
+def halted_template(wanted: Wanted, memory: Memory) -> str:
+    """Returns status.haltedTemplate. It stays until an edit can reach the pods."""
+    is_edited = _is_edited(wanted, memory)
+    return memory.halted_template if is_edited else wanted.seen.workload.template_digest
 
 
 def _is_edited(wanted: Wanted, memory: Memory) -> bool:
     """Returns whether the pod template has changed during the halt of a named version, which has no
-    hold to say so. Another image is no fix: the revision was made for this one. A StatefulSet stays
-    halted, because it applies no edit until a person deletes its broken pod."""
+    hold to say so. Another image is no fix: the revision was made for this one."""
     is_other = memory.halted_template not in ("", wanted.seen.workload.template_digest)
-    return is_other and not (wanted.rolls_out_image or wanted.delivery.rules.is_ordered)
+    return is_other and not wanted.rolls_out_image
+
+
+def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
+    """A StatefulSet applies no edit until a person deletes its broken pod."""
+    down = (pod for pod in wanted.pods if not pod.is_ending and (pod.is_down or not pod.ready))
+    is_broken = any(pod.created <= failed.time or pod.keeps_crashing for pod in down)
+    return wanted.delivery.rules.is_ordered and is_broken
 
 
 def _has_recovered(pod: AssessedPod, failed: HistoryEntry, now: datetime) -> bool:

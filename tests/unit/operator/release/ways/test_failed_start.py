@@ -289,3 +289,19 @@ def test_only_an_edit_of_the_template_ends_the_halt_of_a_named_version(kind, cha
     w.reconcile()
     assert w.condition("Halted")[0] == halts
     assert w.seen.status.started.includes("web-0")
+
+
+@pytest.mark.parametrize(("digest", "halts"), [("a", "True"), ("b", "False")])
+def test_halt_of_an_edited_stateful_set_ends_when_its_broken_pod_is_deleted(digest, halts):
+    w = stopping(GOOD, 1, "StatefulSet", CLAIMS, handoff=replace(NEVER, go_back=GoBack.NEVER))
+    w.change_workload(template_digest="a")
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
+    w.reconcile()
+    w.change_workload(template_digest=digest)
+    w.reconcile()
+    w.reconcile()
+    assert w.condition("Halted")[0] == "True"
+    w.put(replace(w.find("web-0"), terminating=True))
+    w.reconcile()
+    assert w.condition("Halted")[0] == halts
+    assert w.seen.status.started.includes("web-0")
