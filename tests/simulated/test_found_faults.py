@@ -96,6 +96,15 @@ FOUND = (
         "StatefulSet 3 migration Image steps: fails-once failed +0 delete-hotupgrade / 9712",
     ),
     found(
+        "halt-outlasts-the-fix-of-a-stateful-set",
+        "StatefulSet 1 database Path quota webhook named repositories:"
+        " unconfigured done +0 scale-to-zero / 2922 miss-webhook 3",
+    ),
+    found(
+        "restart-that-the-agent-has-not-noticed",
+        "DaemonSet 2 stateless Path restarts: good starting +4 kill-app / 7083",
+    ),
+    found(
         "release-just-after-the-hot-upgrade-is-deleted",
         "StatefulSet 3 database Path quota repositories: unconfigured failed +0 release"
         " +2 delete-hotupgrade +0 release / 8040 miss-webhook 35",
