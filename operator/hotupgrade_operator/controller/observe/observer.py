@@ -77,6 +77,9 @@ class Observer:
             spec, unreadable = resource.read_spec(), ""
         except msgspec.DecodeError as error:
             spec, unreadable = accepted_spec(status) or UNREAD, decode_problem(error)
+        if meta.annotations.request not in ("", status.handled_request):
+            # A `retry` may follow an edit of the template that no watch has delivered yet.
+            self._cluster.workloads.forget(namespace, spec.workload_ref)
         workload = await self._workload(namespace, name, spec.workload_ref)
         workload = await self._cluster.claims.added_to(workload, namespace, spec)
         seen = Observation(

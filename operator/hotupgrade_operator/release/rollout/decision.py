@@ -10,7 +10,7 @@ from enum import Enum
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
-from hotupgrade_operator.release.model.revisions import Target, stable
+from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.standings import find_rollback_standings, find_standings
 from hotupgrade_operator.release.model.wanted import Wanted
@@ -28,7 +28,7 @@ class Goal(Enum):
     KEEP = "keep"  # the present spec is not accepted (yet), so every pod keeps its revision
     UPGRADE = "upgrade"  # every pod to the wanted revision
     ROLL_BACK = "roll back"  # every pod to the stable revision: the wanted one was rejected
-    WAIT = "wait"  # the upgrade is paused, or a rollout of another image comes first
+    WAIT = "wait"  # the upgrade is paused, or the workload's own rollout comes first
     HALT = "halt"  # the rejected revision may have changed data, so no pod goes back
 
 
@@ -41,7 +41,7 @@ class Decision:
     goal: Goal
     target: Target
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
-    waits_for_rollout: bool = False  # a rollout of another image comes first
+    waits_for_rollout: bool = False  # the workload's own rollout comes first
 
 
 def decide(wanted: Wanted, memory: Memory, standings: Standings, now: datetime) -> Decision:
@@ -124,4 +124,14 @@ def _must_replace_all(wanted: Wanted, goal: Goal) -> bool:
 
 def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:
     """An upgrade that has begun goes on: the rollout may wait for what it fixes."""
-    return wanted.rolls_out_image and memory.update_revision != target.revision
+    comes_first = wanted.rolls_out_image or _rolls_out_fix(wanted, memory, target)
+    return comes_first and memory.update_revision != target.revision
+
+
+def _rolls_out_fix(wanted: Wanted, memory: Memory, target: Target) -> bool:
+    """An edit of the template may be what a rolled back version lacked, so it would fail again in
+    an old pod. After a halt, the rollout may itself wait for the pod that has the version."""
+    known, workload = entry(memory, target.revision), wanted.seen.workload
+    has_failed = known is not None and known.result == REJECTED and not memory.started.revision
+    is_named = not wanted.follows_workload
+    return has_failed and is_named and workload.rolling and not workload.unrollable

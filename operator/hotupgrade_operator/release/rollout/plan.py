@@ -41,7 +41,7 @@ class Plan:
     stages: ActionStages = field(default_factory=ActionStages)
     rejection: Rejection | None = None  # of the wanted revision, new in this plan
     fallback: Fallback | None = None  # the rolling update that some pods need
-    waits_for_rollout: bool = False  # a rollout of another image comes first
+    waits_for_rollout: bool = False  # the workload's own rollout comes first
     overdue: bool = False  # no progress for progressDeadlineSeconds
     request: requests.Handled | None = None
     traffic: features.DesiredTraffic | None = None  # None: routes get their original weights back

@@ -70,7 +70,8 @@ def ready_condition(
     if completion.replaces_pods(wanted):
         return _rolling_out(wanted, plan)
     if plan.waits_for_rollout:
-        text = "the workload is rolling out another image; the upgrade begins after that"
+        what = "another image" if wanted.rolls_out_image else "its pod template"
+        text = f"the workload is rolling out {what}; the upgrade begins after that"
         return false(Reason.WORKLOAD_ROLLING, text)
     if _waits_for_memory(wanted, plan):
         findings = [e for e in after.preflight if e.check == PreflightCheck.MEMORY_HEADROOM]
