@@ -175,7 +175,7 @@ class RememberedStatus(Wire, frozen=True, kw_only=True):
     """The workload's annotation hotupgrade.io/rolled-for during a rolling update."""
     rollout: Rollout = Rollout()
     awaits_last_pod: bool = False
-    """Whether a followed workload has begun a rolling update whose last pod is not ready yet."""
+    """Whether the workload has begun a rolling update whose last pod is not ready yet."""
     identity_sign: str = ""
     """With overlap Auto: where the app was seen to connect, if that forbids a second process."""
     injection: InjectionStatus = InjectionStatus()

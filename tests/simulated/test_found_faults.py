@@ -109,6 +109,16 @@ FOUND = (
         "StatefulSet 3 database Path quota repositories: unconfigured failed +0 release"
         " +2 delete-hotupgrade +0 release / 8040 miss-webhook 35",
     ),
+    found(
+        "retry-in-a-pod-without-the-fix",
+        "Deployment 2 stateless Path webhook steps named: unconfigured done +0 kill-app"
+        " / 7085 lose-answer 23 slow-agents 2",
+    ),
+    found(
+        "named-version-stalls-and-succeeds-too-early",
+        "DaemonSet 3 stateless Path steps named: slow; good set +0 edit +0.6 kill-operator"
+        " / 676 stale-watches 39",
+    ),
 )
 
 

@@ -1445,7 +1445,7 @@ spec:
                     description: Every pod was replaced.
               awaitsLastPod:
                 type: boolean
-                description: Whether a followed workload has begun a rolling update whose last pod is not ready yet.
+                description: Whether the workload has begun a rolling update whose last pod is not ready yet.
               identitySign:
                 type: string
                 description: 'With overlap Auto: where the app was seen to connect, if that forbids a second process.'

@@ -53,7 +53,11 @@ def awaits_last_pod(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> 
     has_old_pods = replaces_pods(wanted) and not wanted.seen.workload.only_unobserved
     goes_on = (before.awaits_last_pod or has_old_pods) and not wanted.release.holds_rollout
     has_ended = complete and after.ready_pods >= (wanted.seen.workload.replicas or 0)
-    return wanted.follows_workload and (has_begun or goes_on) and not has_ended
+    if not wanted.follows_workload:  # only the operator's own rolling update is a part of it
+        has_rolled = before.awaits_last_pod or (complete and was == Reason.ROLLING_OUT)
+        is_same_spec = before.observed_generation == wanted.seen.generation
+        return has_rolled and is_same_spec and not has_ended
+    return (has_begun or goes_on) and not has_ended
 
 
 def replaces_pods(wanted: Wanted) -> bool:
@@ -89,6 +93,8 @@ def stall(wanted: Wanted, plan: Plan) -> ConditionContent | None:
     """Returns why the upgrade cannot complete unless somebody changes the spec or the pods: no
     rolling update replaces the pods that are left. None if it can. A lack of memory does not count,
     because it may end at any time."""
+    if wanted.is_pulling:  # the plan is still that of the version before
+        return None
     if count := _left_behind(wanted):
         why = wanted.seen.workload.unrollable
         text = f"{count} pods have an earlier pod template, and the workload keeps them: {why}"
@@ -149,10 +155,7 @@ def _left_behind(wanted: Wanted) -> int:
 
 
 def _may_still_arrive(wanted: Wanted, plan: Plan) -> bool:
-    """Returns whether the image of the hold is being resolved, pods are being replaced, or one is
-    new and its agent has not answered yet."""
-    if wanted.release.holds_rollout and wanted.is_pulling:
-        return True
+    """Returns whether pods are being replaced, or the agent of a new one has not answered yet."""
     if replaces_pods(wanted) or (plan.fallback and plan.replacement not in STUCK):
         return True
     unreachable = (pod for pod, where in plan.standings if where is Standing.UNREACHABLE)
