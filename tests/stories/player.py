@@ -192,11 +192,26 @@ class Player:
         self._edit(f"KEY_{self.goal.answer.version}")
         self.goal = replace(self.goal, flaw=Flaw.GOOD)
         if self._enabled and not self._shape.has_data:  # it may have been rolled back
-            request = f"retry/{self.goal.answer.setting}"
-            self.site.patch(
-                "hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: request}}}
+            self._retry(f"retry/{self.goal.answer.setting}")
+            if self._names_versions and self._status().get("requestRefused"):
+                self._retry_after_rollback()
+
+    def _retry(self, request: str) -> None:
+        self.site.patch("hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: request}}})
+        self._until("retry", lambda: self._status().get("handledRequest") == request)
+
+    def _retry_after_rollback(self) -> None:
+        """A try was under way, perhaps in a pod without the fix. The person waits for its end."""
+
+        def is_rejected() -> bool:
+            return bool(
+                self._status().get("rejectedRevision") and self._conditions().get("Stalled")
             )
-            self._until("retry", lambda: self._status().get("handledRequest") == request)
+
+        self._wait(lambda: is_rejected() or self._final_answers(), self._patience())
+        if is_rejected():
+            self._note("a person asks to retry again")
+            self._retry(f"retry/{self.goal.answer.setting}-again")
 
     def _scale(self, pods: int) -> None:
         self.site.provide_volumes(pods)
