@@ -67,6 +67,11 @@ FOUND = (
         "killed-agent-is-blamed-on-the-cluster",
         "Deployment 2 stateless Image quota webhook: good stopping +4 kill-agent / 5259",
     ),
+    found(
+        "undo-succeeds-while-a-pod-is-down",
+        "DaemonSet 3 stateless Image webhook restarts: good starting +0 evict;"
+        " fails-once starting +0 undo / 6694 two-leaders 51 miss-webhook 34 two-leaders 9",
+    ),
     found("replaced-twice", "StatefulSet 1 migration Path steps: good", is_cheap=True),
     found(
         "failure-of-the-named-version-before",

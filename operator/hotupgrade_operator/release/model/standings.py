@@ -11,7 +11,7 @@ from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import IMAGE, Target, stable
 from hotupgrade_operator.release.model.standing import Attempt, Standing, Standings, standing_of
-from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
+from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
 # An upgrade to the revision needs no artifact in these pods.
 NEEDS_NO_ARTIFACT = (Standing.DONE, Standing.BOOTED, Standing.OTHER)
@@ -28,8 +28,13 @@ def find_standings(
         found = tuple((pod, Standing.RUNNING if _awaits_wave(pod, s) else s) for pod, s in found)
     if target.revision != memory.stable_revision:
         return found
-    # A pod that booted the stable revision is done, ready or not.
-    return tuple((pod, Standing.DONE if s is Standing.BOOTED else s) for pod, s in found)
+    # A pod that booted the stable revision is done, ready or not. One that an undone release has
+    # stopped must serve again first, or the undo would succeed while that pod is down.
+    is_undone = wanted.release is Release.UNDO
+    return tuple(
+        (pod, Standing.DONE if s is Standing.BOOTED and not (is_undone and pod.stop) else s)
+        for pod, s in found
+    )
 
 
 def find_rollback_standings(
