@@ -193,7 +193,7 @@ class Player:
         self.goal = replace(self.goal, flaw=Flaw.GOOD)
         if self._enabled and not self._shape.has_data:  # it may have been rolled back
             self._retry(f"retry/{self.goal.answer.setting}")
-            if self._names_versions and self._status().get("requestRefused"):
+            if self._status().get("requestRefused"):
                 self._retry_after_rollback()
 
     def _retry(self, request: str) -> None:
