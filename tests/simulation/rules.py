@@ -21,6 +21,7 @@ class Rules:
     def __init__(self, world):
         self._world, self.found = world, {}
         self._losses = []  # when a serving pod was lost, or a further one was wanted
+        self._kills = {}  # by the pod's UID, when the story has last killed one of its containers
         self._first_labels = {}  # by UID, of pods that were created since the template has changed
         world.server.subscribers.append(self._changed)
 
@@ -31,6 +32,9 @@ class Rules:
 
     def note_loss(self):
         self._losses.append(clock.monotonic())
+
+    def note_kill(self, pod):
+        self._kills[pod["metadata"]["uid"]] = clock.monotonic()
 
     def note_stop(self, sandbox):
         """A pod that serves is stopped for a release."""
@@ -78,10 +82,15 @@ class Rules:
         update = (workload or {}).get("status", {}).get("updateRevision", "")
         if is_rollout and not is_extra and self._first_labels.get(meta["uid"]) == update:
             self.report(Rule.KEEPS_PODS, f"{sandbox.name} was created with the present template")
-        if user == OPERATOR or (is_rollout and not is_extra):
+        if user == OPERATOR or (is_rollout and not is_extra and not self._is_unready_by_kill(pod)):
             self.note_stop(sandbox)
         else:
             self.note_loss()
+
+    def _is_unready_by_kill(self, pod):
+        """Any container's end makes a pod unready, and a controller deletes such a pod at once."""
+        at = self._kills.get(pod["metadata"]["uid"])
+        return at is not None and at > clock.monotonic() - UNKNOWN_SECONDS and not is_ready(pod)
 
     def _check_status(self, found):
         """Ready must be true for the generations that it names."""

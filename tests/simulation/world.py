@@ -172,6 +172,8 @@ class Site:
             self._world.call(lambda: [each.kill() for each in victims])
             return set()
         victims = [each for each in sandbox.containers if each.spec["name"] in containers]
+        if victims:
+            self._world.rules.note_kill(pod)
         self._world.call(lambda: [each.kill() for each in victims])
         return {each.id for each in victims}
 
