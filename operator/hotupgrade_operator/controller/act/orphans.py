@@ -19,7 +19,6 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.held_rollout import HeldRollout
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
-from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records.hold import read_hold, read_started
 from hotupgrade_operator.objects.records.injection_record import read_record
@@ -64,7 +63,8 @@ class OrphanCleanup:
             pod.metadata.name: pod.metadata.uid
             for pod in unready
             if pod.metadata.name in read_started(workload).pods and _has_agent(pod)
-            if not _has_image_of(pod, template)
+            for record in [read_record(pod.metadata.annotations.injected)]
+            if record.image != image_of(template, record.container)
         }
         try:
             await rollout.replace_pods(hot_upgrade[0], stateful_set, hold, stopped)
@@ -150,11 +150,6 @@ def _waits_for_operator(progress: Progress) -> bool:
         return stop.permit is not Permit.START or progress.awaits is not None
     is_held = progress.state is PodState.HOLDING
     return is_held or progress.awaits is Role.TWIN or bool(progress.awaits_init)
-
-
-def _has_image_of(pod: Pod, template: Object) -> bool:
-    record = read_record(pod.metadata.annotations.injected)
-    return bool(record.image) and record.image == image_of(template, record.container)
 
 
 def _has_agent(pod: Pod) -> bool:
