@@ -12,19 +12,23 @@ from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection import inject, twin_container
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
-from hotupgrade_operator.objects.records import running_image, running_version
+from hotupgrade_operator.objects.records import running_env, running_image, running_version
 from hotupgrade_operator.objects.records.image_container import PREFIX
 from hotupgrade_operator.objects.records.injection_record import record_of, with_record
+from hotupgrade_operator.objects.template_settings import TemplateSettings, with_settings
 from hotupgrade_operator.release.model.image_source import TAG
 
 EPHEMERAL = "ephemeralContainers"
 
 
 def as_new(pod: Object) -> Object:
-    """Removes the operator's ephemeral containers, and sets the version that the pod last ran."""
+    """Removes the operator's ephemeral containers, and sets the pod's last version and `env`."""
     if added := pod["spec"].get(EPHEMERAL):
         others = [each for each in added if not each["name"].startswith(PREFIX)]
         pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
+    if env := running_env.read(pod):
+        settings = TemplateSettings(env, {running_env.ANNOTATION: None})
+        pod = with_settings(pod, record_of(pod).container, settings)
     named, image = named_version(pod), annotations_of(pod).get(running_image.IMAGE, "")
     if named and not (image or twin_container.has_first_image(pod)):
         image = named.base.image  # the app's container got it hot, and the version was made for it

@@ -11,9 +11,14 @@ from hotupgrade_api.resource import ANNOTATION_ROLLED
 from hotupgrade_api.stop_first import StartedVersion
 from hotupgrade_operator.clients.api.call import ApiError, api_call, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient
-from hotupgrade_operator.clients.kinds.revision_writers import ReplicaSetWriter, RevisionLabelWriter
+from hotupgrade_operator.clients.kinds.revision_writers import (
+    ReplicaSetWriter,
+    RevisionLabelWriter,
+    list_owned,
+)
 from hotupgrade_operator.objects.kube.resource import PODS, Object, workloads
 from hotupgrade_operator.objects.records import hold as holds
+from hotupgrade_operator.objects.records import running_env
 from hotupgrade_operator.objects.records.hold import FREE, HOLD_FIELDS, Hold, read_hold
 from hotupgrade_operator.objects.records.watched_set import may_have_missed_pod
 from hotupgrade_operator.objects.template_edit import Revision
@@ -167,6 +172,9 @@ class HeldRollout:
         if (hold := read_hold(workload)).record and hold.new_settings != settings:
             return True
         try:
+            if self._enabled and hold.record and (good := hold.record.good_settings) and good.env:
+                now = good.found_in(workload["spec"]["template"], container)
+                await self._note_env(workload, now.env)
             if self._enabled and not await self._writer.keep_pods(workload, container):
                 return False
         except ApiError as error:
@@ -176,6 +184,20 @@ class HeldRollout:
             log.warning("cannot keep the upgraded pods of %s/%s: %s", namespace, name, error)
         await self._release(workload)
         return True
+
+    async def _note_env(self, workload: Object, env: dict[str, str]) -> None:
+        owners = [workload]
+        if isinstance(self._writer, ReplicaSetWriter):
+            owners = [each for each in await self.owned(workload) if each["spec"].get("replicas")]
+        for owner in owners:
+            for pod in await list_owned(self._pods, owner):
+                meta = pod["metadata"]
+                try:
+                    if body := running_env.patch(pod, env):
+                        await self._pods.patch(meta["namespace"], meta["name"], body)
+                except ApiError as error:
+                    if not error.not_found:  # a deleted pod is no reason for a rolling update
+                        raise
 
     async def _release(self, workload: Object, token: str = "") -> None:
         field = HOLD_FIELDS[self._kind]

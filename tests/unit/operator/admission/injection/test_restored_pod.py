@@ -13,7 +13,7 @@ from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection.boot_config import unknown_to_status
 from hotupgrade_operator.admission.injection.inject import inject, inject_again, pod_patch
 from hotupgrade_operator.admission.injection.restored_pod import as_new, trusting
-from hotupgrade_operator.objects.records import running_image, running_version
+from hotupgrade_operator.objects.records import running_env, running_image, running_version
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from tests.worlds.admitted_pods import init_names, pod, record, what
 from tests.worlds.followed_image import FOLLOWS
@@ -49,6 +49,18 @@ def test_it_equals_a_new_pod_with_that_image(injection, prepared):
     after = inject_again(as_new(prepared(released(injection))))
     assert after["spec"].pop("ephemeralContainers") == []
     assert after == created("app:2", injection) == as_new(after)
+
+
+@pytest.mark.parametrize("injection", [PATH, TWIN, KEEPER])
+def test_it_equals_a_new_pod_with_the_variables_of_all_hot_restarts(injection):
+    def with_env(**values):
+        return inject(pod(env=[{"name": k, "value": v} for k, v in values.items()]), injection)
+
+    saved = with_env(A="1", B="1", C="1")
+    for env in ({"A": "2", "B": "2"}, {"B": "3"}):
+        saved["metadata"]["annotations"] |= running_env.patch(saved, env)["metadata"]["annotations"]
+        assert running_env.patch(saved, env) is None
+    assert inject_again(as_new(saved)) == with_env(A="2", B="3", C="1")
 
 
 def test_containers_of_others_stay():
