@@ -33,6 +33,7 @@ IMAGE_CONTAINER = "hotupgrade-image"
 PULL_CONTAINER = "hotupgrade-pull"
 BOOT_CONTAINER = "hotupgrade-boot"
 AGENT_CONTAINER = "hotupgrade-agent"
+BOOT_AND_AGENT = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)
 
 STORE_VOLUME = "hotupgrade-store"
 STORE_MEMORY_VOLUME = "hotupgrade-store-memory"

@@ -24,7 +24,6 @@ from hotupgrade_kubectl.lint.loader import decoded
 from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.console import show_json, show_line
 from hotupgrade_kubectl.preflight import cluster_lint
-from hotupgrade_kubectl.preflight.cluster_lint import Preflight
 from hotupgrade_kubectl.preflight.findings import is_blocked
 
 STDIN = "-"
@@ -75,7 +74,7 @@ async def run_cluster(
     files = [target for target in targets if _is_file(target)]
     names = [target for target in targets if not _is_file(target)]
     manifests = _read(files) if files else Manifests()
-    results: list[Preflight] = []
+    results: list[cluster_lint.Preflight] = []
     api, namespace = await connect(options)
     async with api:
         for name in names:

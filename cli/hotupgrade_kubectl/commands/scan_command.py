@@ -18,14 +18,13 @@ from hotupgrade_kubectl.output.console import show_json, show_line, show_table
 from hotupgrade_kubectl.output.tables import new_table
 from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.features import POLICIES
-from hotupgrade_operator.for_plugin.objects import Resource, resources
 
 KINDS = {
-    **{kind: resources.workloads(kind) for kind in objects.HOLD_FIELDS},
-    "PersistentVolumeClaim": resources.CLAIMS,
-    KIND: resources.HOT_UPGRADES,
+    **{kind: objects.resources.workloads(kind) for kind in objects.HOLD_FIELDS},
+    "PersistentVolumeClaim": objects.resources.CLAIMS,
+    KIND: objects.resources.HOT_UPGRADES,
     "NetworkPolicy": POLICIES,
-    "Rollout": Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
+    "Rollout": objects.Resource("argoproj.io", "v1alpha1", "rollouts"),  # only to count them
 }
 
 

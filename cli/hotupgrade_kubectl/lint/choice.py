@@ -17,7 +17,6 @@ from hotupgrade_kubectl.lint.linter import hot_upgrades
 from hotupgrade_kubectl.lint.pods import workload_of
 from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.manifests import Delivery, NotInjected, Planned, plan_release
-from hotupgrade_operator.for_plugin.objects import Template, Workload
 
 CANNOT_PLAN = (CannotEnable, NotInjected, ValueError)
 # Seconds. If no version can go back, a longer window protects nobody, and pipelines wait for it.
@@ -35,7 +34,7 @@ class Options:
     is_releasing: bool = False
 
 
-def chosen(spec: Object, workload: Workload, options: Options) -> Object:
+def chosen(spec: Object, workload: objects.Workload, options: Options) -> Object:
     """The first candidate whose releases go hot. If none does, the one that needs the fewest
     remedies: another scope after them would replace the pods once more. spec: of `new_spec`, with
     its container. Raises NotInjected."""
@@ -54,7 +53,7 @@ def chosen(spec: Object, workload: Workload, options: Options) -> Object:
     return _for_a_stop(_nearest(candidates, workload, options), workload, options)
 
 
-def revised(spec: Object, workload: Workload, options: Options, former: Overlap) -> Object:
+def revised(spec: Object, workload: objects.Workload, options: Options, former: Overlap) -> Object:
     """The same for an existing HotUpgrade. spec: with the options. former: its overlap before them.
 
     A new scope replaces the pods. So it is chosen again only if the user changes whether the app
@@ -73,7 +72,7 @@ def revised(spec: Object, workload: Workload, options: Options, former: Overlap)
     return _for_a_stop(_nearest(candidates or [spec], workload, options), workload, options)
 
 
-def _nearest(candidates: Sequence[Object], workload: Workload, options: Options) -> Object:
+def _nearest(candidates: Sequence[Object], workload: objects.Workload, options: Options) -> Object:
     """The first of those that the user can most easily make go hot."""
 
     def distance(candidate: Object) -> tuple[int, int]:
@@ -83,7 +82,7 @@ def _nearest(candidates: Sequence[Object], workload: Workload, options: Options)
     return min(candidates, key=distance)
 
 
-def _for_a_stop(spec: Object, workload: Workload, options: Options) -> Object:
+def _for_a_stop(spec: Object, workload: objects.Workload, options: Options) -> Object:
     """Adds the settings of a workload that stops first. Those that the spec has stay.
 
     Not during a release: any edit of the spec tries a rejected version again, and a shorter window
@@ -98,7 +97,7 @@ def _for_a_stop(spec: Object, workload: Workload, options: Options) -> Object:
     return {**spec, "handoff": settings | spec.get("handoff", {})}
 
 
-def _delivered(spec: Object, workload: Workload, options: Options) -> Delivery:
+def _delivered(spec: Object, workload: objects.Workload, options: Options) -> Delivery:
     typed = msgspec.convert(spec, HotUpgradeSpec)
     return plan_release(typed, workload, whole_images=options.whole_images).delivery
 
@@ -145,9 +144,9 @@ def for_workloads(found: Sequence[Document]) -> dict[str, list[str]]:
     return {name: text for name, text in lines.items() if text}
 
 
-def _template(document: Document) -> Template:
+def _template(document: Document) -> objects.Template:
     whole = msgspec.convert(objects.without_nulls(document.value.get("spec")), Object)
-    return msgspec.convert(whole.get("template"), Template)
+    return msgspec.convert(whole.get("template"), objects.Template)
 
 
 def _explain(document: Document, spec: HotUpgradeSpec | None, index: Index) -> list[str]:

@@ -14,12 +14,6 @@ from hotupgrade_api.spec import MissedInjection
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_operator.for_plugin import manifests, objects
 from hotupgrade_operator.for_plugin.manifests import Delivery, Facts, Planned, overlap_checks
-from hotupgrade_operator.for_plugin.objects import (
-    Container,
-    Template,
-    follows_workload,
-    pod_template,
-)
 from hotupgrade_operator.for_plugin.statuses import PreflightCheck
 
 Object = dict[str, Any]
@@ -78,7 +72,7 @@ class UnknownContainer(CannotEnable):
     """Only the user knows which container is the app."""
 
 
-def find_container(template: Template, workload: str, wanted: str) -> Container:
+def find_container(template: objects.Template, workload: str, wanted: str) -> objects.Container:
     """The app's container: the first of these signs that only one has. Raises CannotEnable."""
     containers = template.spec.containers
     own = [each for each in containers if each.name not in objects.PROXIES]
@@ -90,7 +84,7 @@ def find_container(template: Template, workload: str, wanted: str) -> Container:
         [each for each in own if each.name == workload],
         [each for each in own if _image_name(each) == workload],
         [each for each in own if each.ports],
-        [each for each in own if each.readiness_probe != pod_template.Probe()],
+        [each for each in own if each.readiness_probe != objects.pod_template.Probe()],
         [each for each in own if each.name in app_names],
         [each for each in own if _image_name(each) in app_names],
         [each for each in own if f"-{each.name}-" in f"-{workload}-"],  # Helm adds to the name
@@ -126,7 +120,7 @@ def new_spec(kind: str, workload: str) -> Object:
 
 def with_scope(artifact: Object | None, scope: OciScope) -> Object:
     """artifact: of the HotUpgrade's spec. Raises CannotEnable."""
-    if artifact is None or not follows_workload(msgspec.convert(artifact, Artifact)):
+    if artifact is None or not objects.follows_workload(msgspec.convert(artifact, Artifact)):
         raise CannotEnable(
             "its HotUpgrade does not follow the image: omit --scope, or set spec.artifact.source "
             "to {oci: {}}"
@@ -190,7 +184,7 @@ def what_goes_hot(found: Planned) -> list[str]:
     others = [each.name for each in facts.workload.containers if each.name != app]
     containers = f", a new image of {', '.join(others)}" if others else ""
     checksums = ", also with new checksum/* annotations" if OF_TEMPLATE & {*spec.restart_on} else ""
-    if not follows_workload(spec.artifact):
+    if not objects.follows_workload(spec.artifact):
         lines = ["Goes hot: the version that spec.artifact of the HotUpgrade names."]
     elif is_whole_image(spec.artifact):
         lines = [
@@ -319,7 +313,7 @@ def _why_not_hot(found: Planned) -> list[str]:
 
 def _goes_hot_with_scope_image(found: Planned, overlap: Overlap) -> bool:
     facts = found.facts
-    if not (facts.can_change_images and follows_workload(facts.spec.artifact)):
+    if not (facts.can_change_images and objects.follows_workload(facts.spec.artifact)):
         return False
     artifact = msgspec.convert({"source": {"oci": {"scope": OciScope.IMAGE}}}, Artifact)
     whole = replace(facts, spec=msgspec.structs.replace(facts.spec, artifact=artifact))
@@ -335,5 +329,5 @@ def _about_two_processes(facts: Facts, planned: Delivery) -> list[str]:
     return ["If two processes may run at a time, enable it with --overlap Allow."]
 
 
-def _image_name(container: Container) -> str:
+def _image_name(container: objects.Container) -> str:
     return objects.TAG.sub("", container.image.partition("@")[0]).rpartition("/")[2]

@@ -12,7 +12,6 @@ import jsonschema
 
 from hotupgrade_kubectl.lint import structure
 from hotupgrade_kubectl.lint.finding import Path
-from hotupgrade_kubectl.lint.structure import Wrong
 from hotupgrade_operator.for_plugin.objects import labels
 
 _TEXT = {"type": "string"}
@@ -64,7 +63,7 @@ def _validator() -> jsonschema.Draft4Validator:
     return structure.validator(_METADATA)
 
 
-def wrong(metadata: Any, written: Callable[[Path], str]) -> list[Wrong]:
+def wrong(metadata: Any, written: Callable[[Path], str]) -> list[structure.Wrong]:
     """metadata: of any object. written: a value of that object, as in the file."""
     value = structure.without_empty(metadata, _METADATA)
     found = structure.wrong(value, _validator(), lambda path: written((*_AT, *path)))
@@ -72,7 +71,7 @@ def wrong(metadata: Any, written: Callable[[Path], str]) -> list[Wrong]:
     return [((*_AT, *path), message, remedy) for path, message, remedy in found]
 
 
-def _malformed(metadata: dict[str, Any]) -> Iterator[Wrong]:
+def _malformed(metadata: dict[str, Any]) -> Iterator[structure.Wrong]:
     namespace = metadata.get("namespace")
     if namespace and not _NAMESPACE.fullmatch(namespace):
         remedy = "must have at most 63 lower case letters, digits and -"
@@ -91,7 +90,7 @@ def _malformed(metadata: dict[str, Any]) -> Iterator[Wrong]:
             yield (field,), f"{metadata[field]!r} is not a timestamp", "remove the field"
 
 
-def _too_much(metadata: dict[str, Any]) -> Iterator[Wrong]:
+def _too_much(metadata: dict[str, Any]) -> Iterator[structure.Wrong]:
     texts = (key + value for key, value in metadata.get("annotations", {}).items())
     size = sum(len(text.encode(errors="replace")) for text in texts)
     if size > MAX_ANNOTATION_BYTES:

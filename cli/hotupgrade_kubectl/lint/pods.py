@@ -18,9 +18,7 @@ from hotupgrade_api.structural_schema import structural
 from hotupgrade_kubectl.lint import object_metadata, structure
 from hotupgrade_kubectl.lint.document import Document, Index
 from hotupgrade_kubectl.lint.finding import Finding, Path, Severity
-from hotupgrade_kubectl.lint.structure import Wrong
 from hotupgrade_operator.for_plugin import manifests, objects
-from hotupgrade_operator.for_plugin.manifests import NotInjected, plan_release, workload_rules
 from hotupgrade_operator.for_plugin.objects import Object, Template, Workload, labels, without_nulls
 
 MOST_NAMES = 10  # in a message
@@ -34,8 +32,8 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     ref = spec.workload_ref
     group = ref.api_version.rpartition("/")[0]
     workload = rest.find(group, ref.kind, hot_upgrade.namespace, ref.name)
-    if why := workload_rules.kind_problem(ref):
-        remedy = f"must be {workload_rules.WORKLOADS}"
+    if why := manifests.workload_rules.kind_problem(ref):
+        remedy = f"must be {manifests.workload_rules.WORKLOADS}"
         return [hot_upgrade.finding(("spec", "workloadRef", "kind"), why, remedy)]
     if workload is None:
         names = ", ".join(rest.names(group, ref.kind)[:MOST_NAMES])
@@ -54,8 +52,8 @@ def checked(hot_upgrade: Document, spec: HotUpgradeSpec, rest: Index) -> list[Fi
     found += _ports(workload, objects.pod_of(template)["spec"])
     found += _selector(workload, whole.get("selector"), template)
     try:
-        planned = plan_release(spec, workload_of(workload, spec, rest), whole_images=True)
-    except (NotInjected, ValueError) as error:
+        planned = manifests.plan_release(spec, workload_of(workload, spec, rest), whole_images=True)
+    except (manifests.NotInjected, ValueError) as error:
         field = "hostNetwork" if template.spec.host_network else "containers"
         return [*found, workload.finding((*TEMPLATE, "spec", field), str(error))]
     facts, decided = planned.facts, planned.delivery
@@ -125,10 +123,10 @@ def _label(hot_upgrade: Document, workload: Document, template: Template) -> lis
 def _replaces(hot_upgrade: Document, app: objects.Container, spec: HotUpgradeSpec) -> list[Finding]:
     """Otherwise only the launcher would report it, when the upgrade starts."""
     words = app.environment.words([*(app.command or spec.command), *app.args])
-    if spec.artifact is None or workload_rules.can_replace(spec.artifact, words):
+    if spec.artifact is None or manifests.workload_rules.can_replace(spec.artifact, words):
         return []
     message = f"{spec.artifact.replaces!r} is not a word of the container's command {words}"
-    variable = workload_rules.ARTIFACT_VARIABLE
+    variable = manifests.workload_rules.ARTIFACT_VARIABLE
     remedy = f"must be one of its words, or use ${variable} in a shell command"
     return [hot_upgrade.finding(("spec", "artifact", "replaces"), message, remedy)]
 
@@ -162,7 +160,7 @@ def _template_validator() -> jsonschema.Draft4Validator:
     return jsonschema.Draft4Validator(template)
 
 
-def _quantities(spec: Object) -> Iterator[Wrong]:
+def _quantities(spec: Object) -> Iterator[structure.Wrong]:
     """Those that cannot be read. The schema has no type for them."""
     owners: dict[Path, Object] = {("spec",): spec}
     for field in ("containers", "initContainers"):

@@ -5,25 +5,20 @@
 
 import msgspec
 
+from hotupgrade_api import resource
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, METRICS_PORT_NAME
-from hotupgrade_api.resource import (
-    ANNOTATION_INJECTED,
-    ANNOTATION_VERSION,
-    LABEL_REVISION,
-    WorkloadRef,
-)
 from hotupgrade_operator.for_plugin.objects import TEMPLATE_HASH, Owner, is_member, read_record
 
 
 class _PodLabels(msgspec.Struct, frozen=True):
-    revision: str = msgspec.field(default="", name=LABEL_REVISION)
+    revision: str = msgspec.field(default="", name=resource.LABEL_REVISION)
     template_hash: str = msgspec.field(default="", name=TEMPLATE_HASH)
 
 
 class _PodAnnotations(msgspec.Struct, frozen=True):
-    version: str = msgspec.field(default="", name=ANNOTATION_VERSION)
-    injected: str = msgspec.field(default="", name=ANNOTATION_INJECTED)
+    version: str = msgspec.field(default="", name=resource.ANNOTATION_VERSION)
+    injected: str = msgspec.field(default="", name=resource.ANNOTATION_INJECTED)
 
 
 class _PodMetadata(msgspec.Struct, frozen=True, rename="camel"):
@@ -83,7 +78,7 @@ class Pod(msgspec.Struct, frozen=True):
     def version(self) -> str:
         return self.metadata.annotations.version
 
-    def is_of(self, workload: WorkloadRef) -> bool:
+    def is_of(self, workload: resource.WorkloadRef) -> bool:
         """Other pods may have the HotUpgrade's label, too."""
         meta, policy = self.metadata, self.spec.restart_policy
         if meta.labels.revision:  # the operator sets it only on pods of the workload

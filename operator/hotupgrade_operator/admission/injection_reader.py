@@ -13,18 +13,13 @@ from hotupgrade_api.agent_messages import BootConfig
 from hotupgrade_api.handoff import GoBack, Overlap
 from hotupgrade_api.resource import HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_operator.admission.injection import eligibility
+from hotupgrade_operator.admission.injection import eligibility, twin_container
 from hotupgrade_operator.admission.injection.boot_config import (
     boot_config,
     started_in,
     unknown_to_status,
 )
 from hotupgrade_operator.admission.injection.inputs import NO_RESTART, Injection
-from hotupgrade_operator.admission.injection.twin_container import (
-    RESIZES_WHOLE_PODS,
-    TwinSupport,
-    Version,
-)
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.features.analysis.validation import analysis_problem
@@ -58,7 +53,7 @@ class InjectionReader:
         self._cluster = cluster
         self._settings = settings
         self._calls = SharedCalls()
-        self._version: Version | None = None
+        self._version: twin_container.Version | None = None
 
     async def read(
         self, namespace: str, hot_upgrade: str, pod: dict[str, Any], ca_bundle: str
@@ -138,13 +133,14 @@ class InjectionReader:
         facts = Facts.of_admission(spec, workload, frozenset(), can_change_images=may)
         return delivery(replace(facts, identity_sign=known.identity_sign))
 
-    async def twin_support(self, namespace: str) -> TwinSupport:
+    async def twin_support(self, namespace: str) -> twin_container.TwinSupport:
         ranges, version = await asyncio.gather(self._limit_ranges(namespace), self._kubernetes())
-        return TwinSupport(self._settings.whole_images, version, ranges)
+        return twin_container.TwinSupport(self._settings.whole_images, version, ranges)
 
-    async def _kubernetes(self) -> Version | None:
+    async def _kubernetes(self) -> twin_container.Version | None:
         """Reads the version, which only a twin needs. An old one is read again: it may change."""
-        if self._settings.whole_images and (self._version or (0, 0)) < RESIZES_WHOLE_PODS:
+        is_old = (self._version or (0, 0)) < twin_container.RESIZES_WHOLE_PODS
+        if self._settings.whole_images and is_old:
             read = await self._read(("version", "the cluster"), self._cluster.read_version)
             self._version = read or self._version
         return self._version

@@ -6,16 +6,10 @@ from collections.abc import Iterable
 import msgspec
 
 from hotupgrade_api.http_url import without_secrets
-from hotupgrade_api.pod_layout import (
-    AGENT_CONTAINER,
-    BOOT_CONTAINER,
-    IMAGE_CONTAINER,
-    INSTALL_CONTAINER,
-)
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, BOOT_AND_AGENT
 from hotupgrade_operator.objects.kube.pod_status import Running, Waiting
 from hotupgrade_operator.objects.records.image_container import STARTING, pull_problem
 
-OURS = (INSTALL_CONTAINER, IMAGE_CONTAINER, BOOT_CONTAINER, AGENT_CONTAINER)  # boot may be its hook
 NOT_PULLED = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName")
 MOST_RESTARTS = 3
 NO_EXEC = (
@@ -51,7 +45,7 @@ class InitStatus(msgspec.Struct, frozen=True, rename="camel", gc=False):
 def boot_problem(statuses: Iterable[InitStatus]) -> str:
     """Returns why an injected init container fails, or "" if none is known to. The answer stays the
     same while the kubelet tries the container again."""
-    ours = (each for each in statuses if each.name in OURS)
+    ours = (each for each in statuses if each.name in BOOT_AND_AGENT)
     unfinished = (each for each in ours if not (each.name == AGENT_CONTAINER and each.started))
     found = ((each.name, _problem(each)) for each in unfinished)
     return next((f"{name}: {why}" for name, why in found if why), "")
@@ -74,7 +68,7 @@ def launcher_problem(error: str) -> str:
 
 def init_problem(statuses: Iterable[InitStatus]) -> str:
     """Names a failing init container of the user, without its output. Returns "" if none fails."""
-    own = (each for each in statuses if each.name not in OURS and not each.started)
+    own = (each for each in statuses if each.name not in BOOT_AND_AGENT and not each.started)
     return next((f"init container {each.name} fails" for each in own if _problem(each)), "")
 
 

@@ -8,14 +8,8 @@ from datetime import datetime
 
 import msgspec
 
+from hotupgrade_api import resource
 from hotupgrade_api.pod_layout import AGENT_CONTAINER, AGENT_PORT, AGENT_PORT_NAME
-from hotupgrade_api.resource import (
-    ANNOTATION_INJECTED,
-    ANNOTATION_VERSION,
-    LABEL_NAME,
-    LABEL_REVISION,
-    WorkloadRef,
-)
 from hotupgrade_api.twin import ANNOTATION_APP, ANNOTATION_CHANGES, ANNOTATION_TWIN
 from hotupgrade_operator.objects.boot_problem import (
     NOT_PULLED,
@@ -26,21 +20,17 @@ from hotupgrade_operator.objects.boot_problem import (
     launcher_problem,
 )
 from hotupgrade_operator.objects.kube import ownership, pod_status
-from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner
 from hotupgrade_operator.objects.kube.pod_spec import PodSpec
-from hotupgrade_operator.objects.kube.pod_status import ContainerStatus, PodCondition
 from hotupgrade_operator.objects.kube.resource import LabelledMetadata, ObjectKey, ObjectName
 from hotupgrade_operator.objects.kube.service_mesh import has_late_proxy
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
-from hotupgrade_operator.objects.records import enlargement, running_image, running_version
-from hotupgrade_operator.objects.records.enlargement import Enlargement
-from hotupgrade_operator.objects.records.image_container import (
-    STARTING,
-    EphemeralStatus,
-    ImageContainer,
-    image_containers,
-    last_tries,
+from hotupgrade_operator.objects.records import (
+    enlargement,
+    image_container,
+    running_image,
+    running_version,
 )
+from hotupgrade_operator.objects.records.enlargement import Enlargement
 
 RESTORE_HELPER = "restore-wait"  # of Velero: it ends when the volumes have their files
 ENDED = ("Failed", "Succeeded")  # phases
@@ -49,10 +39,10 @@ REPORT_SECONDS = 5  # the kubelet reports the end of a container within this tim
 
 
 class _Annotations(msgspec.Struct, frozen=True, gc=False):
-    version: str = msgspec.field(default="", name=ANNOTATION_VERSION)
+    version: str = msgspec.field(default="", name=resource.ANNOTATION_VERSION)
     image: str = msgspec.field(default="", name=running_image.IMAGE)
     named_version: str = msgspec.field(default="", name=running_version.ANNOTATION)
-    injected: str = msgspec.field(default="", name=ANNOTATION_INJECTED)
+    injected: str = msgspec.field(default="", name=resource.ANNOTATION_INJECTED)
     enlarged: str = msgspec.field(default="", name=enlargement.ANNOTATION)
     app_version: str = msgspec.field(default="", name=ANNOTATION_APP)
     twin_version: str = msgspec.field(default="", name=ANNOTATION_TWIN)
@@ -65,17 +55,17 @@ class _Meta(LabelledMetadata, frozen=True, gc=False):
     uid: str = ""
     creation_timestamp: str = ""
     annotations: _Annotations = _Annotations()
-    owner_references: tuple[Owner, ...] = ()
+    owner_references: tuple[ownership.Owner, ...] = ()
     deletion_timestamp: str = ""
 
 
 class _Status(msgspec.Struct, frozen=True, rename="camel", gc=False):
     phase: str = ""
-    container_statuses: tuple[ContainerStatus, ...] = ()
+    container_statuses: tuple[pod_status.ContainerStatus, ...] = ()
     init_container_statuses: tuple[InitStatus, ...] = ()
-    ephemeral_container_statuses: tuple[EphemeralStatus, ...] = ()
+    ephemeral_container_statuses: tuple[image_container.EphemeralStatus, ...] = ()
     pod_ip: str = msgspec.field(default="", name="podIP")
-    conditions: tuple[PodCondition, ...] = ()
+    conditions: tuple[pod_status.PodCondition, ...] = ()
 
 
 class Pod(ObjectName, frozen=True, gc=False):
@@ -86,7 +76,7 @@ class Pod(ObjectName, frozen=True, gc=False):
     @property
     def hot_upgrade(self) -> str:
         """Returns the name of the pod's HotUpgrade, or "" if it has none."""
-        return self.metadata.labels.get(LABEL_NAME, "")
+        return self.metadata.labels.get(resource.LABEL_NAME, "")
 
     @property
     def hot_upgrade_key(self) -> ObjectKey:
@@ -94,7 +84,7 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def revision(self) -> str:
-        return self.metadata.labels.get(LABEL_REVISION, "")
+        return self.metadata.labels.get(resource.LABEL_REVISION, "")
 
     @property
     def published(self) -> tuple[str, str]:
@@ -161,7 +151,7 @@ class Pod(ObjectName, frozen=True, gc=False):
         own = (each for each in self.status.container_statuses if each.name == app)
         # If the pod's sandbox was replaced, the container has ended only for that reason.
         waits = (each.reason for each in own if self.started or each.state.waiting)
-        if reason := next((each for each in waits if each not in STARTING), ""):
+        if reason := next((each for each in waits if each not in image_container.STARTING), ""):
             what = "keeps exiting" if reason in EXITED else f"does not run: {reason}"
             return f"container {app} {what}"
         return init_problem(self.status.init_container_statuses)
@@ -178,21 +168,21 @@ class Pod(ObjectName, frozen=True, gc=False):
         ended = self.status.phase in ENDED
         return (
             meta.owner_references,
-            meta.labels.get(TEMPLATE_HASH),
+            meta.labels.get(ownership.TEMPLATE_HASH),
             self.spec.restart_policy,
             ended,
         )
 
-    def replica_set_to_look_up(self, workload: WorkloadRef) -> str:
-        template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
+    def replica_set_to_look_up(self, workload: resource.WorkloadRef) -> str:
+        template_hash = self.metadata.labels.get(ownership.TEMPLATE_HASH, "")
         owners = self.metadata.owner_references
         return ownership.replica_set_to_look_up(owners, template_hash, workload)
 
-    def belongs_to(self, workload: WorkloadRef, adopted: Collection[str] = ()) -> bool:
+    def belongs_to(self, workload: resource.WorkloadRef, adopted: Collection[str] = ()) -> bool:
         """Returns whether the pod serves for the workload. It does not if it has ended (as after an
         eviction), runs to completion, or was created by another workload."""
         owners, policy = self.metadata.owner_references, self.spec.restart_policy
-        template_hash = self.metadata.labels.get(TEMPLATE_HASH, "")
+        template_hash = self.metadata.labels.get(ownership.TEMPLATE_HASH, "")
         ended = self.status.phase in ENDED
         return not ended and ownership.is_member(owners, template_hash, policy, workload, adopted)
 
@@ -223,14 +213,14 @@ class Pod(ObjectName, frozen=True, gc=False):
         return f"[{ip}]:{self.agent_port}" if ":" in ip else f"{ip}:{self.agent_port}"
 
     @property
-    def image_containers(self) -> tuple[ImageContainer, ...]:
-        return last_tries(self.all_tries)
+    def image_containers(self) -> tuple[image_container.ImageContainer, ...]:
+        return image_container.last_tries(self.all_tries)
 
     @property
-    def all_tries(self) -> tuple[ImageContainer, ...]:
+    def all_tries(self) -> tuple[image_container.ImageContainer, ...]:
         """Returns the operator's ephemeral containers, with the names that the spec gives them."""
         names = (container.name for container in self.spec.ephemeral_containers)
-        return image_containers(names, self.status.ephemeral_container_statuses)
+        return image_container.image_containers(names, self.status.ephemeral_container_statuses)
 
     @property
     def agent_user(self) -> int | None:

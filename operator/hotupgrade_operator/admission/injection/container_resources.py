@@ -124,11 +124,8 @@ def with_reserved_memory(spec: Object, app: str) -> list[Object]:
     launcher is told what the others request, because a cgroup namespace hides what they use."""
 
     def changed(container: Object) -> Object:
-        if (
-            container["name"] != app
-            or memory_of(container, "limits")
-            or not memory_of(spec, "limits")
-        ):
+        shares_limit = memory_of(spec, "limits") and not memory_of(container, "limits")
+        if container["name"] != app or not shares_limit:
             return container
         env = {"name": ENV_RESERVED_MEMORY, "value": str(reserved_memory(spec, app))}
         rest = [each for each in container.get("env") or [] if each["name"] != ENV_RESERVED_MEMORY]

@@ -34,12 +34,6 @@ VOLUMES = (
     layout.STABLE_SECRET_VOLUME,
 )
 VOLUMES_ON_DISK = (layout.STORE_VOLUME,)
-CONTAINERS = (
-    layout.INSTALL_CONTAINER,
-    layout.IMAGE_CONTAINER,
-    layout.BOOT_CONTAINER,
-    layout.AGENT_CONTAINER,
-)
 
 SECURITY = {
     "runAsNonRoot": True,

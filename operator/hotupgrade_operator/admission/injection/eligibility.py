@@ -7,7 +7,6 @@ import msgspec
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
 from hotupgrade_operator.objects.kube import ownership
-from hotupgrade_operator.objects.kube.ownership import TEMPLATE_HASH, Owner
 from hotupgrade_operator.objects.kube.pod_template import app_container
 from hotupgrade_operator.objects.kube.resource import Object
 
@@ -104,11 +103,11 @@ def replica_set_to_look_up(pod: Object, ref: WorkloadRef) -> str:
     return ownership.replica_set_to_look_up(*_origin(pod), ref)
 
 
-def _origin(pod: Object) -> tuple[list[Owner], str]:
+def _origin(pod: Object) -> tuple[list[ownership.Owner], str]:
     """Returns the pod's owners, and the hash of its template."""
     metadata = pod.get("metadata", {})
-    owners = msgspec.convert(metadata.get("ownerReferences") or [], list[Owner])
-    return owners, (metadata.get("labels") or {}).get(TEMPLATE_HASH, "")
+    owners = msgspec.convert(metadata.get("ownerReferences") or [], list[ownership.Owner])
+    return owners, (metadata.get("labels") or {}).get(ownership.TEMPLATE_HASH, "")
 
 
 def _check_restart_policy(part: Object, name: str) -> None:

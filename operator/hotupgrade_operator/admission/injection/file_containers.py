@@ -25,17 +25,12 @@ from hotupgrade_api.launcher_commands import PodSettings
 from hotupgrade_api.restart import SETTINGS
 from hotupgrade_api.store_records import CURRENT, LAUNCHER
 from hotupgrade_api.twin import Mounts
-from hotupgrade_operator.admission.injection import agent_user
+from hotupgrade_operator.admission.injection import agent_user, containers
 from hotupgrade_operator.admission.injection.agent_user import IMAGE_UID
-from hotupgrade_operator.admission.injection.containers import (
-    SECURITY,
-    STORE_MEMORY,
-    with_boot_config,
-)
 from hotupgrade_operator.admission.injection.removal import as_written
 from hotupgrade_operator.objects.kube.env_expansion import literal, references
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
-from hotupgrade_operator.objects.kube.resource import Object
+from hotupgrade_operator.objects.kube.resource import Object, annotations_of
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.resolution import Comparison
 
@@ -68,7 +63,7 @@ def image_container(
     if copy and runner:
         options += ["--runner", literal(runner)]
     user = {"runAsUser": IMAGE_UID if agent_user is None else agent_user}
-    return _container(name, image, ["take", *options, literal(path)], {**SECURITY, **user})
+    return _container(name, image, ["take", *options, literal(path)], containers.SECURITY | user)
 
 
 def followed_copier(name: str, image: str, path: str, copy: str, app: Object) -> Object:
@@ -89,7 +84,7 @@ def with_store_memory(container: Object, volumes: Collection[str]) -> Object:
     """Mounts the pod's volume in memory, if it has one, so that no value reaches the disk."""
     if layout.STORE_MEMORY_VOLUME not in volumes:
         return container
-    return {**container, "volumeMounts": [*container["volumeMounts"], STORE_MEMORY]}
+    return {**container, "volumeMounts": [*container["volumeMounts"], containers.STORE_MEMORY]}
 
 
 def lister(comparison: Comparison, app: Object) -> Object:
@@ -184,7 +179,7 @@ def _security_of(app: Object) -> Object:
     """Uses the user that the app would have in this image, to read what the app can. Of root's
     capabilities, it keeps only the one for reading, and only if the app has it."""
     own = app.get("securityContext") or {}
-    security: Object = {**SECURITY, **{key: own[key] for key in USER if key in own}}
+    security: Object = {**containers.SECURITY, **{key: own[key] for key in USER if key in own}}
     if "runAsNonRoot" not in own:
         del security["runAsNonRoot"]  # the pod's applies
     dropped = (own.get("capabilities") or {}).get("drop") or []
@@ -253,7 +248,7 @@ def with_image(
         "volumeMounts": store_and_no_token,
         **variables_set_by_pod(app),
     }
-    install = {**with_boot_config(boot, BootConfig()), "name": layout.INSTALL_CONTAINER}
+    install = {**containers.with_boot_config(boot, BootConfig()), "name": layout.INSTALL_CONTAINER}
     install["env"] = [each for each in install["env"] if each["name"] != layout.ENV_RUNNING_VERSION]
     return [install, image, boot]
 
@@ -263,7 +258,6 @@ def _security_of_boot(pod: Object, boot: Object) -> Object:
     UID, it comes from boot's image, or OpenShift adds it to each container."""
     user = agent_user.run_as_user(pod["spec"])
     by_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
-    annotations = pod.get("metadata", {}).get("annotations") or {}
-    if user is not None or by_pod is not None or OPENSHIFT in annotations:
+    if user is not None or by_pod is not None or OPENSHIFT in annotations_of(pod):
         return dict(boot["securityContext"])
     return {**boot["securityContext"], "runAsUser": agent_user.IMAGE_UID}

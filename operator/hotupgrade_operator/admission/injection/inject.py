@@ -15,6 +15,7 @@ from hotupgrade_api.artifact import is_whole_image
 from hotupgrade_api.injection_record import InjectionRecord, SharedState
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission.injection import (
+    app_command,
     container_resources,
     containers,
     eligibility,
@@ -24,13 +25,6 @@ from hotupgrade_operator.admission.injection import (
     scale_down,
     twin_container,
 )
-from hotupgrade_operator.admission.injection.app_command import (
-    chosen_command,
-    command_of_image,
-    with_stop_signal,
-)
-from hotupgrade_operator.admission.injection.container_resources import LimitRangeTooLow
-from hotupgrade_operator.admission.injection.eligibility import NotInjected, Suspended
 from hotupgrade_operator.admission.injection.file_containers import with_image
 from hotupgrade_operator.admission.injection.inputs import Injection
 from hotupgrade_operator.admission.injection.launcher_command import with_launcher
@@ -95,7 +89,7 @@ def fits(pod: Object, ranges: Sequence[Range]) -> bool:
 
 def _spec_of_others(pod: Object) -> Object:
     """Returns the pod's spec without our containers."""
-    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in containers.CONTAINERS]
+    others = [c for c in pod["spec"]["initContainers"] if c["name"] not in layout.BOOT_AND_AGENT]
     return {**pod["spec"], "initContainers": others}
 
 
@@ -112,8 +106,9 @@ def inject(pod: Object, injection: Injection) -> Object:
     app = eligibility.find_app(before, injection.spec)
     restart = _restart_of(pod, app["name"], injection.restart)
     if injection.suspended:
-        raise Suspended(injection.suspended, app, restart)
-    command = chosen_command(app, injection) or command_of_image(app, injection, restart)
+        raise eligibility.Suspended(injection.suspended, app, restart)
+    chosen = app_command.chosen_command(app, injection)
+    command = chosen or app_command.command_of_image(app, injection, restart)
     every_container = [*before["containers"], *(before.get("initContainers") or [])]
     trusted = _trusted_probes(app, before, injection)
     ready = default_probes.readiness(app, every_container, trusted)
@@ -124,12 +119,12 @@ def inject(pod: Object, injection: Injection) -> Object:
         allocation = container_resources.allocate(
             before, injection.resources, injection.store_limit_bytes, injection.limit_ranges
         )
-    except LimitRangeTooLow as error:
-        raise NotInjected(f"cannot inject: {error}") from error
+    except container_resources.LimitRangeTooLow as error:
+        raise eligibility.NotInjected(f"cannot inject: {error}") from error
     after = copy.deepcopy(pod)
     spec = after["spec"]
     spec["containers"] = [
-        with_launcher(c, command, with_stop_signal(app, injection))
+        with_launcher(c, command, app_command.with_stop_signal(app, injection))
         if c["name"] == app["name"]
         else c
         for c in spec["containers"]
@@ -160,7 +155,7 @@ def inject(pod: Object, injection: Injection) -> Object:
         image=app["image"],
         revision=injection.boot.revision,
         command=[] if app.get("command") else command,
-        command_of_image=not chosen_command(app, injection),
+        command_of_image=not chosen,
         handoff=drift.launcher_settings(injection.spec.handoff),
         health=ready.note,
         liveness=alive.note,
@@ -224,7 +219,7 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
     """
     after = copy.deepcopy(_plain(pod))
     init = after["spec"]["initContainers"]
-    own = [c for c in init if c["name"] in containers.CONTAINERS]
+    own = [c for c in init if c["name"] in layout.BOOT_AND_AGENT]
     rest = {**pod, "spec": _spec_of_others(after)}
     eligibility.check_pod(rest, removal.agent_ports(init))
     after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)

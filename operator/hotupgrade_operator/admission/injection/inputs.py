@@ -8,7 +8,6 @@ from hotupgrade_api.proxies import Proxies
 from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.restart import Restart
 from hotupgrade_operator.admission.injection import twin_container
-from hotupgrade_operator.admission.injection.twin_container import TwinSupport, Version
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.release.model.image_view import NO_IMAGES, ImageView
 from hotupgrade_operator.runtime.agent_resources import DEFAULT, AgentResources
@@ -43,8 +42,8 @@ class Injection:
     suspended: str = ""  # why the pod would be refused, or could not start
     identity_sign: str = ""  # of the status
     whole_images: bool = True  # the chart's images.whole
-    kubernetes: Version | None = twin_container.RESIZES_WHOLE_PODS  # None: unknown
+    kubernetes: twin_container.Version | None = twin_container.RESIZES_WHOLE_PODS  # None: unknown
 
     @property
-    def twin_support(self) -> TwinSupport:
-        return TwinSupport(self.whole_images, self.kubernetes, self.limit_ranges)
+    def twin_support(self) -> twin_container.TwinSupport:
+        return twin_container.TwinSupport(self.whole_images, self.kubernetes, self.limit_ranges)

@@ -12,7 +12,6 @@ from hotupgrade_operator.admission.injection.launcher_command import APP_ENV, EN
 from hotupgrade_operator.admission.injection.twin_resources import TwinResources
 from hotupgrade_operator.objects.kube import pod_resources
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources
-from hotupgrade_operator.objects.kube.pod_resources import QosClass
 from hotupgrade_operator.objects.kube.resource import Object
 
 POLICY, ALWAYS = "imagePullPolicy", "Always"
@@ -89,7 +88,7 @@ def allocate(spec: Object, ranges: Sequence[Range], given: Object) -> TwinResour
     requests = {n: v for n, v in REQUESTS.items() if n in requested}
     if spec.get("resources"):  # they decide the class, and may have no room for more
         requests = dict.fromkeys(requests, "0")
-    elif pod_resources.qos_class(spec) is QosClass.GUARANTEED:
+    elif pod_resources.qos_class(spec) is pod_resources.QosClass.GUARANTEED:
         requests |= {name: limits[name] for name in pod_resources.COMPUTE}
     of_containers = [each for each in ranges if each.type == "Container"]
     fitting = fit_resources(given or {"requests": requests, "limits": limits}, spec, of_containers)

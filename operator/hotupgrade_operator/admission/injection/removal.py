@@ -4,9 +4,9 @@ import re
 from collections.abc import Iterable
 
 from hotupgrade_api.injection_record import InjectionRecord
-from hotupgrade_api.pod_layout import ENV_RESERVED_MEMORY, WATCHED_VOLUME
+from hotupgrade_api.pod_layout import BOOT_AND_AGENT, ENV_RESERVED_MEMORY, WATCHED_VOLUME
 from hotupgrade_operator.admission.injection import scale_down
-from hotupgrade_operator.admission.injection.containers import CONTAINERS, VOLUMES, VOLUMES_ON_DISK
+from hotupgrade_operator.admission.injection.containers import VOLUMES, VOLUMES_ON_DISK
 from hotupgrade_operator.admission.injection.launcher_command import (
     APP_ENV,
     END,
@@ -28,7 +28,7 @@ END_IN_TEXT = re.compile(f"{GAP}{WORD.format(END)}{GAP}+")
 
 def agent_ports(init: Iterable[Object]) -> set[int]:
     """Returns the agent's ports, given the init containers of an injected pod."""
-    ours = [container for container in init if container["name"] in CONTAINERS]
+    ours = [container for container in init if container["name"] in BOOT_AND_AGENT]
     return {port["containerPort"] for each in ours for port in each.get("ports") or []}
 
 
@@ -39,7 +39,7 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
     spec["containers"] = [
         _with_own_command(as_written(each), record) for each in spec["containers"]
     ]
-    others = [as_written(c) for c in init if c["name"] not in CONTAINERS]
+    others = [as_written(c) for c in init if c["name"] not in BOOT_AND_AGENT]
     spec["initContainers"] = service_mesh.include_ports_of_init(others, agent_ports(init))
     spec["volumes"] = [v for v in spec.get("volumes") or [] if not _is_ours(v["name"])]
     if record.pod_resources is not None:

@@ -28,7 +28,6 @@ from hotupgrade_operator.admission.injection import (
     twin_probes,
     twin_resources,
 )
-from hotupgrade_operator.admission.injection.twin_resources import TwinResources
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.objects.kube.pod_template import PROBES
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
@@ -169,7 +168,7 @@ def has_first_image(pod: Object) -> bool:
 
 def _resources(
     spec: Object, app: Object, support: TwinSupport, keeps: bool, last: Object
-) -> TwinResources:
+) -> twin_resources.TwinResources:
     ranges, given = support.limit_ranges, last.get("resources") or {}
     if keeps:
         return keeper_container.allocate(spec, ranges, given)

@@ -12,15 +12,12 @@ import msgspec
 from hotupgrade_api.agent_messages import Progress
 from hotupgrade_operator.features.analysis import metric_status, queries
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome
-from hotupgrade_operator.features.analysis.metric_status import Measurement
 from hotupgrade_operator.features.analysis.processes import PodSample
-from hotupgrade_operator.features.analysis.queries import MetricQuery, Upgrade, metric_query
 from hotupgrade_operator.features.analysis.webhook import WebhookPod, WebhookVersion
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.model import metric_results, route_state
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.memory_headroom import live_processes
-from hotupgrade_operator.release.model.metric_results import gates, has_begun, scraped
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import SERVING, Standing, Standings
@@ -39,21 +36,21 @@ MAX_SAMPLES = 100  # of pods with the new version, and as many with the stable o
 
 
 def record(
-    wanted: Wanted, begun: Begun, measurements: Sequence[Measurement], now: datetime
+    wanted: Wanted, begun: Begun, measurements: Sequence[metric_status.Measurement], now: datetime
 ) -> Memory:
     """The analysis starts when the new revision can have users, or with a gate."""
     memory, standings = begun.memory, begun.standings
-    if not wanted.is_accepted or memory.going_back or not has_begun(memory, wanted):
+    if not wanted.is_accepted or memory.going_back or not metric_results.has_begun(memory, wanted):
         return memory
     spec, serving = wanted.spec, any(standing in SERVING for _, standing in standings)
     serving = serving and not _awaits_route(wanted, memory)
-    if not (memory.analysis or serving or gates(spec)):
+    if not (memory.analysis or serving or metric_results.gates(spec)):
         return memory
     if memory.observed_generation != wanted.seen.generation:
         # An edit of the spec may fix what a metric waits for.
         restarted = metric_results.restarted(memory.analysis, now)
         memory = msgspec.structs.replace(memory, analysis=restarted)
-    of_old = scraped(spec)
+    of_old = metric_results.scraped(spec)
     if _must_wait(standings):
         others = [each for each in measurements if each.metric not in of_old]
         updated = metric_status.updated(spec, memory, others, now, serving)
@@ -76,22 +73,22 @@ def record(
     )
 
 
-def due_queries(wanted: Wanted, plan: Plan, now: datetime) -> tuple[MetricQuery, ...]:
+def due_queries(wanted: Wanted, plan: Plan, now: datetime) -> tuple[queries.MetricQuery, ...]:
     """Measures also while the upgrade is paused, but not during a rollback."""
     analysis, memory, target = wanted.spec.analysis, plan.memory, plan.target
     if analysis is None or plan.goal is Goal.KEEP or target.revision == memory.stable_revision:
         return ()
-    waiting = scraped(wanted.spec) if _must_wait(plan.standings) else set()
+    waiting = metric_results.scraped(wanted.spec) if _must_wait(plan.standings) else set()
     metrics = [each for each in queries.due(wanted.spec, memory, now) if each.name not in waiting]
     if not metrics:
         return ()
     upgrade = measured(wanted.seen, memory, target, plan.standings, now)
-    return tuple(metric_query(analysis, metric, memory, upgrade) for metric in metrics)
+    return tuple(queries.metric_query(analysis, metric, memory, upgrade) for metric in metrics)
 
 
 def measured(
     seen: Observation, memory: Memory, target: Target, standings: Standings, now: datetime
-) -> Upgrade:
+) -> queries.Upgrade:
     new, old = [], []
     for pod, standing in sorted(standings, key=lambda each: each[0].name):
         serves = has_flipped(pod, standing)
@@ -101,7 +98,7 @@ def measured(
         # Both processes of a pod may serve. Only a label of the program itself tells them apart.
         if (standing in (Standing.WAITING, Standing.RUNNING) and not serves) or 0 < weight < 100:
             old.append(WebhookPod(name=pod.name, ip=pod.ip, weight=100 - weight))
-    return Upgrade(
+    return queries.Upgrade(
         *seen.key,
         seen.uid,
         WebhookVersion(revision=target.revision, version=target.version, pods=new),

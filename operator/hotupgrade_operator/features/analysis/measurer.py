@@ -16,9 +16,7 @@ from hotupgrade_operator.clients.outbound.server_access import access_to
 from hotupgrade_operator.features.analysis import processes, prometheus, rank_test, webhook
 from hotupgrade_operator.features.analysis.evaluation import Evaluation, Outcome, evaluate
 from hotupgrade_operator.features.analysis.metric_status import Measurement
-from hotupgrade_operator.features.analysis.prometheus import QueryError
 from hotupgrade_operator.features.analysis.queries import MetricQuery
-from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.objects.kube.resource import ObjectKey, Subscriber
 from hotupgrade_operator.runtime.allowed_requests import AllowedHosts
 from hotupgrade_operator.runtime.tasks import NamespaceLimit, cancel_all
@@ -52,7 +50,7 @@ class Measurer:
                 return await self._query(provider.prometheus, namespace, query, at)
             if provider.webhook is not None:
                 return await self._call(provider.webhook, namespace, query)
-        except (QueryError, SecretError) as error:
+        except (prometheus.QueryError, SecretError) as error:
             return Evaluation(Outcome.ERROR, message=str(error))
         return self._compare(provider.process or ProcessComparison(), hot_upgrade, query)
 
@@ -61,7 +59,7 @@ class Measurer:
     ) -> Evaluation:
         access = await access_to(server, namespace, self._secrets)
         client = prometheus.Prometheus(self.prometheus, server.address, access)
-        if test := rank_test_of(query.metric):
+        if test := rank_test.rank_test_of(query.metric):
             return await _ranked(client, test, query, at)
         samples = await client.query(query.query, at)
         stable = await client.query(query.stable_query, at) if query.stable_query else None

@@ -7,21 +7,18 @@ from dataclasses import dataclass
 from hotupgrade_api.analysis import AnalysisWebhook, Prometheus
 from hotupgrade_api.resource import Analysis, AnalysisProvider, HotUpgradeSpec, Metric
 from hotupgrade_operator.features.analysis import cel, rank_test, webhook
-from hotupgrade_operator.features.analysis.cel import InvalidCondition, Kind
 from hotupgrade_operator.features.analysis.evaluation import variables
 from hotupgrade_operator.features.analysis.queries import VARIABLES, unknown_variables
-from hotupgrade_operator.features.analysis.rank_test import rank_test_of
 from hotupgrade_operator.release.model.metric_results import gates, provider_of
 from hotupgrade_operator.runtime import allowed_requests
-from hotupgrade_operator.runtime.allowed_requests import AllowedHosts, HostRefused
 
 
 @dataclass(frozen=True)
 class AnalysisHosts:
     """A webhook has its own list: it can send a POST to any path, such as Prometheus' /-/quit."""
 
-    prometheus: AllowedHosts = allowed_requests.ANY
-    webhook: AllowedHosts = allowed_requests.ANY
+    prometheus: allowed_requests.AllowedHosts = allowed_requests.ANY
+    webhook: allowed_requests.AllowedHosts = allowed_requests.ANY
 
 
 ANY_HOSTS = AnalysisHosts()
@@ -87,7 +84,7 @@ def _provider_problem(provider: AnalysisProvider | None, hosts: AnalysisHosts) -
             hosts.prometheus.check(provider.prometheus.address)
         elif provider.webhook:
             hosts.webhook.check_server(provider.webhook.url)
-    except HostRefused as error:
+    except allowed_requests.HostRefused as error:
         if provider.prometheus:
             wanted = "http://HOST:PORT of a Prometheus that the operator may query"
             return f"{where}.address: {error}; must be {wanted}"
@@ -121,7 +118,7 @@ def _query_problem(metric: Metric) -> str:
     if unknown := unknown_variables(metric.query):
         known = ", ".join(f"$({name})" for name in VARIABLES)
         return f"query has $({unknown[0]}): must be one of {known}"
-    if (test := rank_test_of(metric)) is None:
+    if (test := rank_test.rank_test_of(metric)) is None:
         if metric.rank_test is not None:
             return "rankTest is set: must be set with compareWith: stable, and without success"
         return _conditions_problem(metric, variables(metric), "result < 0.05")
@@ -141,7 +138,7 @@ def _unused(fields: Mapping[str, object], instead: str) -> str:
     return f"{name} is set: must be left out with {instead}" if name else ""
 
 
-def _conditions_problem(metric: Metric, names: Mapping[str, Kind], example: str) -> str:
+def _conditions_problem(metric: Metric, names: Mapping[str, cel.Kind], example: str) -> str:
     wanted = f"must be a condition, such as `{example}`"
     if not metric.success:
         return f"success is missing: {wanted}"
@@ -149,6 +146,6 @@ def _conditions_problem(metric: Metric, names: Mapping[str, Kind], example: str)
         try:
             if text:
                 cel.compile(text, names)
-        except InvalidCondition as error:
+        except cel.InvalidCondition as error:
             return f"{field}: {error}; {wanted}"
     return ""

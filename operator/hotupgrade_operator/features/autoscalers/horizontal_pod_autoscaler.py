@@ -12,7 +12,6 @@ from typing import ClassVar
 import msgspec
 
 from hotupgrade_operator.features.autoscalers import autoscaler
-from hotupgrade_operator.features.autoscalers.autoscaler import Metadata, Target
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 
 DISABLED = "Disabled"
@@ -46,18 +45,18 @@ class OriginalPolicies(msgspec.Struct, frozen=True, rename="camel", omit_default
 
 
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
-    scale_target_ref: Target = Target()
+    scale_target_ref: autoscaler.Target = autoscaler.Target()
     behavior: dict[str, Object] | None = None
 
 
 class HorizontalPodAutoscaler(msgspec.Struct, frozen=True):
     kind: ClassVar[str] = "HorizontalPodAutoscaler"
     resource: ClassVar[Resource] = Resource("autoscaling", "v2", "horizontalpodautoscalers")
-    metadata: Metadata = Metadata()
+    metadata: autoscaler.Metadata = autoscaler.Metadata()
     spec: _Spec = _Spec()
 
     @property
-    def target(self) -> Target:
+    def target(self) -> autoscaler.Target:
         return self.spec.scale_target_ref
 
     @property

@@ -10,7 +10,6 @@ from typing import ClassVar
 import msgspec
 
 from hotupgrade_operator.features.autoscalers import autoscaler
-from hotupgrade_operator.features.autoscalers.autoscaler import Metadata, Target
 from hotupgrade_operator.objects.kube.resource import Object, Resource
 
 PAUSED = "autoscaling.keda.sh/paused"
@@ -24,17 +23,17 @@ class OriginalPause(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
-    scale_target_ref: Target = Target()
+    scale_target_ref: autoscaler.Target = autoscaler.Target()
 
 
 class ScaledObject(msgspec.Struct, frozen=True):
     kind: ClassVar[str] = "ScaledObject"
     resource: ClassVar[Resource] = Resource("keda.sh", "v1alpha1", "scaledobjects")
-    metadata: Metadata = Metadata()
+    metadata: autoscaler.Metadata = autoscaler.Metadata()
     spec: _Spec = _Spec()
 
     @property
-    def target(self) -> Target:
+    def target(self) -> autoscaler.Target:
         return self.spec.scale_target_ref
 
     @property

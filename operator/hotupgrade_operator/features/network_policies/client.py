@@ -10,11 +10,7 @@ from kubernetes.aio import client
 from hotupgrade_operator.clients.api.call import ApiError, Items, decode_answer
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query, namespace_labels
 from hotupgrade_operator.clients.api.watched_answers import Answer, WatchedAnswers
-from hotupgrade_operator.features.network_policies.connections import (
-    Endpoint,
-    NamedPort,
-    PodEndpoint,
-)
+from hotupgrade_operator.features.network_policies import connections
 from hotupgrade_operator.features.network_policies.types import API_VERSION, KIND, POLICIES, Policy
 from hotupgrade_operator.objects.kube.resource import PODS, Watching
 from hotupgrade_operator.objects.pod import Pod
@@ -88,15 +84,16 @@ class NetworkPolicyClient:
         return (await decode_answer(await self._pods.list(namespace, query), Items[Pod])).items
 
 
-def endpoint_of(pod: Pod, namespace_labels: dict[str, str]) -> Endpoint:
+def endpoint_of(pod: Pod, namespace_labels: dict[str, str]) -> connections.Endpoint:
     if pod.spec.host_network:  # no policy selects a pod in its node's network
-        return Endpoint(pod.status.pod_ip)
+        return connections.Endpoint(pod.status.pod_ip)
     containers: Sequence[Any] = (*pod.spec.init_containers, *pod.spec.containers)
     ports = tuple(
-        NamedPort(port.name, port.container_port, port.protocol)
+        connections.NamedPort(port.name, port.container_port, port.protocol)
         for container in containers
         for port in container.ports
         if port.name
     )
-    endpoint = PodEndpoint(pod.metadata.namespace, pod.metadata.labels, namespace_labels, ports)
-    return Endpoint(pod.status.pod_ip, endpoint)
+    meta = pod.metadata
+    endpoint = connections.PodEndpoint(meta.namespace, meta.labels, namespace_labels, ports)
+    return connections.Endpoint(pod.status.pod_ip, endpoint)

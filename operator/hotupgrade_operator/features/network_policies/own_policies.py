@@ -13,7 +13,6 @@ from ipaddress import ip_network
 import msgspec
 
 from hotupgrade_api import resource
-from hotupgrade_api.resource import IMAGE_REVISION, LABEL_NAME, NetworkPolicyMode, NewPodsRevision
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.features.network_policies.connections import Decisions, Endpoint
 from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
@@ -45,7 +44,7 @@ NAME_LENGTH = 200  # of the HotUpgrade's name; the policy's name may have 253 ch
 
 def owner_of(labels: Mapping[str, str]) -> str:
     """Returns the HotUpgrade for which the operator created a policy with these labels, or ""."""
-    return labels.get(LABEL_NAME, "") if labels.get(MANAGED_BY) == MANAGER else ""
+    return labels.get(resource.LABEL_NAME, "") if labels.get(MANAGED_BY) == MANAGER else ""
 
 
 def is_own(policy: Policy, hot_upgrade: str) -> bool:
@@ -60,7 +59,7 @@ def desired_policies(
     operator: Peer,
 ) -> tuple[Policy, ...]:
     """`fetching` names the pods that fetch or are about to. `operator` selects the operator."""
-    if network.mode is not NetworkPolicyMode.MANAGE:
+    if network.mode is not resource.NetworkPolicyMode.MANAGE:
         return ()
     agents = tuple(Port(port=port) for port in sorted(set(view.agent_ports.values())))
     ingress = Spec(
@@ -122,7 +121,7 @@ def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
     so changed rules make a new policy, which exists before the old one is deleted."""
     selector = policy.spec.pod_selector
     selector = msgspec.structs.replace(
-        selector, match_labels={**selector.match_labels, LABEL_NAME: hot_upgrade}
+        selector, match_labels={**selector.match_labels, resource.LABEL_NAME: hot_upgrade}
     )
     spec = msgspec.structs.replace(rules, pod_selector=selector)
     owner = OwnerReference(API_VERSION, KIND, policy.metadata.name, policy.metadata.uid)
@@ -133,7 +132,7 @@ def _extended(policy: Policy, hot_upgrade: str, rules: Spec) -> Policy:
         Metadata(
             namespace=policy.metadata.namespace,
             name=f"hotupgrade-{hot_upgrade[:NAME_LENGTH]}-{direction}-{digest}",
-            labels={MANAGED_BY: MANAGER, LABEL_NAME: hot_upgrade},
+            labels={MANAGED_BY: MANAGER, resource.LABEL_NAME: hot_upgrade},
             owner_references=(owner,),
         ),
         spec,
@@ -152,9 +151,9 @@ def fetching_pods(wanted: Wanted, plan: Plan, booting: frozenset[str]) -> frozen
         and pod.agent.progress
         and pod.agent.progress.state in UNFETCHED
     }
-    latest = wanted.spec.new_pods.revision is NewPodsRevision.LATEST
+    latest = wanted.spec.new_pods.revision is resource.NewPodsRevision.LATEST
     revisions = (wanted.seen.status.stable_revision, wanted.seen.status.fallback_revision)
-    booted = set(map(program_of, revisions)) - {IMAGE_REVISION, ""}
+    booted = set(map(program_of, revisions)) - {resource.IMAGE_REVISION, ""}
     boots = bool(booted) or (latest and wanted.spec.artifact is not None)
     return frozenset(running | _told_to_fetch(plan) | (booting if boots else frozenset()))
 

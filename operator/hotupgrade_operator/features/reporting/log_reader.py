@@ -12,7 +12,6 @@ from hotupgrade_api.upgrade_record import FailureLog
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.api.object_client import ObjectClient, Query
 from hotupgrade_operator.features.reporting import failure_log
-from hotupgrade_operator.features.reporting.failure_log import Line
 from hotupgrade_operator.objects.kube.resource import PODS
 from hotupgrade_operator.objects.kube.timestamps import format_time
 
@@ -45,7 +44,7 @@ class LogReader:
             return replace(log, note=plain(f"cannot read it: {why}")[:MAX_NOTE_CHARACTERS])
 
     async def _read(self, namespace: str, query: Query, log: FailureLog, most: int) -> FailureLog:
-        async def lines(since: datetime, **more: int) -> tuple[list[Line], bool]:
+        async def lines(since: datetime, **more: int) -> tuple[list[failure_log.Line], bool]:
             period = {"timestamps": "true", "sinceTime": format_time(since)}
             whole = {**query, **period, **more, "limitBytes": MAX_BYTES}
             raw = await self._pods.get_subresource(namespace, log.pod, "log", whole)

@@ -6,17 +6,12 @@ from hotupgrade_api.json_input import decode
 from hotupgrade_api.traffic_routing import TrafficRouting
 from hotupgrade_operator.clients.api.call import Items, decode_answer
 from hotupgrade_operator.features.routes import original_weights
+from hotupgrade_operator.features.routes.gateway import types
 from hotupgrade_operator.features.routes.gateway.route import GatewayRoute, TrackServices
 from hotupgrade_operator.features.routes.gateway.services import (
     are_current,
     ready_pods,
     revision_of,
-)
-from hotupgrade_operator.features.routes.gateway.types import (
-    ROUTES,
-    HttpRoute,
-    OriginalWeights,
-    Service,
 )
 from hotupgrade_operator.features.routes.provider import ChangeTimes, FoundRoute, RouteClient
 from hotupgrade_operator.objects.kube.resource import SERVICES
@@ -44,9 +39,9 @@ class GatewayProvider:
         gateway = routing.gateway_api if routing and self.is_named(routing) else None
         template = seen.workload.spec.template
         found = []
-        raw = await self._client.list_raw(ROUTES[self._kind], namespace)
-        for route in (await decode_answer(raw, Items[HttpRoute])).items:
-            original = original_weights.read(route.metadata, OriginalWeights).get(seen.name)
+        raw = await self._client.list_raw(types.ROUTES[self._kind], namespace)
+        for route in (await decode_answer(raw, Items[types.HttpRoute])).items:
+            original = original_weights.read(route.metadata, types.OriginalWeights).get(seen.name)
             named = gateway is not None and route.metadata.name == gateway.route.name
             if original is not None:
                 tracks = TrackServices(original.stable_service, original.canary_service)
@@ -75,17 +70,19 @@ class GatewayProvider:
             found.append(FoundRoute(found_route, named))
         return found
 
-    async def _endpoints_are_current(self, seen: Observation, services: Iterable[Service]) -> bool:
+    async def _endpoints_are_current(
+        self, seen: Observation, services: Iterable[types.Service]
+    ) -> bool:
         for service in services:
             raw = await self._client.endpoint_slices(seen.namespace, service.metadata.name)
             if not are_current(ready_pods(raw), seen.pods, revision_of(service)):
                 return False
         return True
 
-    async def _services(self, namespace: str, tracks: TrackServices) -> dict[str, Service]:
+    async def _services(self, namespace: str, tracks: TrackServices) -> dict[str, types.Service]:
         """Returns the Services by track, without those that do not exist."""
         found = {}
         for track, name in ((STABLE, tracks.stable), (CANARY, tracks.canary)):
             if raw := await self._client.get_raw(SERVICES, namespace, name):
-                found[track] = decode(raw, Service)
+                found[track] = decode(raw, types.Service)
         return found

@@ -21,7 +21,6 @@ from hotupgrade_operator.features.routes.gateway.types import (
     Service,
 )
 from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed, not_found
-from hotupgrade_operator.features.routes.original_weights import set_weight
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 
@@ -179,7 +178,7 @@ def _set_weights(split: RuleSplit, stable: int | None, canary: int | None) -> It
     for at, weight in ((split.stable, stable), (split.canary, canary)):
         backend = f"{path}/backendRefs/{at}"
         yield {"op": "test", "path": f"{backend}/name", "value": backends[at].name}
-        yield from set_weight(backend, weight, backends[at].weight)
+        yield from original_weights.set_weight(backend, weight, backends[at].weight)
 
 
 @dataclass(frozen=True)

@@ -20,7 +20,6 @@ from hotupgrade_operator.features.routes.istio.types import (
     VirtualService,
 )
 from hotupgrade_operator.features.routes.observed_route import RouteMismatch, listed, not_found
-from hotupgrade_operator.features.routes.original_weights import set_weight
 from hotupgrade_operator.objects.kube.json_patch import Operation, Patch, same
 from hotupgrade_operator.release.model.features import CANARY, STABLE
 
@@ -151,7 +150,7 @@ def _set_weights(split: RouteSplit, stable: int | None, canary: int | None) -> I
         item = f"{path}/route/{track.index}"
         yield {"op": "test", "path": f"{item}/destination/host", "value": track.host}
         yield {"op": "test", "path": f"{item}/destination/subset", "value": subset}
-        yield from set_weight(item, weight, track.weight)
+        yield from original_weights.set_weight(item, weight, track.weight)
 
 
 @dataclass(frozen=True)
