@@ -2,6 +2,7 @@
 
 from hotupgrade_api.resource import ANNOTATION_REQUEST
 from tests.simulation.play import simulate
+from tests.stories.judge import Rule
 from tests.stories.player import Player
 from tests.stories.story import Flaw, Story
 
@@ -46,3 +47,41 @@ def test_rollback_gives_no_old_image_to_the_successor_of_an_unseen_pod():
     played = simulate(story, player_class=AbortsAfterOutage).played
     assert not played.faults
     assert [each.version for each in played.answers] == [1, 2]
+
+
+class AbortsWithoutPods(Player):
+    """The first operator that answers again finds the abort, and a Deployment without pods."""
+
+    def release_all(self):
+        self.site.patch("hotupgrade", {"spec": {"paused": True}})
+        self._set_image(Flaw.SLOW)
+        self._until("the release waits", lambda: self._conditions().get("Paused"))
+        world = self._stage
+        world.sleep(15)
+        admission, (leader,) = world.server.admission, world.operator.leaders
+        world.call(leader.kill)  # it keeps the Lease
+        answer, admission.call = admission.call, _no_answer
+        self._remove_pods()
+        self._scale(1)
+        self._until("v2 opens", lambda: any(each.version == 2 for each in self._read_history()))
+        self._remove_pods()
+        self.site.patch(
+            "hotupgrade", {"metadata": {"annotations": {ANNOTATION_REQUEST: "abort/1"}}}
+        )
+        admission.call = answer
+        world.call(world.operator.kill_leader, leader)
+        self._until("the rollback", lambda: self._conditions().get("Stalled"))
+        world.sleep(5)
+        self._scale(1)
+        world.sleep(40)
+
+    def _remove_pods(self):
+        self._scale(0)
+        self._until("no pod is left", lambda: not self.site.list("pod"))
+
+
+def test_rollback_gives_no_old_image_to_a_deployment_whose_unseen_pod_is_gone():
+    story = Story.parse("Deployment 1 database Path: slow")
+    played = simulate(story, player_class=AbortsWithoutPods).played
+    assert set(played.faults) == {Rule.KEEPS_PODS}  # the story does not name the scale to zero
+    assert [each.version for each in played.answers] == [2]

@@ -52,9 +52,12 @@ def actions(
     goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
     # If more than the image has changed, only a Deployment still has the good template. For another
     # workload, the guard would refuse every new pod.
-    has_good_template = not hold.rolls or wanted.spec.workload_ref.kind == "Deployment"
+    is_deployment = wanted.spec.workload_ref.kind == "Deployment"
+    has_good_template = not hold.rolls or is_deployment
     # It would also give the good image to the successor of an unseen pod, whose data may be newer.
-    can_guard = has_good_template and not wanted.seen.workload.may_have_missed_pod
+    # Nothing shows which pods an empty Deployment has had before its guard.
+    is_empty = is_deployment and not (wanted.pods or hold.is_guarded)
+    can_guard = has_good_template and not (is_empty or wanted.seen.workload.may_have_missed_pod)
     is_guarded = goes_back and can_guard and wanted.delivery.keeps_data
     report = Hold(after, failure=failure, replaced=replaced, is_guarded=is_guarded)
     before = hold.state, hold.failure, hold.replaced, hold.is_guarded
