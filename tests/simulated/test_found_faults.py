@@ -124,6 +124,12 @@ FOUND = (
         "DaemonSet 3 stateless Path steps named: slow; good set +0 edit +0.6 kill-operator"
         " / 676 stale-watches 39",
     ),
+    found(
+        "named-image-while-no-pod-has-a-launcher",
+        "Deployment 1 database Path quota named: slow before +0 evict +0 kill-operator;"
+        " unconfigured set +1 reboot +0.6 lose-sandbox +0 evict"
+        " / 1657 stale-watches 20 stale-watches 25",
+    ),
 )
 
 

@@ -71,6 +71,10 @@ class PullingForRollout(Pulling):
     obstacle: str = ""  # why it cannot come hot, unless the template shows that
 
 
+class PullingInNewPod(Pulling):
+    """No pod has a launcher that could check the named image, so the operator replaces pods."""
+
+
 class Unavailable(Unresolved):
     """The image cannot be pulled or used, until somebody repairs it or the spec."""
 

@@ -22,6 +22,7 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.features import DesiredTraffic
 from hotupgrade_operator.release.model.observation import Observation
+from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import stable
 from hotupgrade_operator.release.model.standing import Standing, Standings
 from hotupgrade_operator.release.model.standings import find_standings
@@ -59,7 +60,8 @@ def list_actions(
         others = (e for e in state.standings if not (goal is Goal.HALT and e[0].is_starting))
         actions += pod_commands.stop_other_upgrades(wanted, memory, target, tuple(others))
     # 2. The workload replaces pods.
-    if goal in MOVES_PODS and fallback is not None and fallback.state is Replacement.DUE:
+    may_replace = goal in MOVES_PODS or isinstance(wanted.resolution, PullingInNewPod)
+    if may_replace and fallback is not None and fallback.state is Replacement.DUE:
         actions.append(fallback.single or StartRollingUpdate(fallback.token))
     elif goal not in AFTER_REJECTION and fallback is None:
         actions += after_moved_tag(wanted)

@@ -10,6 +10,7 @@ from enum import Enum
 from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.metric_results import result_of_upgrade
+from hotupgrade_operator.release.model.resolution import PullingInNewPod
 from hotupgrade_operator.release.model.revisions import REJECTED, Target, entry, stable
 from hotupgrade_operator.release.model.standing import Standings
 from hotupgrade_operator.release.model.standings import find_rollback_standings, find_standings
@@ -108,7 +109,7 @@ def advance_upgrade(
         or _must_replace_all(wanted, goal)
     ):
         fallback = rolling.find_fallback(wanted, memory, target, standings, rollback, now)
-    elif goal is Goal.UPGRADE:
+    elif goal is Goal.UPGRADE or isinstance(wanted.resolution, PullingInNewPod):
         fallback = find_replacement(wanted, memory, now)
     if goal is Goal.UPGRADE:
         memory = steps.advance(wanted, memory, target, standings, now)

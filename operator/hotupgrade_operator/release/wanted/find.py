@@ -41,8 +41,8 @@ MOST_NAME_CHARACTERS = 128  # as of artifact.version and of a tag
 def find_wanted(seen: Observation, now: datetime) -> Wanted:
     wanted = _find(seen.remembering(lost_status.with_started(seen)), now)
     if recovered := lost_status.with_stable_revision(wanted, now):
-        return _find(seen.remembering(recovered), now)
-    return wanted
+        wanted = _find(seen.remembering(recovered), now)
+    return replace(wanted, resolution=image.after_assessment(wanted, now))
 
 
 def _find(seen: Observation, now: datetime) -> Wanted:

@@ -10,6 +10,7 @@ is written to the status, so that every pod gets the same one.
 
 import hashlib
 from dataclasses import replace
+from datetime import datetime
 
 import msgspec
 
@@ -33,18 +34,18 @@ from hotupgrade_operator.release.model.resolution import (
     Invalid,
     Pulling,
     PullingForRollout,
+    PullingInNewPod,
     Resolution,
     Resolved,
-    Unavailable,
     pinned_spec,
     pulling,
     unavailable,
 )
 from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
-from hotupgrade_operator.release.model.wanted import Release
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.validation.workload import replaced_path
 from hotupgrade_operator.release.wanted.lost_status import pods_with_good_image
-from hotupgrade_operator.release.ways import rolling
+from hotupgrade_operator.release.ways import missed_injection, rolling
 from hotupgrade_operator.release.ways.hot import HOT_WAYS
 
 NO_REF = "spec.artifact.source.oci.ref is not set"
@@ -200,19 +201,21 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     else:
         errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]
         why = next(filter(None, errors), "")
-    return replace(unavailable(ref, why) if why else _not_checked_yet(seen, check), check=check)
+    waits = unavailable(ref, why) if why else pulling(seen, f"{ref} and checks {path}")
+    return replace(waits, check=check)
 
 
-def _not_checked_yet(seen: Observation, check: ImageCheck) -> Pulling | Unavailable:
-    """The launcher's file checks the image, so that never happens if no pod has a launcher."""
-    started = [pod for pod in seen.pods if pod.started and not pod.is_ending]
-    # The memory lists at most 20 pods. It adds those whose launcher is in another container.
-    reported = seen.memory.not_injected_since
-    if started and all(not pod.injected or pod.name in reported for pod in started):
-        advice = "replace the pods (kubectl rollout restart)"
-        return unavailable(check.ref, f"no pod has a launcher that could check it: {advice}")
-    pod = "a pod" if seen.pods else "the first pod"
-    return Pulling(f"{pod} pulls the image {check.ref} and checks {check.path}")
+def after_assessment(wanted: Wanted, now: datetime) -> Resolution:
+    """The launcher's file checks a named image, so that needs a new pod if none has a launcher."""
+    found = wanted.resolution
+    check = found.check if isinstance(found, Pulling) and not wanted.follows_workload else None
+    started = [pod for pod in wanted.pods if pod.started and not pod.is_ending]
+    if check is None or not started or any(pod.injected for pod in started):
+        return found
+    if step := missed_injection.replacement_for_check(wanted, now):
+        return PullingInNewPod(f"a new pod will check the image {check.ref}; {step.text}", check)
+    why = "no pod has a launcher that could check it: replace the pods (kubectl rollout restart)"
+    return replace(unavailable(check.ref, why), check=check)
 
 
 def _without_path(seen: Observation, source: OciSource) -> Pulling | Invalid:

@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from hotupgrade_api.artifact import OciScope
+from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_api.resource_status import Rollout
 from hotupgrade_api.spec import MissedInjection
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
@@ -92,6 +93,16 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
     )
     token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
     return Fallback(Replacement.DUE, cause, message, token, single=step, what=what)
+
+
+def replacement_for_check(wanted: Wanted, now: datetime) -> Fallback | None:
+    """Decides the next replacement while a named image waits for a launcher. The last accepted spec
+    is in force, but the edit that names the image may also forbid new pods."""
+    edited, memory = wanted.seen.spec, wanted.memory
+    is_stable = wanted.target.revision == memory.stable_revision and not wanted.is_rejected(memory)
+    if not is_stable or edited.paused or memory.paused or _keeps_pods(edited):
+        return None
+    return find_replacement(wanted, memory, now)
 
 
 def why_kept(wanted: Wanted) -> str:
@@ -251,9 +262,12 @@ def _what_is_missing(wanted: Wanted, pod: AssessedPod, is_alone: bool) -> str:
 
 def _may_replace_any(wanted: Wanted) -> bool:
     is_in_vain = wanted.forecast.obstacles or wanted.memory.injection.problem
-    is_kept = wanted.spec.missed_injection is MissedInjection.KEEP or not may_roll(wanted.spec)
     cannot_roll = wanted.release.holds_rollout or wanted.seen.workload.unrollable
-    return not (cannot_roll or is_kept or is_in_vain)
+    return not (cannot_roll or _keeps_pods(wanted.spec) or is_in_vain)
+
+
+def _keeps_pods(spec: HotUpgradeSpec) -> bool:
+    return spec.missed_injection is MissedInjection.KEEP or not may_roll(spec)
 
 
 def _may_replace(wanted: Wanted, pod: AssessedPod, now: datetime) -> bool:

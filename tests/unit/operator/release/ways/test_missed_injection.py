@@ -16,11 +16,11 @@ from hotupgrade_operator.objects.kube.timestamps import format_time
 from hotupgrade_operator.release.model.observation import PodObservation
 from tests.worlds.examples import pod as new_pod
 from tests.worlds.followed_image import FOLLOWS, rejected, upgraded
-from tests.worlds.image_world import digest, image_world
+from tests.worlds.image_world import digest, from_image, image_world
 from tests.worlds.rolling import for_an_hour, not_capable, not_injected, rolled
 from tests.worlds.stopping_world import CLAIMS, stopping
 from tests.worlds.twin_world import WHOLE, twin_world
-from tests.worlds.world import world
+from tests.worlds.world import spec, world
 
 REPLACE = {"missed_injection": MissedInjection.REPLACE}
 EARLY = InjectionRecord(container="web", handoff=Handoff(), without_spec=True)
@@ -105,6 +105,54 @@ def test_pod_that_misses_the_webhook_again_fails_no_pipeline():
     assert (len(w.rolls), w.condition("Ready")) == (1, ("True", "Upgraded"))
     assert "webhook did not respond" in w.message("Ready")
     assert w.condition("Degraded") == ("True", "NotInjected")
+
+
+def named_without_launchers(**edit):
+    w = image_world(None, **REPLACE)
+    w.settle()
+    miss_the_webhook(w)
+    w.apply(spec(from_image(), **(REPLACE | edit)))
+    w.reconcile()
+    return w
+
+
+def test_pods_are_replaced_once_so_that_one_can_check_a_named_image():
+    w = named_without_launchers()
+    assert (w.condition("Ready"), w.condition("Stalled")[0]) == (
+        ("False", "ResolvingImage"),
+        "False",
+    )
+    for _ in range(20):
+        miss_the_webhook(w)
+        w.reconcile()
+        w.wait(60)
+        w.roll_one()
+    assert (len(w.rolls), w.condition("Stalled")) == (1, ("True", "ImageUnavailable"))
+
+
+@pytest.mark.parametrize(
+    "edit",
+    [
+        {"paused": True},
+        {"missed_injection": MissedInjection.KEEP},
+        {"strategy": Strategy(type=StrategyType.HOT_ONLY)},
+    ],
+)
+def test_edit_that_names_an_image_can_keep_the_pods(edit):
+    w = named_without_launchers(**edit)
+    w.wait(60)
+    w.settle()
+    assert (w.rolls, w.condition("Stalled")) == ([], ("True", "ImageUnavailable"))
+
+
+def test_many_launchers_in_another_container_cannot_check_a_named_image():
+    w = image_world(None, 21, container="web")
+    for pod in w.seen.pods:
+        w.put(replace(pod, record=InjectionRecord(container="proxy")))
+    w.settle()
+    w.apply(spec(from_image(), container="web"))
+    w.settle()
+    assert "no pod has a launcher" in w.message("Ready")
 
 
 def test_rolling_update_ends_when_its_last_pod_is_ready():
