@@ -9,8 +9,13 @@ import msgspec
 from msgspec.structs import replace
 
 from hotupgrade_api.resource_status import HistoryEntry, RememberedStatus
-from hotupgrade_operator.release.model import revisions
-from hotupgrade_operator.release.model.revisions import REJECTED, STABLE, Target, entry
+from hotupgrade_operator.release.model.revisions import (
+    REJECTED,
+    STABLE,
+    Target,
+    entry,
+    previous_stable,
+)
 
 MAX_BYTES = 128 << 10  # etcd takes 1.5 MiB, of which spec and status.acceptedSpec need half
 
@@ -79,7 +84,7 @@ def without_rejection(memory: Remembered) -> Remembered:
 def _with_entry(memory: Remembered, added: HistoryEntry, limit: int) -> Remembered:
     rest = [e for e in memory.history if e.revision != added.revision]
     # `undo` needs the previous stable revision, however many were tried since.
-    keep = {memory.stable_revision, revisions.previous_stable(memory).revision, added.revision}
+    keep = {memory.stable_revision, previous_stable(memory).revision, added.revision}
     while len(rest) > limit or len(msgspec.json.encode(rest)) > MAX_BYTES:
         oldest = next((e for e in rest if e.revision not in keep), None)
         if oldest is None:

@@ -12,7 +12,7 @@ from hotupgrade_api.resource_status import (
 )
 from hotupgrade_api.upgrade_record import Method
 from hotupgrade_operator.release.delivery.table import may_roll
-from hotupgrade_operator.release.model import metric_results, standing
+from hotupgrade_operator.release.model import metric_results
 from hotupgrade_operator.release.model.condition import (
     WAITED_FOR,
     ConditionContent,
@@ -22,13 +22,23 @@ from hotupgrade_operator.release.model.condition import (
     true,
     unknown,
 )
-from hotupgrade_operator.release.model.standing import UNFETCHED, Standing
+from hotupgrade_operator.release.model.standing import (
+    UNFETCHED,
+    Standing,
+    failed_hand_over,
+    must_stop_first,
+)
 from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_PODS, Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status import completion, pod_problems
+from hotupgrade_operator.release.status import completion
 from hotupgrade_operator.release.status.plain_messages import plain
-from hotupgrade_operator.release.status.pod_problems import first_of, problem_of, with_standing
+from hotupgrade_operator.release.status.pod_problems import (
+    first_of,
+    other_image,
+    problem_of,
+    with_standing,
+)
 from hotupgrade_operator.release.status.preflight import most_serious
 from hotupgrade_operator.release.status.ready import (
     progress_text,
@@ -57,7 +67,7 @@ def conditions(
     moving = (wanted.is_pulling or changes_pods) and not completion.is_scaled_to_zero(wanted)
     ends_rollout = complete and (after.awaits_last_pod or ready.reason == Reason.UPGRADING)
     moving = moving or ((after.inspecting or ends_rollout) and not stalled)
-    progress, other = progress_text(wanted, after, plan), pod_problems.other_image(plan)
+    progress, other = progress_text(wanted, after, plan), other_image(plan)
     return {
         ConditionType.READY: ready,
         ConditionType.RECONCILING: true(ready.reason, progress)
@@ -179,7 +189,7 @@ def _incapable(pod: AssessedPod) -> str | None:
     """Returns why the pod cannot be upgraded hot; None if it can, as far as known."""
     if pod.agent is not None and not pod.hot_capable:
         return pod.reason
-    failed = None if standing.must_stop_first(pod) else standing.failed_hand_over(pod)
+    failed = None if must_stop_first(pod) else failed_hand_over(pod)
     return failed.message if failed else None
 
 

@@ -14,14 +14,19 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, forecast, may_roll
-from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.resolution import Invalid, Resolution, Resolved, pinned_spec
-from hotupgrade_operator.release.model.revisions import is_rejected, last_accepted, target_of
+from hotupgrade_operator.release.model.revisions import (
+    current_base,
+    entry,
+    is_rejected,
+    last_accepted,
+    target_of,
+)
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.wanted import image, lost_status, pods, restart
 from hotupgrade_operator.release.wanted.injection import next_injection
@@ -154,6 +159,6 @@ def _for_new_image(seen: Observation, memory: Memory, rolls: bool, now: datetime
 
 def _has_other_image(seen: Observation, memory: Memory) -> bool:
     """Returns whether new pods have another image than the upgrade's revision was made for."""
-    known, base = revisions.entry(memory, memory.update_revision), revisions.current_base(seen)
+    known, base = entry(memory, memory.update_revision), current_base(seen)
     made_for = known.base.image if known and known.artifact and known.base else ""
     return base is not None and made_for not in ("", base.image)

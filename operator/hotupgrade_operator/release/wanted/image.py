@@ -22,7 +22,6 @@ from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
 from hotupgrade_operator.release.delivery.table import forecast, may_roll, new_image_obstacle
-from hotupgrade_operator.release.model import resolution
 from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
 from hotupgrade_operator.release.model.image_source import (
     image_source,
@@ -30,7 +29,18 @@ from hotupgrade_operator.release.model.image_source import (
     name_with_digest,
 )
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.resolution import Invalid, Pulling, Resolution, Resolved
+from hotupgrade_operator.release.model.resolution import (
+    ImageCheck,
+    Invalid,
+    Pulling,
+    PullingForRollout,
+    PullingInNewPod,
+    Resolution,
+    Resolved,
+    pinned_spec,
+    pulling,
+    unavailable,
+)
 from hotupgrade_operator.release.model.revisions import is_rejected, stable, wanted_revision
 from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.validation.workload import replaced_path
@@ -105,7 +115,7 @@ def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> R
         return found
     ref = found.image.ref
     if seen.memory.image.ref != ref and facts.images.awaits_command:
-        waits = resolution.pulling(seen, f"{ref} and reports its command")
+        waits = pulling(seen, f"{ref} and reports its command")
         return replace(waits, comparisons=found.comparisons)
     if found.image.refused or found.cannot_start:
         return found
@@ -149,15 +159,15 @@ def _of_followed(
             if can_go_back or spec.strategy.steps:
                 return rolling.resolve(seen, spec, source, expected.why_not_hot)
             return _left_to_workload(seen, source, expected.why_not_hot)
-    if is_resolved(source, known) and _is_rejected(seen, resolution.pinned_spec(spec, known)):
+    if is_resolved(source, known) and _is_rejected(seen, pinned_spec(spec, known)):
         return Resolved(known)  # no obstacle may lead to a rolling update with this image
     return HOT_WAYS[source.scope].resolve(seen, release, spec, source)
 
 
 def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Pulling:
     """The image gets no revision, so nothing rolls it back: it may change the data."""
-    waits = resolution.pulling(seen, f"{source.ref} and reports its command")
-    return resolution.PullingForRollout(waits.message, obstacle=obstacle)
+    waits = pulling(seen, f"{source.ref} and reports its command")
+    return PullingForRollout(waits.message, obstacle=obstacle)
 
 
 def _is_rejected(seen: Observation, spec: HotUpgradeSpec) -> bool:
@@ -170,7 +180,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
         return _without_path(seen, source)
     # An edited spec gets a new container: the tag may have moved, or the image was repaired.
     digest = hashlib.sha256(f"{seen.uid} {seen.generation} {ref} {path}".encode()).hexdigest()
-    check = resolution.ImageCheck(f"{PREFIX}check-{digest[:16]}", ref, path)
+    check = ImageCheck(f"{PREFIX}check-{digest[:16]}", ref, path)
     pods = (pod for pod in seen.pods if not pod.terminating)
     found = [each for pod in pods if (each := pod.image_container(check.container))]
     if why := forbidden_container(seen.pods):
@@ -183,7 +193,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     elif done := next((each for each in found if each.passed), None):
         if name := name_with_digest(ref, done.image):
             return Resolved(ResolvedImage(ref=ref, image=name, path=path))
-        return resolution.unavailable(ref, "its node reports no digest: name one in ref")
+        return unavailable(ref, "its node reports no digest: name one in ref")
     elif why := next((each.problem for each in found if each.outdated), ""):
         if image_digest(ref):
             return rolling.resolve(seen, spec, source, why)
@@ -191,8 +201,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     else:
         errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]
         why = next(filter(None, errors), "")
-    what = f"{ref} and checks {path}"
-    waits = resolution.unavailable(ref, why) if why else resolution.pulling(seen, what)
+    waits = unavailable(ref, why) if why else pulling(seen, f"{ref} and checks {path}")
     return replace(waits, check=check)
 
 
@@ -204,10 +213,9 @@ def after_assessment(wanted: Wanted, now: datetime) -> Resolution:
     if check is None or not started or any(pod.injected for pod in started):
         return found
     if step := missed_injection.replacement_for_check(wanted, now):
-        text = f"a new pod will check the image {check.ref}; {step.text}"
-        return resolution.PullingInNewPod(text, check)
+        return PullingInNewPod(f"a new pod will check the image {check.ref}; {step.text}", check)
     why = "no pod has a launcher that could check it: replace the pods (kubectl rollout restart)"
-    return replace(resolution.unavailable(check.ref, why), check=check)
+    return replace(unavailable(check.ref, why), check=check)
 
 
 def _without_path(seen: Observation, source: OciSource) -> Pulling | Invalid:

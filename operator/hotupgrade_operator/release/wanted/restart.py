@@ -29,12 +29,18 @@ from hotupgrade_api.restart import ObjectChanges, Restart
 from hotupgrade_api.revision import program_of, restart_of, revision_of, with_restart
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.template_settings import TemplateSettings
-from hotupgrade_operator.release.model import revisions
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.history import without_rejection
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.revisions import STABLE, entry, is_rejected, stable
+from hotupgrade_operator.release.model.revisions import (
+    STABLE,
+    entry,
+    is_rejected,
+    stable,
+    version_name,
+    wanted_revision,
+)
 
 KUBELET_SECONDS = 180.0  # by then every kubelet has updated its volumes; its default is a minute
 MOST_NAMES = 3
@@ -75,10 +81,10 @@ def next_memory(seen: Observation, spec: HotUpgradeSpec, now: datetime) -> Memor
 
 def why_no_restart(seen: Observation, spec: HotUpgradeSpec, memory: Memory) -> str:
     """Says why no restart can begin. It is empty if one can."""
-    revision = revisions.wanted_revision(spec.artifact, memory)
+    revision = wanted_revision(spec.artifact, memory)
     rejected, is_stable = _rejected(seen, revision), _is_stable_program(revision, memory)
     if rejected and rejected.reason in DECIDED and not is_stable:
-        name = revisions.version_name(revision, "", memory)
+        name = version_name(revision, "", memory)
         return f"version {name} was rolled back; `retry` it, or put the stable one into the spec"
     made_for = stable(memory).base_image if spec.artifact else ""
     images = {pod.agent.base.image for pod in seen.pods if pod.agent}
@@ -95,7 +101,7 @@ def _cause(seen: Observation, spec: HotUpgradeSpec, memory: Memory, now: datetim
     if _verb(seen) is Verb.RESTART and memory.observed_generation:
         objects = seen.workload.objects_of_app(spec.container)
         cause = f"a request, with {_listed(list(objects))}" if objects else "a request"
-    elif changed := _changed_objects(seen, revisions.wanted_revision(spec.artifact, memory), now):
+    elif changed := _changed_objects(seen, wanted_revision(spec.artifact, memory), now):
         cause = f"a change of {_listed(changed)}"
     else:
         return ""

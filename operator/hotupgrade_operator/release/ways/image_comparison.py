@@ -18,11 +18,23 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.delivery.pod_checks import abandoned_container
-from hotupgrade_operator.release.model import image_source, resolution
-from hotupgrade_operator.release.model.image_source import is_resolved, name_to_pull
+from hotupgrade_operator.release.model.image_source import (
+    is_resolved,
+    name_to_pull,
+    name_with_digest,
+    scope_image_command,
+    with_digest,
+)
 from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.resolution import Comparison, Pulling, Resolved, Unavailable
+from hotupgrade_operator.release.model.resolution import (
+    Comparison,
+    Pulling,
+    Resolved,
+    Unavailable,
+    pulling,
+    unavailable,
+)
 
 
 @dataclass(frozen=True)
@@ -69,10 +81,10 @@ def _compare_all(
     if not found or any(each.comparison.first_image in needed for each in waiting):
         why = next((each.unavailable for each in waiting if each.unavailable), "")
         what = f"{ref} and compares it with its own"
-        waits = resolution.unavailable(ref, why) if why else resolution.pulling(seen, what)
+        waits = unavailable(ref, why) if why else pulling(seen, what)
         return replace(waits, comparisons=tuple(each.comparison for each in waiting))
     brought, widest = min(found, key=lambda each: len(each[0].path))
-    if not (name := image_source.name_with_digest(ref, widest.image)):
+    if not (name := name_with_digest(ref, widest.image)):
         why = f"the node reports no digest of {ref}"
         return Resolved(msgspec.structs.replace(refused, refused=why))
     same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
@@ -93,7 +105,7 @@ def _compare_others(
     """Compares pods that came after the path was chosen, or found another. They wait for that."""
     if known.refused or is_uncompared(known):
         return Resolved(known)
-    revision = revision_of(image_source.with_digest(spec.artifact, known))
+    revision = revision_of(with_digest(spec.artifact, known))
     pods = [
         pod
         for pod in _able(seen.pods)
@@ -172,7 +184,7 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
 
 
 def _about_scope_image(seen: Observation) -> str:
-    command = image_source.scope_image_command(seen.spec.workload_ref)
+    command = scope_image_command(seen.spec.workload_ref)
     return f"scope Image brings such a release hot: {command} -n {seen.namespace}"
 
 

@@ -40,8 +40,15 @@ from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import Wanted
-from hotupgrade_operator.release.ways import whole_image
-from hotupgrade_operator.release.ways.whole_image import Image, add_check, check_name, image_of
+from hotupgrade_operator.release.ways.whole_image import (
+    Image,
+    add_check,
+    check_for,
+    check_name,
+    image_of,
+    last_check,
+    unique_name,
+)
 
 STATUS_SECONDS = 10.0  # after a change, the container's status may be that of its earlier image
 
@@ -73,7 +80,7 @@ def after_check(wanted: Wanted, command: StartUpgrade) -> list[TwinAction | Star
     pod, given, target = command.pod, command.configuration, command.target
     if not (given and given.values is Values.READ and reads_settings_itself(wanted, pod, target)):
         return [command]
-    if check := whole_image.check_for(pod, command.id):
+    if check := check_for(pod, command.id):
         return [command] if check.finished_at or check.problem else []
     by_tag = wanted.seen.digests_are_of_one_platform
     if image := image_of(pod, target.revision, wanted.memory, target, by_tag):
@@ -132,11 +139,10 @@ def is_checked(pod: PodObservation, so_far: PlanSoFar) -> bool:
 
 def _check(pod: PodObservation, progress: Progress, image: Image | None) -> ImageContainer | None:
     """Returns the upgrade's own check, or the one that resolved its tag if that has just passed."""
-    own = whole_image.check_for(pod, progress.id)
+    own = check_for(pod, progress.id)
     if own or image is None:
         return own
-    began = datetime.fromtimestamp(progress.started_at, UTC)
-    last = whole_image.last_check(pod, image, progress.id, began)
+    last = last_check(pod, image, progress.id, datetime.fromtimestamp(progress.started_at, UTC))
     return last if last and last.passed else None
 
 
@@ -156,7 +162,7 @@ def start_problem(pod: PodObservation, now: datetime) -> str:
         return ""
     app = twin.app
     if app.version.upgrade != progress.id:
-        check = whole_image.check_for(pod, progress.id)
+        check = check_for(pod, progress.id)
         return f"the image cannot start: {check.problem}" if check and check.cannot_start else ""
     is_down = progress.awaits is not None and app.status.reason in CANNOT_START
     if is_down and seconds_since(twin.changes.at, now) >= STATUS_SECONDS:
@@ -191,7 +197,7 @@ def _change(twin: TwinPod, progress: Progress, image: Image, now: datetime) -> I
     The pod may well become unready, so its readiness says nothing about the cluster."""
     name = image.to_pull
     if twin.has_had(name, now):
-        name = whole_image.unique_name(image.ref, image.digest, progress.id)
+        name = unique_name(image.ref, image.digest, progress.id)
     version = ContainerVersion(revision=program_of(progress.revision), upgrade=progress.id)
     change, has = twin.change(Role.APP, name, version, now), twin.app.version.revision
     changes = msgspec.structs.replace(change.changes, ready_since="")

@@ -18,7 +18,6 @@ from hotupgrade_api.twin import ContainerVersion, Part, Role
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.twin_pod import CANNOT_START, ImageChange, TwinPod
 from hotupgrade_operator.release.delivery.table import image_obstacle
-from hotupgrade_operator.release.model import resolution
 from hotupgrade_operator.release.model.actions import (
     Action,
     ChangeImage,
@@ -36,7 +35,14 @@ from hotupgrade_operator.release.model.image_source import (
     with_image_digest,
 )
 from hotupgrade_operator.release.model.observation import Observation, PodObservation
-from hotupgrade_operator.release.model.resolution import Resolution, Resolved, Unresolved
+from hotupgrade_operator.release.model.resolution import (
+    ImageCheck,
+    Resolution,
+    Resolved,
+    Unresolved,
+    pulling,
+    unavailable,
+)
 from hotupgrade_operator.release.model.revisions import Target
 from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
@@ -67,8 +73,8 @@ def resolve(
     ended = next((each for each in found if each.finished_at or each.cannot_start), None)
     if ended is None:
         why = next((each.problem for each in found if each.problem), "")
-        waits = resolution.unavailable(ref, why) if why else resolution.pulling(seen, ref)
-        return replace(waits, check=resolution.ImageCheck(name, ref, "", whole=True))
+        waits = unavailable(ref, why) if why else pulling(seen, ref)
+        return replace(waits, check=ImageCheck(name, ref, "", whole=True))
     pinned = name_with_digest(ref, ended.image)
     refused = "" if pinned or ended.cannot_start else f"the node reports no digest of {ref}"
     image = ResolvedImage(ref=ref, image=pinned or ref, refused=refused)
