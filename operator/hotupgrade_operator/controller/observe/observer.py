@@ -34,6 +34,7 @@ from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
+from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from hotupgrade_operator.release.validation.spec import decode_problem
 from hotupgrade_operator.release.validation.workload import APPS
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
@@ -77,7 +78,7 @@ class Observer:
             spec, unreadable = resource.read_spec(), ""
         except msgspec.DecodeError as error:
             spec, unreadable = accepted_spec(status) or UNREAD, decode_problem(error)
-        if meta.annotations.request not in ("", status.handled_request):
+        if meta.annotations.request[:MOST_CHARACTERS] not in ("", status.handled_request):
             # A `retry` may follow an edit of the template that no watch has delivered yet.
             self._cluster.workloads.forget(namespace, spec.workload_ref)
         workload = await self._workload(namespace, name, spec.workload_ref)

@@ -131,8 +131,9 @@ def _waits_for_rollout(wanted: Wanted, memory: Memory, target: Target) -> bool:
 
 def _rolls_out_fix(wanted: Wanted, memory: Memory, target: Target) -> bool:
     """An edit of the template may be what a rolled back version lacked, so it would fail again in
-    an old pod. After a halt, the rollout may itself wait for the pod that has the version."""
+    an old pod. The rollout may itself wait for the version: after a halt, or if the stable one
+    crashes with the edit."""
     known, workload = entry(memory, target.revision), wanted.seen.workload
     has_failed = known is not None and known.result == REJECTED and not memory.started.revision
-    is_named = not wanted.follows_workload
-    return has_failed and is_named and workload.rolling and not workload.unrollable
+    is_stuck = bool(workload.unrollable) or any(pod.keeps_crashing for pod in wanted.pods)
+    return has_failed and not wanted.follows_workload and workload.rolling and not is_stuck

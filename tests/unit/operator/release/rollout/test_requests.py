@@ -210,3 +210,13 @@ def test_request_of_a_restored_hot_upgrade_is_ignored() -> None:
     w.request("promote-full/1")
     run(w)
     assert w.seen.status.weights.update == 10
+
+
+@pytest.mark.parametrize("crashes", [False, True])
+def test_retry_waits_for_the_rollout_of_an_edit_unless_that_crashes(crashes) -> None:
+    w = rejected()
+    w.change_workload(rolling=True)
+    w.put(msgspec.structs.replace(w.seen.pods[0], crash_looping=crashes))
+    w.request("retry/1")
+    w.reconcile()
+    assert (w.condition("Ready")[1] == "WorkloadRolling") != crashes
