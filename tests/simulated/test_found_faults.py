@@ -130,6 +130,19 @@ FOUND = (
         " unconfigured set +1 reboot +0.6 lose-sandbox +0 evict"
         " / 1657 stale-watches 20 stale-watches 25",
     ),
+    found(
+        "restored-pod-loses-the-variable-of-a-restart",
+        "DaemonSet 1 stateless Image quota steps restarts: good starting +0 edit;"
+        " good done +0.3 restore / 9147",
+    ),
+    found(
+        "restored-pod-of-a-replica-set-loses-the-variable-of-a-restart",
+        "Deployment 2 stateless Path restarts: good done +0 edit; good done +0.3 restore / 1",
+    ),
+    found(
+        "restored-pod-with-data-loses-the-variable-of-a-restart",
+        "StatefulSet 1 database Image restarts: good done +0 edit; good done +0.3 restore / 1",
+    ),
 )
 
 
