@@ -143,6 +143,11 @@ FOUND = (
         "restored-pod-with-data-loses-the-variable-of-a-restart",
         "StatefulSet 1 database Image restarts: good done +0 edit; good done +0.3 restore / 1",
     ),
+    found(
+        "restored-pod-keeps-the-label-of-a-named-version",
+        "Deployment 1 stateless Path webhook named: good; good stopping +1 restore +2 reboot"
+        " / 1842",
+    ),
 )
 
 

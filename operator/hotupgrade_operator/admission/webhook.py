@@ -118,6 +118,7 @@ class Webhook:
         began = clock.monotonic()
         try:
             after, warning = await self._injected(request)
+            after = restored_pod.without_wrong_label(request.object, after)
             operations = inject.pod_patch(request.object, after)
             result = "refused" if warning else "injected" if operations else "unchanged"
         except CommandUnknown as error:

@@ -268,16 +268,17 @@ def not_injected(pod: Object, record: InjectionRecord) -> Object:
 
 
 def pod_patch(before: Object, after: Object) -> list[Object]:
-    """Returns the JSON patch between two pods. It sets whole parts of the spec, and annotations."""
+    """Returns the JSON patch between two pods. It sets whole parts of spec and metadata."""
     operations = []
     for name in SPEC_FIELDS:
         if name in before["spec"] and name not in after["spec"]:
             operations.append({"op": "remove", "path": f"/spec/{name}"})
         elif before["spec"].get(name) != after["spec"].get(name):
             operations.append({"op": "add", "path": f"/spec/{name}", "value": after["spec"][name]})
-    was, now = (p.get("metadata", {}).get("annotations") for p in (before, after))
-    if was != now:
-        operations.append({"op": "add", "path": "/metadata/annotations", "value": now})
+    for name in ("annotations", "labels"):
+        was, now = (p.get("metadata", {}).get(name) for p in (before, after))
+        if was != now:
+            operations.append({"op": "add", "path": f"/metadata/{name}", "value": now})
     return operations
 
 

@@ -9,6 +9,8 @@ import msgspec
 
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.boot_config import BootConfig
+from hotupgrade_api.resource import LABEL_REVISION
+from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection import inject, twin_container
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
@@ -56,6 +58,16 @@ def named_version(pod: Object) -> BootConfig | None:
     """Returns the version that may have changed the pod's data, or None unless it is restored."""
     found = running_version.read(annotations_of(pod).get(running_version.ANNOTATION, ""))
     return found if found and inject.is_injected(pod) and record_of(pod).container else None
+
+
+def without_wrong_label(saved: Object, pod: Object) -> Object:
+    """Removes the revision label of the backup if the pod starts another program. Until its agent
+    answers, the operator would report success for that revision. A followed image is restored."""
+    labels = dict(pod["metadata"]["labels"])
+    is_right = program_of(labels.pop(LABEL_REVISION, "")) in ("", record_of(pod).revision)
+    if is_right or not inject.is_injected(saved) or annotations_of(saved).get(running_image.IMAGE):
+        return pod
+    return {**pod, "metadata": {**pod["metadata"], "labels": labels}}
 
 
 def trusting(pod: Object, ca_bundle: str) -> Object:

@@ -8,11 +8,16 @@ import pytest
 from hotupgrade_api.artifact import Artifact
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.launcher_messages import Base
+from hotupgrade_api.resource import LABEL_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection.boot_config import unknown_to_status
 from hotupgrade_operator.admission.injection.inject import inject, inject_again, pod_patch
-from hotupgrade_operator.admission.injection.restored_pod import as_new, trusting
+from hotupgrade_operator.admission.injection.restored_pod import (
+    as_new,
+    trusting,
+    without_wrong_label,
+)
 from hotupgrade_operator.objects.records import running_env, running_image, running_version
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from tests.worlds.admitted_pods import init_names, pod, record, what
@@ -124,6 +129,24 @@ def test_pod_with_a_twin_gets_its_named_version_and_the_image_that_this_was_made
     after = inject_again(as_new(saved))
     assert [each["image"] for each in after["spec"]["containers"]] == [image]
     assert (record(after).revision, init_names(after)) == (last.revision, init_names(new))
+
+
+@pytest.mark.parametrize(
+    ("saved", "label", "stays"),
+    [
+        (created("app:1", replace(what(), boot=BootConfig())), "r2", False),
+        (created("app:1", replace(what(), boot=BootConfig())), "image", True),
+        (created("app:1", replace(what(), boot=FILE)), "r2", True),
+        (created("app:1", replace(what(), boot=FILE)), "r3", False),
+        (released(), "abc", True),
+    ],
+)
+def test_revision_label_stays_only_if_it_starts_that_program(saved, label, stays):
+    others = {"app": "web"}
+    saved = {**saved, "metadata": {**saved["metadata"], "labels": others | {LABEL_REVISION: label}}}
+    patch = pod_patch(saved, without_wrong_label(saved, as_new(saved)))
+    labels = [each["value"] for each in patch if each["path"] == "/metadata/labels"]
+    assert labels == ([] if stays else [others])
 
 
 def test_new_injection_removes_the_note_of_another_version():
