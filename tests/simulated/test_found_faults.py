@@ -148,6 +148,11 @@ FOUND = (
         "Deployment 1 stateless Path webhook named: good; good stopping +1 restore +2 reboot"
         " / 1842",
     ),
+    found(
+        "pod-of-a-trial-stays-after-a-kill",
+        "Deployment 1 database Image webhook steps restarts: fails-once failed +0.3 kill-operator"
+        " +0.3 kill-agent / 4715 lose-answer 12 kill-after-write 33",
+    ),
 )
 
 

@@ -37,6 +37,7 @@ class _Memory:
     suspect_since: float = 0.0  # since then, pods are missing or refused
     failing_since: dict[str, float] = field(default_factory=dict)  # by the UID of a pod
     has_quota: bool = False
+    may_have_trial_pod: bool = False
 
 
 class InjectionObserver:
@@ -59,13 +60,15 @@ class InjectionObserver:
             self.forget(seen.key)
             return None
         view = await self._after_dry_runs(seen)
-        view = replace(view, stuck=_stuck(seen, self._memories[seen.key], clock.monotonic()))
+        memory = self._memories[seen.key]
+        view = replace(view, stuck=_stuck(seen, memory, clock.monotonic()))
         if stuck := injection.stuck_pods(seen.pods, view):
             pod = self._pods.find(seen.namespace, stuck[0].name)
             whole = await self._cluster.read_whole_pod(pod) if pod else None
             view = replace(view, failed_node=whole["spec"].get("nodeName", "") if whole else "")
         if seen.status.injection.checking != InjectionCheck.TRIAL:
-            return view
+            return await self._with_left_trial(seen, view) if memory.may_have_trial_pod else view
+        memory.may_have_trial_pod = True
         label = trial_label(seen.uid, seen.status.injection.tried_at)
         trial = next(iter(await self._cluster.list_short_lived_pods(seen.namespace, label)), None)
         if trial is None:
@@ -77,6 +80,13 @@ class InjectionObserver:
     def forget(self, key: ObjectKey) -> None:
         self._memories.pop(key, None)
 
+    async def _with_left_trial(self, seen: Observation, view: InjectionView) -> InjectionView:
+        """A trial ends in the status first, so a kill or a failed deletion leaves its pod."""
+        pods = await self._cluster.list_short_lived_pods(seen.namespace, "")
+        left = [p for p in pods if p.is_trial_of(seen.name) and not p.metadata.deletion_timestamp]
+        self._memories[seen.key].may_have_trial_pod = bool(left)
+        return replace(view, trial=left[0]) if left else view
+
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
         """Repeats the dry runs while pods are missing or refused, at growing intervals."""
         image = (self._settings.agent_image, *self._settings.agent_pull_secrets)
@@ -85,6 +95,7 @@ class InjectionObserver:
         memory = self._memories.get(seen.key)
         if memory is None or memory.view.occasion != occasion:
             memory = _Memory(InjectionView(occasion, seen.status.injection.refused))
+            memory.may_have_trial_pod = bool(seen.status.injection.tried_for)
             self._memories[seen.key] = memory
         is_due = not memory.checked_at or _seconds_left(seen, memory, now) <= 0
         # A slow webhook must not delay the commands of pods that are being upgraded.

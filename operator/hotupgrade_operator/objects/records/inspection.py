@@ -17,6 +17,7 @@ from hotupgrade_api.handoff import StopSignalName
 from hotupgrade_api.image_status import ImageConfig
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.plain_text import one_line
+from hotupgrade_operator.objects.kube.ownership import Owner
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records import image_container
@@ -80,6 +81,7 @@ class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
     creation_timestamp: str = ""
     deletion_timestamp: str = ""
     annotations: dict[str, str] = {}
+    owner_references: tuple[Owner, ...] = ()
 
 
 class _Container(msgspec.Struct, frozen=True):
@@ -162,6 +164,10 @@ class InspectionPod(msgspec.Struct, frozen=True):
     @property
     def finds_program(self) -> bool:
         return self.containers[0].name == PROGRAM
+
+    def is_trial_of(self, hot_upgrade: str) -> bool:
+        is_owned = any(each.name == hot_upgrade for each in self.metadata.owner_references)
+        return is_owned and self.metadata.name.startswith("hotupgrade-inspect-trial-")
 
 
 class _Report(msgspec.Struct, frozen=True, rename="camel"):

@@ -13,7 +13,13 @@ from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.inspection_observer import InspectionObserver
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
-from hotupgrade_operator.objects.records.inspection import ANNOTATION_IMAGE, LABEL, SIGNAL, Question
+from hotupgrade_operator.objects.records.inspection import (
+    ANNOTATION_IMAGE,
+    LABEL,
+    SIGNAL,
+    Question,
+    trial_label,
+)
 from hotupgrade_operator.objects.workload_reader import read_spec
 from hotupgrade_operator.release.model.actions import (
     DeleteShortLivedPod,
@@ -88,6 +94,18 @@ async def test_pod_runs_where_the_app_could_and_is_deleted(served, action, label
     assert spec["imagePullSecrets"] == [{"name": "registry"}]
     await pods.execute(DeleteShortLivedPod(created.metadata.name), wanted)
     assert not await cluster.list_short_lived_pods("default", label)
+
+
+async def test_pod_of_a_trial_is_found_without_its_label(served):
+    server, api = served
+    wanted, pods = await with_workload(server), short_lived_pods(api)
+    await pods.execute(InspectImage(ASKED), wanted)
+    await pods.execute(TryAgentImage(label := trial_label("u", "then"), ""), wanted)
+    every = await Cluster(api).list_short_lived_pods("default", "")
+    assert len(every) == 2
+    trials = [pod.metadata.name for pod in every if pod.is_trial_of(wanted.seen.name)]
+    assert trials == [f"hotupgrade-inspect-{label}"]
+    assert not any(pod.is_trial_of("another") for pod in every)
 
 
 async def test_only_one_hot_upgrade_of_a_namespace_inspects_an_image(served):
