@@ -79,7 +79,7 @@ def exclude_ports(annotations: Annotations, ports: Collection[int]) -> Annotatio
 
 
 def include_ports(annotations: Annotations, ports: Collection[int]) -> Annotations:
-    return _with(annotations, _without(annotations.get(EXCLUDED_PORTS, ""), ports))
+    return _with(annotations, _without(annotations.get(EXCLUDED_PORTS, ""), _texts(ports)))
 
 
 def exclude_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
@@ -88,7 +88,8 @@ def exclude_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> lis
 
 
 def include_ports_of_init(init: Sequence[Object], ports: Collection[int]) -> list[Object]:
-    return [_with_option(container, lambda text: _without(text, ports)) for container in init]
+    ours = _texts(ports)
+    return [_with_option(container, lambda text: _without(text, ours)) for container in init]
 
 
 def _path(action: Object | None) -> str:
@@ -105,12 +106,17 @@ def _originals(variable: Object) -> dict[str, Object]:
 
 
 def _with_ports(text: str, ports: Collection[int]) -> str:
-    return ",".join(filter(None, [_without(text, ports), *map(str, sorted(ports))]))
+    return ",".join(filter(None, [_without(text, _texts(ports)), *map(str, sorted(ports))]))
 
 
-def _without(text: str, ports: Collection[int]) -> str:
+def _texts(ports: Collection[int]) -> set[str]:
+    """Returns a set, because a pod may name so many ports that a search would block the webhook."""
+    return {str(port) for port in ports}
+
+
+def _without(text: str, ports: set[str]) -> str:
     named = [port.strip() for port in text.split(",")]
-    return ",".join(port for port in named if port and port not in map(str, ports))
+    return ",".join(port for port in named if port and port not in ports)
 
 
 def _with(annotations: Annotations, ports: str) -> Annotations:
