@@ -27,7 +27,8 @@ def last_name(node):
     [
         ({"seen", "observed"}, {"controller/observe/observer.py"}),
         ({"agent"}, set()),
-        ({"wanted"}, set()),
+        # Only where it is made: whether a new pod can check an image depends on all the rest.
+        ({"wanted"}, {"release/wanted/find.py"}),
     ],
 )
 def test_who_makes_changed_copies(calls, names, files):
