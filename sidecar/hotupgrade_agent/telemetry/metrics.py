@@ -10,7 +10,7 @@ from hotupgrade_api.launcher_messages import LauncherStatus, ProcessGeneration, 
 
 STEERING_BUCKETS = (0.0001, 0.0005, 0.001, 0.005, 0.01, 0.05, 0.1, 1)
 # Removes the _created series, which nobody uses. The library has no type for this function.
-prometheus_client.disable_created_metrics()  # type: ignore[no-untyped-call]
+prometheus_client.disable_created_metrics()  # type: ignore[no-untyped-call]  # it has no types
 # auto_describe: the reference also lists the metrics of ProcessCollector.
 REGISTRY = prometheus_client.CollectorRegistry(auto_describe=True)
 prometheus_client.ProcessCollector(registry=REGISTRY)

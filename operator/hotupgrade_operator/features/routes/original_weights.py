@@ -24,7 +24,7 @@ def read(metadata: Metadata, kind: type[W]) -> dict[str, W]:
     """Returns the entries by HotUpgrade. Ignores an annotation that the operator did not write."""
     raw = metadata.annotations.get(ANNOTATION, "{}")
     # mypy takes kind for a value, not for a type.
-    return decode_or(raw, dict[str, kind], {})  # type: ignore[valid-type]
+    return decode_or(raw, dict[str, kind], {})  # type: ignore[valid-type]  # the caller chooses it
 
 
 def names(metadata: Metadata) -> tuple[str, ...]:
