@@ -10,7 +10,8 @@ The modules and packages. Each may import only those listed before it (`make lin
     output          trees, tables and JSON
     commands        one module for each kind of command
     dashboard       the web page; see its `__init__.py`
-    main            arguments, and the exit code
+    dispatch        runs the command that the arguments name
+    main            the arguments
     completion      completes a command line for the shell
 
 The rules are the operator's own: the plugin calls them through hotupgrade_operator.for_plugin.

@@ -16,10 +16,10 @@ from hotupgrade_api.plain_text import one_line
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.connection import ConnectionOptions, connect, contexts
 from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands import connection_options
 from hotupgrade_kubectl.commands.enable_options import SHORT_NAMES
 from hotupgrade_kubectl.commands.undo import stable_versions_of
-from hotupgrade_kubectl.main import parser
+from hotupgrade_kubectl.dispatch import connection_of
+from hotupgrade_kubectl.main import connection_options, parser
 from hotupgrade_operator.for_plugin.objects import resources
 
 FILES, NO_FILES = ":0", ":4"  # Cobra's ShellCompDirective
@@ -51,7 +51,7 @@ class Line:
 
 def read(words: Sequence[str]) -> Line:
     """argparse refuses an incomplete line, so this only follows the parser's description."""
-    options, whole = connection_options.parser(), parser()
+    options, whole = connection_options(), parser()
     start = argparse.ArgumentParser(add_help=False, parents=[whole, options])
     line = Line(start, options.parse_args([]))
     for word in words:
@@ -106,7 +106,7 @@ async def _values(wanted: argparse.Action, line: Line) -> Choices:
         return {each.dest: each.help or "" for each in wanted._choices_actions}
     if wanted.choices:
         return dict.fromkeys(wanted.choices, "")
-    options = connection_options.read(line.given)
+    options = connection_of(line.given)
     try:
         if wanted.dest == "context":
             return dict.fromkeys(contexts(options), "")

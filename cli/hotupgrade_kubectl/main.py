@@ -2,37 +2,20 @@
 
 Exit codes: 0 success; 1 the command failed, or lint found an error; 2 wrong usage, or a file that
 cannot be read.
+
+This module imports only what the parser needs, so that --help and --version answer at once.
 """
 
 import argparse
-import asyncio
-import logging
 import re
 import sys
 from collections.abc import Sequence
 from io import TextIOWrapper
-from typing import TextIO
-
-from rich.console import Console
 
 from hotupgrade_api import program_version
-from hotupgrade_api.plain_text import plain
 from hotupgrade_api.request import Verb
-from hotupgrade_kubectl.client.cluster import Cluster
-from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
-from hotupgrade_kubectl.command_failed import CommandFailed
-from hotupgrade_kubectl.commands import (
-    connection_options,
-    dashboard_options,
-    enable_options,
-    exec_command,
-    show,
-)
+from hotupgrade_kubectl.commands import dashboard_options, enable_options
 from hotupgrade_kubectl.commands.help_texts import COMMANDS, OVERVIEW, PROGRAM
-from hotupgrade_kubectl.commands.request import new_request, request
-from hotupgrade_kubectl.commands.undo import undo
-from hotupgrade_kubectl.commands.wait import wait
-from hotupgrade_kubectl.output.console import console_for
 
 USAGE = f"{PROGRAM} [-h] [--version] VERB ..."
 TIMEOUT_SECONDS = 30.0
@@ -43,9 +26,7 @@ VERBS = (Verb.PROMOTE, Verb.PAUSE, Verb.RESUME, Verb.ABORT, Verb.RETRY, Verb.RES
 
 def ordered(words: Sequence[str]) -> list[str]:
     """Moves options behind the verb, where argparse expects them: kubectl accepts them anywhere."""
-    before = argparse.ArgumentParser(
-        PROGRAM, USAGE, add_help=False, parents=[connection_options.parser()]
-    )
+    before = argparse.ArgumentParser(PROGRAM, USAGE, add_help=False, parents=[connection_options()])
     before.add_argument("-o", "--output")
     before.add_argument("--timeout")
     before.add_argument("rest", nargs=argparse.REMAINDER)
@@ -61,7 +42,7 @@ def parser() -> argparse.ArgumentParser:
     whole = argparse.ArgumentParser(PROGRAM, description=OVERVIEW.description, formatter_class=raw)
     program_version.add_to(whole)
     verbs = whole.add_subparsers(dest="verb", required=True, metavar="VERB")
-    options = connection_options.parser()
+    options = connection_options()
     output = argparse.ArgumentParser(add_help=False)
     output.add_argument("-o", "--output", choices=["json"], help="output for programs")
     name = argparse.ArgumentParser(add_help=False)
@@ -106,7 +87,7 @@ def parser() -> argparse.ArgumentParser:
     enabler = add("enable", options)
     enable_options.add_to(enabler)
     _add_timeout(enabler)
-    exec_command.add_options(add("exec", name, options))
+    _add_exec_options(add("exec", name, options))
     dashboard_options.add_to(add("dashboard", options))
     linter = add("lint", options, output)
     linter.add_argument(
@@ -127,6 +108,29 @@ def parser() -> argparse.ArgumentParser:
         help="YAML or JSON, or a folder; - for stdin; default: the namespace in the cluster",
     )
     return whole
+
+
+def connection_options() -> argparse.ArgumentParser:
+    """kubectl's own options, which every command accepts."""
+    options = argparse.ArgumentParser(add_help=False)
+    options.add_argument("-n", "--namespace", default="", help="default: from the context")
+    options.add_argument("--context", default="", help="a context of the kubeconfig")
+    options.add_argument("--kubeconfig", default="", metavar="FILE", help="default: $KUBECONFIG")
+    options.add_argument(
+        "--as", dest="as_user", default="", metavar="USER", help="act as this user"
+    )
+    options.add_argument(
+        "--as-group", action="append", default=[], metavar="GROUP", help="with --as; repeatable"
+    )
+    options.add_argument("--as-uid", default="", metavar="UID", help="with --as")
+    return options
+
+
+def _add_exec_options(command: argparse.ArgumentParser) -> None:
+    command.add_argument("command", nargs="+", metavar="COMMAND", help="after --")
+    command.add_argument("--pod", default="", help="default: a ready pod of the workload")
+    command.add_argument("-i", "--stdin", action="store_true", help="pass stdin to the command")
+    command.add_argument("-t", "--tty", action="store_true", help="stdin is a terminal")
 
 
 def _add_timeout(command: argparse.ArgumentParser) -> None:
@@ -151,84 +155,6 @@ def _seconds(text: str) -> float:
     return seconds
 
 
-async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> int:
-    """The exit code."""
-    console = console_for(stdout)
-    try:
-        options = connection_options.read(arguments)
-        if arguments.verb == "lint":
-            return await _lint(options, arguments, console)
-        if arguments.verb == "scan":
-            return await _scan(options, arguments, console)
-        api, namespace = await connect(options)
-        async with api:
-            await _in_cluster(Cluster(api, namespace), arguments, console)
-    except CommandFailed as error:
-        print(plain(f"{PROGRAM}: {error}"), file=stderr)
-        return error.exit_code
-    return 0
-
-
-async def _lint(options: ConnectionOptions, arguments: argparse.Namespace, console: Console) -> int:
-    """The exit code."""
-    # Imported here: the other commands start faster without its parsers and schemas.
-    from hotupgrade_kubectl.commands.lint_command import run_cluster, run_offline  # noqa: PLC0415
-
-    as_json = arguments.output == "json"
-    if arguments.cluster:
-        return await run_cluster(arguments.targets, options, as_json, console)
-    return run_offline(arguments.targets, as_json, console)
-
-
-async def _scan(options: ConnectionOptions, arguments: argparse.Namespace, console: Console) -> int:
-    """The exit code. A workload that must roll is no error."""
-    from hotupgrade_kubectl.commands import scan_command  # noqa: PLC0415  (loads slowly)
-
-    if arguments.targets:
-        result = scan_command.of_files(arguments.targets)
-    else:
-        api, namespace = await connect(options)
-        async with api:
-            cluster = Cluster(api, namespace)
-            result = await scan_command.of_cluster(cluster, arguments.all_namespaces)
-    scan_command.show(console, result, arguments.output == "json")
-    return 0
-
-
-async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: Console) -> None:
-    as_json = getattr(arguments, "output", None) == "json"
-    match arguments.verb:
-        case "status" if arguments.wait:
-            await wait(cluster, console, arguments.name, arguments.timeout)
-        case "status" if arguments.watch:
-            await show.watch(cluster, console, arguments.name, arguments.processes)
-        case "status":
-            await show.status(cluster, console, arguments.name, arguments.processes, as_json)
-        case "list":
-            await show.list_all(cluster, console, arguments.all_namespaces, as_json)
-        case "history":
-            await show.history(cluster, console, arguments.name, as_json)
-        case "enable":
-            from hotupgrade_kubectl.commands.enable import enable  # noqa: PLC0415  (loads slowly)
-
-            await enable(cluster, console, enable_options.read(arguments))
-        case "dashboard":
-            from hotupgrade_kubectl.dashboard.server import serve  # noqa: PLC0415  (loads slowly)
-
-            await serve(cluster.api, cluster.namespace, console, dashboard_options.read(arguments))
-        case "exec":
-            await exec_command.run(cluster, arguments)
-        case "undo":
-            seconds = 0.0 if arguments.no_wait else arguments.timeout
-            await undo(cluster, console, arguments.name, arguments.to, seconds)
-        case _:
-            verb = Verb(arguments.verb)
-            if verb is Verb.PROMOTE and arguments.full:
-                verb = Verb.PROMOTE_FULL
-            seconds = 0.0 if arguments.no_wait else arguments.timeout
-            await request(cluster, console, arguments.name, new_request(verb), seconds)
-
-
 def main() -> None:
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):  # not every terminal has all characters
@@ -239,9 +165,10 @@ def main() -> None:
             parser().error(f"must not have both --{option} and --output")
     if arguments.verb == "scan" and arguments.targets and arguments.all_namespaces:
         parser().error("must not have both --all-namespaces and a FILE")
-    logging.basicConfig(level=logging.ERROR)  # hides warnings of the Kubernetes client
     try:
-        sys.exit(asyncio.run(run(arguments, sys.stdout, sys.stderr)))
+        from hotupgrade_kubectl import dispatch  # noqa: PLC0415  (loads slowly)
+
+        sys.exit(dispatch.run_to_end(arguments))
     except KeyboardInterrupt:
         sys.exit(130)
 

@@ -11,7 +11,6 @@ from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.resource import WorkloadRef
 from hotupgrade_api.scalars import Seconds
-from hotupgrade_operator.for_plugin.objects import APPS
 
 SHORT_NAMES = {"Deployment": "deploy", "StatefulSet": "sts", "DaemonSet": "ds"}
 
@@ -106,7 +105,7 @@ def _workload(text: str) -> WorkloadRef:
     for kind, short in SHORT_NAMES.items():
         names = (short, kind.lower(), f"{kind.lower()}s")
         if name and written.lower().removesuffix(".apps") in names:
-            return WorkloadRef(api_version=APPS, kind=kind, name=name)
+            return WorkloadRef(api_version="apps/v1", kind=kind, name=name)
     raise argparse.ArgumentTypeError(
         f"{text}: must be deployment/NAME, statefulset/NAME or daemonset/NAME"
     )

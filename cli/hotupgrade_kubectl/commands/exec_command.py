@@ -23,13 +23,6 @@ from hotupgrade_kubectl.objects.pod import Pod
 LAUNCHER_PATH = f"{STORE_PATH}/{LAUNCHER}"
 
 
-def add_options(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("command", nargs="+", metavar="COMMAND", help="after --")
-    parser.add_argument("--pod", default="", help="default: a ready pod of the workload")
-    parser.add_argument("-i", "--stdin", action="store_true", help="pass stdin to the command")
-    parser.add_argument("-t", "--tty", action="store_true", help="stdin is a terminal")
-
-
 async def run(cluster: Cluster, arguments: argparse.Namespace) -> None:
     """Replaces this process by kubectl. Raises CommandFailed."""
     ref = (await cluster.hot_upgrade(arguments.name)).spec.workload_ref

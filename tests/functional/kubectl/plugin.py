@@ -10,7 +10,8 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from hotupgrade_demo.api_server import ApiServer, failure
-from hotupgrade_kubectl.main import parser, run
+from hotupgrade_kubectl.dispatch import run
+from hotupgrade_kubectl.main import parser
 
 Object = dict[str, Any]
 PLUGIN = str(Path(sys.executable).with_name("kubectl-hotupgrade"))

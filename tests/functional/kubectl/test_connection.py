@@ -10,7 +10,8 @@ from typing import Any
 import pytest
 
 from hotupgrade_kubectl.client.connection import CannotConnect, ConnectionOptions, connect
-from hotupgrade_kubectl.main import parser, run
+from hotupgrade_kubectl.dispatch import run
+from hotupgrade_kubectl.main import parser
 from tests.functional.kubectl.plugin import Plugin
 from tests.functional.launcher_process import free_port
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import os
+import subprocess
 import sys
 
 import pytest
@@ -77,6 +78,17 @@ try:
 finally:
     print(*sys.modules, file=sys.stderr)
 """
+
+
+@pytest.mark.parametrize("words", ["--version", "--help", "enable --help"])
+def test_help_and_version_import_no_slow_library(words):
+    command = [sys.executable, "-c", NAMES_MODULES, *words.split()]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=True)
+    assert "kubectl hotupgrade" in done.stdout
+    imported = {name.partition(".")[0] for name in done.stderr.split()}
+    assert "hotupgrade_kubectl" in imported
+    slow = {"aiohttp", "asyncio", "hotupgrade_operator", "jsonschema", "kubernetes", "rich", "yaml"}
+    assert imported & slow == set()
 
 
 async def test_status_imports_no_slow_module_that_it_does_not_need(plugin: Plugin) -> None:

@@ -1,0 +1,116 @@
+"""Runs the command that the arguments name."""
+
+import argparse
+import asyncio
+import logging
+import sys
+from typing import TextIO
+
+from rich.console import Console
+
+from hotupgrade_api.plain_text import plain
+from hotupgrade_api.request import Verb
+from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.client.connection import ConnectionOptions, connect
+from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.commands import dashboard_options, enable_options, exec_command, show
+from hotupgrade_kubectl.commands.help_texts import PROGRAM
+from hotupgrade_kubectl.commands.request import new_request, request
+from hotupgrade_kubectl.commands.undo import undo
+from hotupgrade_kubectl.commands.wait import wait
+from hotupgrade_kubectl.output.console import console_for
+
+
+def run_to_end(arguments: argparse.Namespace) -> int:
+    """The exit code."""
+    logging.basicConfig(level=logging.ERROR)  # hides warnings of the Kubernetes client
+    return asyncio.run(run(arguments, sys.stdout, sys.stderr))
+
+
+def connection_of(arguments: argparse.Namespace) -> ConnectionOptions:
+    return ConnectionOptions(
+        kubeconfig=arguments.kubeconfig,
+        context=arguments.context,
+        namespace=arguments.namespace,
+        as_user=arguments.as_user,
+        as_groups=tuple(arguments.as_group),
+        as_uid=arguments.as_uid,
+    )
+
+
+async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> int:
+    """The exit code."""
+    console = console_for(stdout)
+    try:
+        options = connection_of(arguments)
+        if arguments.verb == "lint":
+            return await _lint(options, arguments, console)
+        if arguments.verb == "scan":
+            return await _scan(options, arguments, console)
+        api, namespace = await connect(options)
+        async with api:
+            await _in_cluster(Cluster(api, namespace), arguments, console)
+    except CommandFailed as error:
+        print(plain(f"{PROGRAM}: {error}"), file=stderr)
+        return error.exit_code
+    return 0
+
+
+async def _lint(options: ConnectionOptions, arguments: argparse.Namespace, console: Console) -> int:
+    """The exit code."""
+    # Imported here: the other commands start faster without its parsers and schemas.
+    from hotupgrade_kubectl.commands.lint_command import run_cluster, run_offline  # noqa: PLC0415
+
+    as_json = arguments.output == "json"
+    if arguments.cluster:
+        return await run_cluster(arguments.targets, options, as_json, console)
+    return run_offline(arguments.targets, as_json, console)
+
+
+async def _scan(options: ConnectionOptions, arguments: argparse.Namespace, console: Console) -> int:
+    """The exit code. A workload that must roll is no error."""
+    from hotupgrade_kubectl.commands import scan_command  # noqa: PLC0415  (loads slowly)
+
+    if arguments.targets:
+        result = scan_command.of_files(arguments.targets)
+    else:
+        api, namespace = await connect(options)
+        async with api:
+            cluster = Cluster(api, namespace)
+            result = await scan_command.of_cluster(cluster, arguments.all_namespaces)
+    scan_command.show(console, result, arguments.output == "json")
+    return 0
+
+
+async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: Console) -> None:
+    as_json = getattr(arguments, "output", None) == "json"
+    match arguments.verb:
+        case "status" if arguments.wait:
+            await wait(cluster, console, arguments.name, arguments.timeout)
+        case "status" if arguments.watch:
+            await show.watch(cluster, console, arguments.name, arguments.processes)
+        case "status":
+            await show.status(cluster, console, arguments.name, arguments.processes, as_json)
+        case "list":
+            await show.list_all(cluster, console, arguments.all_namespaces, as_json)
+        case "history":
+            await show.history(cluster, console, arguments.name, as_json)
+        case "enable":
+            from hotupgrade_kubectl.commands.enable import enable  # noqa: PLC0415  (loads slowly)
+
+            await enable(cluster, console, enable_options.read(arguments))
+        case "dashboard":
+            from hotupgrade_kubectl.dashboard.server import serve  # noqa: PLC0415  (loads slowly)
+
+            await serve(cluster.api, cluster.namespace, console, dashboard_options.read(arguments))
+        case "exec":
+            await exec_command.run(cluster, arguments)
+        case "undo":
+            seconds = 0.0 if arguments.no_wait else arguments.timeout
+            await undo(cluster, console, arguments.name, arguments.to, seconds)
+        case _:
+            verb = Verb(arguments.verb)
+            if verb is Verb.PROMOTE and arguments.full:
+                verb = Verb.PROMOTE_FULL
+            seconds = 0.0 if arguments.no_wait else arguments.timeout
+            await request(cluster, console, arguments.name, new_request(verb), seconds)
