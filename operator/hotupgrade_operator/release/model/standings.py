@@ -4,12 +4,15 @@ A revision is made for one image, so a pod with another image goes back to its o
 """
 
 from collections.abc import Collection, Iterable
+from datetime import UTC, datetime
 
 from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.revision import program_of, restart_of
+from hotupgrade_api.stop_first import Permit
+from hotupgrade_operator.objects.kube.timestamps import format_time, is_before
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import Observation
-from hotupgrade_operator.release.model.revisions import IMAGE, Target, stable
+from hotupgrade_operator.release.model.revisions import IMAGE, Target, entry, stable
 from hotupgrade_operator.release.model.standing import Attempt, Standing, Standings, standing_of
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 
@@ -31,9 +34,12 @@ def find_standings(
     # A pod that booted the stable revision is done, ready or not. One that an undone release has
     # stopped must serve again first, or the undo would succeed while that pod is down.
     is_undone = wanted.release is Release.UNDO
+
+    def is_done(pod: AssessedPod) -> bool:
+        return not (is_undone and _may_be_unready_by_release(memory, pod))
+
     return tuple(
-        (pod, Standing.DONE if s is Standing.BOOTED and not (is_undone and pod.stop) else s)
-        for pod, s in found
+        (pod, Standing.DONE if s is Standing.BOOTED and is_done(pod) else s) for pod, s in found
     )
 
 
@@ -94,6 +100,20 @@ def _standing(pod: AssessedPod, target: Target, this: Attempt) -> Standing:
     last = pod.progress
     ran_before = last is not None and target.revision in (last.previous_revision, last.revision)
     return found if ran_before else Standing.ABSENT
+
+
+def _may_be_unready_by_release(memory: Memory, pod: AssessedPod) -> bool:
+    """Returns whether a release after the stable one has stopped or withdrawn this unready pod. The
+    end of its gap is not enough: it gets clients only when the kubelet has probed it again."""
+    if pod.progress is None or pod.stop is None:
+        return False
+    if pod.is_down or pod.recovery:
+        return True
+    began = format_time(datetime.fromtimestamp(pod.progress.started_at, UTC))
+    known = entry(memory, memory.stable_revision)
+    if known and is_before(began, known.time):
+        return False
+    return pod.stop.permit is not Permit.STAGE or not is_before(pod.unready_since, began)
 
 
 def _awaits_wave(pod: AssessedPod, standing: Standing) -> bool:
