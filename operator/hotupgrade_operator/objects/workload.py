@@ -39,6 +39,8 @@ class Workload:
     hot_upgrade: str = ""  # that its rollout is held for, or else that its pod template names
     settings_digest: str = ""  # of its template's variables and checksums
     template_digest: str = ""
+    # Of a StatefulSet: the label of pods with its template, once its controller has seen that.
+    update_revision: str = ""
     generation: int = 0
     replicas: int | None = None
     ready_pods: int = field(default=0, compare=False)  # as its controller has counted them

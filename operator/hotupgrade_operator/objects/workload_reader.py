@@ -51,6 +51,7 @@ class _Status(msgspec.Struct, rename="camel"):
     replicas: int = 0
     ready_replicas: int = 0
     updated_replicas: int = 0
+    update_revision: str = ""
     number_ready: int = 0
     desired_number_scheduled: int = 0
     current_number_scheduled: int = 0
@@ -90,6 +91,7 @@ def read_workload(raw: bytes, kind: str) -> Workload:
         data_version=data_version.read(notes.get(data_version.ANNOTATION, "")),
         hot_upgrade=found.metadata.labels[LABEL_HELD] if held else named,
         generation=found.metadata.generation,
+        update_revision="" if _is_unobserved(found) else found.status.update_revision,
         replicas=found.wanted_nodes if kind == "DaemonSet" else spec.replicas,
         ready_pods=found.status.ready_replicas or found.status.number_ready,
         hold=hold,

@@ -26,6 +26,7 @@ from hotupgrade_api.pod_state import PodState
 from hotupgrade_api.resource_status import HistoryEntry
 from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReplacePods
 from hotupgrade_operator.release.model.condition import DECIDED
@@ -117,9 +118,16 @@ def _is_edited(wanted: Wanted, memory: Memory) -> bool:
 
 
 def _awaits_deletion(wanted: Wanted, failed: HistoryEntry) -> bool:
-    """A StatefulSet applies no edit until a person deletes its broken pod."""
-    down = (pod for pod in wanted.pods if not pod.is_ending and (pod.is_down or not pod.ready))
-    is_broken = any(pod.created <= failed.time or pod.keeps_crashing for pod in down)
+    """A StatefulSet applies no edit until a person deletes its broken pod. One that was created
+    between the failure and the edit lacks that too, and may hang without a crash."""
+    edited = wanted.seen.workload.update_revision
+    is_broken = any(
+        pod.created <= failed.time
+        or pod.keeps_crashing
+        or pod.labels.get(REVISION_HASH, "") != edited
+        for pod in wanted.pods
+        if not pod.is_ending and (pod.is_down or not pod.ready)
+    )
     return wanted.delivery.rules.is_ordered and is_broken
 
 
@@ -138,25 +146,30 @@ def _needs_fresh_pod(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:
     """A pod is replaced only when its successor can get a launcher, which needs the command."""
     if wanted.images.awaits_command or not _can_replace(wanted, memory, pod):
         return False
-    if pod.keeps_crashing and not (
-        wanted.spec.workload_ref.kind == "Deployment" and _restarts(pod)
-    ):
+    # A ReplicaSet starts the successor at once, so no process may be about to open the data.
+    may_run = _app_launcher_responds(pod) or _awaits_restart_by_image(pod)
+    if pod.keeps_crashing and not (wanted.spec.workload_ref.kind == "Deployment" and may_run):
         return True
     return _keeps_failing(wanted, pod) and _may_be_deleted(wanted, pod)
 
 
-def _restarts(pod: AssessedPod) -> bool:
-    """Returns whether a crashed container runs again, or is about to, and so may open the data. The
-    kubelet reports a start late, and a recovery's new name for the image ends its back-off."""
-    twin, again, both = pod.twin, pod.recovery, pod.agent.launchers if pod.agent else None
-    if both.app if both else pod.responds:
-        return True
-    if not (twin and again and again.awaits and pod.crash_looping) or pod.image_change_refused:
+def _app_launcher_responds(pod: AssessedPod) -> bool:
+    """Returns whether the app's container runs. The kubelet reports its start late."""
+    launchers = pod.agent.launchers if pod.agent else None
+    return launchers.app is not None if launchers else pod.responds
+
+
+def _awaits_restart_by_image(pod: AssessedPod) -> bool:
+    """Returns whether a recovery is about to start the crashed container. It gives the image a new
+    name, which ends the kubelet's back-off."""
+    twin, recovery = pod.twin, pod.recovery
+    if twin is None or recovery is None or recovery.awaits is None:
         return False
-    return (
-        twin.app.version.upgrade != again.id
-        or twin.app.status.restart_count == twin.changes.restarts
-    )
+    if not pod.crash_looping or pod.image_change_refused:
+        return False
+    has_new_name = twin.app.version.upgrade == recovery.id
+    has_restarted = has_new_name and twin.app.status.restart_count != twin.changes.restarts
+    return not has_restarted
 
 
 def _can_replace(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:

@@ -86,3 +86,9 @@ def test_daemon_set_has_a_replica_for_each_node(
     status: dict[str, Any], replicas: int | None
 ) -> None:
     assert read_workload(raw({}, status), "DaemonSet").replicas == replicas
+
+
+@pytest.mark.parametrize(("observed", "revision"), [(2, "web-b"), (1, "")])
+def test_update_revision_of_an_earlier_template_is_not_read(observed, revision):
+    status = {"observedGeneration": observed, "updateRevision": "web-b"}
+    assert read_workload(raw({}, status), "StatefulSet").update_revision == revision

@@ -10,6 +10,7 @@ from hotupgrade_api.handoff import GoBack
 from hotupgrade_api.resource_status import DeliveryStatus
 from hotupgrade_api.strategy import Strategy, StrategyType
 from hotupgrade_operator.objects.kube.timestamps import format_time
+from hotupgrade_operator.objects.records.revision_labels import REVISION_HASH
 from tests.worlds.followed_image import FOLLOWS
 from tests.worlds.image_world import digest
 from tests.worlds.stopping_world import (
@@ -305,3 +306,61 @@ def test_halt_of_an_edited_stateful_set_ends_when_its_broken_pod_is_deleted(dige
     w.reconcile()
     assert w.condition("Halted")[0] == halts
     assert w.seen.status.started.includes("web-0")
+
+
+@pytest.mark.parametrize(("edited", "halts"), [("", "True"), ("web-b", "True"), ("web-a", "False")])
+def test_halt_of_an_edited_stateful_set_lasts_while_a_later_pod_hangs_without_the_edit(
+    edited, halts
+):
+    w = stopping(GOOD, 1, "StatefulSet", CLAIMS, handoff=replace(NEVER, go_back=GoBack.NEVER))
+    w.change_workload(template_digest="a")
+    w.exit_after_stop(until_last_pod_starts(w), times=2)
+    w.reconcile()
+    w.wait(60)
+    later = {"uid": "later", "created": format_time(w.now), "labels": {REVISION_HASH: "web-a"}}
+    w.put(replace(w.find("web-0"), ready=False, **later))
+    w.change_workload(template_digest="b", update_revision=edited)
+    w.reconcile()
+    assert w.condition("Halted")[0] == halts
+
+
+def upgraded_once():
+    """Each pod has stopped first for app:2."""
+    w = starting(3, top=None)
+    run(w, 30)
+    assert w.releases == [True]
+    return w
+
+
+def run_while_unready(w, name, since, rounds):
+    for _ in range(rounds):
+        w.put(replace(w.find(name), ready=False, unready_since=since))
+        w.reconcile()
+        w.run_pods()
+
+
+@pytest.mark.parametrize("is_paused", [True, False], ids=["untouched", "only-staged"])
+def test_undo_does_not_wait_for_an_unready_pod_that_the_release_has_not_stopped(is_paused):
+    w = upgraded_once()
+    since = format_time(w.now)
+    w.apply(replace(w.seen.spec, paused=is_paused))
+    w.set_image("app:3")
+    run_while_unready(w, "web-0", since, 10)
+    assert w.find("web-0").awaits_permit != is_paused
+    w.set_image("app:2")
+    w.apply(replace(w.seen.spec, paused=False))
+    run_while_unready(w, "web-0", since, 20)
+    assert (len(w.stopped), w.releases) == (3, [True, True])
+
+
+def test_undo_waits_until_the_kubelet_calls_a_stopped_pod_ready():
+    w = upgraded_once()
+    w.set_image("app:3")
+    for _ in range(20):
+        if len(w.stopped) == 3:
+            run(w, 1)
+    w.set_image("app:2")
+    run_while_unready(w, "web-2", format_time(w.now), 30)
+    assert (w.find("web-2").is_down, w.find("web-2").recovery, w.releases) == (False, None, [True])
+    run(w, 5)
+    assert w.releases == [True, True]
