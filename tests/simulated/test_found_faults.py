@@ -144,6 +144,16 @@ FOUND = (
         "StatefulSet 1 database Image restarts: good done +0 edit; good done +0.3 restore / 1",
     ),
     found(
+        "pod-of-a-restart-is-restored-without-the-webhook",
+        "Deployment 2 stateless Path restarts: good done +0 edit;"
+        " good done +0 kill-operator +0 restore / 1",
+    ),
+    found(
+        "pod-with-data-of-a-restart-is-restored-without-the-webhook",
+        "StatefulSet 1 database Image restarts: good done +0 edit;"
+        " good done +0 kill-operator +0 restore / 1",
+    ),
+    found(
         "restored-pod-keeps-the-label-of-a-named-version",
         "Deployment 1 stateless Path webhook named: good; good stopping +1 restore +2 reboot"
         " / 1842",

@@ -27,10 +27,13 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records import (
     enlargement,
     image_container,
+    revision_owner,
+    running_env,
     running_image,
     running_version,
 )
 from hotupgrade_operator.objects.records.enlargement import Enlargement
+from hotupgrade_operator.objects.records.injection_record import read_record
 
 RESTORE_HELPER = "restore-wait"  # of Velero: it ends when the volumes have their files
 ENDED = ("Failed", "Succeeded")  # phases
@@ -47,6 +50,8 @@ class _Annotations(msgspec.Struct, frozen=True, gc=False):
     app_version: str = msgspec.field(default="", name=ANNOTATION_APP)
     twin_version: str = msgspec.field(default="", name=ANNOTATION_TWIN)
     image_changes: str = msgspec.field(default="", name=ANNOTATION_CHANGES)
+    label_owner: str = msgspec.field(default="", name=revision_owner.ANNOTATION)
+    env_owner: str = msgspec.field(default="", name=running_env.OWNER)
 
 
 class _Meta(LabelledMetadata, frozen=True, gc=False):
@@ -84,7 +89,18 @@ class Pod(ObjectName, frozen=True, gc=False):
 
     @property
     def revision(self) -> str:
-        return self.metadata.labels.get(resource.LABEL_REVISION, "")
+        """Returns its revision label, or "" if that is from a backup and may be wrong. Boot starts
+        a pod with data only with the named version of its annotation."""
+        meta, notes = self.metadata, self.metadata.annotations
+        label = meta.labels.get(resource.LABEL_REVISION, "")
+        if notes.label_owner in ("", meta.uid) or notes.named_version:
+            return label
+        return label if revision_owner.is_first_program(label, read_record(notes.injected)) else ""
+
+    @property
+    def has_old_env(self) -> bool:
+        """Returns whether it was restored without the `env` values of its hot restarts."""
+        return self.metadata.annotations.env_owner not in ("", self.metadata.uid)
 
     @property
     def published(self) -> tuple[str, str]:

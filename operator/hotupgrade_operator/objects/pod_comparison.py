@@ -13,7 +13,7 @@ T = TypeVar("T")
 
 def sharing(pod: Pod, other: Pod) -> Pod:
     """Returns an equal pod that reuses the equal parts of the other one, to save memory."""
-    mine, theirs = pod.metadata, other.metadata
+    mine, theirs = _without_own_uid(pod).metadata, other.metadata
     meta = replace(
         mine,
         labels=_shared(mine.labels, theirs.labels),
@@ -35,8 +35,18 @@ def differs(before: Pod, pod: Pod) -> bool:
     return before.status != pod.status and _state(before) != _state(pod)
 
 
+def _without_own_uid(pod: Pod) -> Pod:
+    """Only another pod's UID in an annotation matters. With its own, no two pods could share their
+    annotations."""
+    meta, notes = pod.metadata, pod.metadata.annotations
+    owners = {"label_owner": notes.label_owner, "env_owner": notes.env_owner}
+    if own := {name: "" for name, uid in owners.items() if uid and uid == meta.uid}:
+        return replace(pod, metadata=replace(meta, annotations=replace(notes, **own)))
+    return pod
+
+
 def _metadata(pod: Pod) -> object:
-    meta = pod.metadata
+    meta = _without_own_uid(pod).metadata
     labels = {**meta.labels, LABEL_REVISION: ""}
     annotations = replace(meta.annotations, version="", image="")
     return replace(meta, resource_version="", labels=labels, annotations=annotations)

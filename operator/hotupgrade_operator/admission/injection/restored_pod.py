@@ -10,17 +10,22 @@ import msgspec
 from hotupgrade_api import pod_layout as layout
 from hotupgrade_api.boot_config import BootConfig
 from hotupgrade_api.resource import LABEL_REVISION
-from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ANNOTATION_APP
 from hotupgrade_operator.admission.injection import inject, twin_container
 from hotupgrade_operator.objects.kube.resource import Object, annotations_of
-from hotupgrade_operator.objects.records import running_env, running_image, running_version
+from hotupgrade_operator.objects.records import (
+    revision_owner,
+    running_env,
+    running_image,
+    running_version,
+)
 from hotupgrade_operator.objects.records.image_container import PREFIX
 from hotupgrade_operator.objects.records.injection_record import record_of, with_record
 from hotupgrade_operator.objects.template_settings import TemplateSettings, with_settings
 from hotupgrade_operator.release.model.image_source import TAG
 
 EPHEMERAL = "ephemeralContainers"
+OWNERS = (revision_owner.ANNOTATION, running_env.OWNER)
 
 
 def as_new(pod: Object) -> Object:
@@ -28,6 +33,9 @@ def as_new(pod: Object) -> Object:
     if added := pod["spec"].get(EPHEMERAL):
         others = [each for each in added if not each["name"].startswith(PREFIX)]
         pod = {**pod, "spec": {**pod["spec"], EPHEMERAL: others}}
+    if annotations_of(pod).keys() & OWNERS:  # they would show that the webhook has missed the pod
+        notes = {name: text for name, text in annotations_of(pod).items() if name not in OWNERS}
+        pod = {**pod, "metadata": {**pod["metadata"], "annotations": notes}}
     if env := running_env.read(pod):
         settings = TemplateSettings(env, {running_env.ANNOTATION: None})
         pod = with_settings(pod, record_of(pod).container, settings)
@@ -64,7 +72,7 @@ def without_wrong_label(saved: Object, pod: Object) -> Object:
     """Removes the revision label of the backup if the pod starts another program. Until its agent
     answers, the operator would report success for that revision. A followed image is restored."""
     labels = dict(pod["metadata"]["labels"])
-    is_right = program_of(labels.pop(LABEL_REVISION, "")) in ("", record_of(pod).revision)
+    is_right = revision_owner.is_first_program(labels.pop(LABEL_REVISION, ""), record_of(pod))
     if is_right or not inject.is_injected(saved) or annotations_of(saved).get(running_image.IMAGE):
         return pod
     return {**pod, "metadata": {**pod["metadata"], "labels": labels}}

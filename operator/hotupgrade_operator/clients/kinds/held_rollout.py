@@ -174,7 +174,7 @@ class HeldRollout:
         try:
             if self._enabled and hold.record and (good := hold.record.good_settings) and good.env:
                 now = good.found_in(workload["spec"]["template"], container)
-                await self._note_env(workload, now.env)
+                await self._note_env(workload, container, now.env)
             if self._enabled and not await self._writer.keep_pods(workload, container):
                 return False
         except ApiError as error:
@@ -185,7 +185,7 @@ class HeldRollout:
         await self._release(workload)
         return True
 
-    async def _note_env(self, workload: Object, env: dict[str, str]) -> None:
+    async def _note_env(self, workload: Object, container: str, env: dict[str, str]) -> None:
         owners = [workload]
         if isinstance(self._writer, ReplicaSetWriter):
             owners = [each for each in await self.owned(workload) if each["spec"].get("replicas")]
@@ -193,7 +193,7 @@ class HeldRollout:
             for pod in await list_owned(self._pods, owner):
                 meta = pod["metadata"]
                 try:
-                    if body := running_env.patch(pod, env):
+                    if body := running_env.patch(pod, container, env):
                         await self._pods.patch(meta["namespace"], meta["name"], body)
                 except ApiError as error:
                     if not error.not_found:  # a deleted pod is no reason for a rolling update

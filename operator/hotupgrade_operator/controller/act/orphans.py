@@ -101,8 +101,8 @@ class OrphanCleanup:
             if await self._leave_twin(pod, status) or (progress and progress.state not in FINAL):
                 return True
             if status.launcher is not None and status.revision != pod.revision:
-                revision, version = status.revision, status.version
-                after = await self._cluster.publish_revision(*pod.key, revision, version)
+                uid, revision, version = pod.metadata.uid, status.revision, status.version
+                after = await self._cluster.publish_revision(pod.key, uid, revision, version)
                 self._pods.update(after)
             if pod.enlargement is not None:
                 if status.launcher is None or len(live_processes(status.launcher)) > 1:

@@ -177,10 +177,11 @@ class PodActions:
             notes = running_image.annotations(pod.spec, wanted.seen.workload, wanted.app, image)
         if action.named_version is not None:
             notes = {**notes, running_version.ANNOTATION: action.named_version or None}
-        name, revision, version = action.pod.name, action.revision, action.version
-        with self._pods.publishing(action.pod.uid, revision, version):
+        key, uid = (namespace, action.pod.name), action.pod.uid
+        revision, version = action.revision, action.version
+        with self._pods.publishing(uid, revision, version):
             self._pods.update(
-                await self._cluster.publish_revision(namespace, name, revision, version, notes)
+                await self._cluster.publish_revision(key, uid, revision, version, notes)
             )
 
     async def _check_image(

@@ -148,6 +148,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         revision_label=pod.revision,
         running_image=pod.metadata.annotations.image,
         named_version=pod.metadata.annotations.named_version,
+        has_old_env=pod.has_old_env,
         version_annotation=pod.metadata.annotations.version,
         init_images=tuple(
             (c.name, c.image) for c in pod.spec.init_containers if c.name in record.init_containers

@@ -122,6 +122,7 @@ class PodObservation(msgspec.Struct, frozen=True):
     version_annotation: str = ""
     running_image: str = ""  # its annotation; see objects/records/running_image.py
     named_version: str = ""  # its annotation; see objects/records/running_version.py
+    has_old_env: bool = False  # see objects/records/running_env.py
     agent: AgentStatus | None = None
     agent_error: str = ""  # why it did not respond; of a pod that has not started: why it cannot
     init_images: tuple[tuple[str, str], ...] = ()  # name and image, of record.init_containers

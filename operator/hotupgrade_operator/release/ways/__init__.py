@@ -10,7 +10,7 @@ init_runs.py     runs init containers again, before a hot way starts the process
 rolling.py       new pods
 rolling_in_steps.py  new pods, with steps and analysis
 missed_injection.py  new pods for those without a launcher
-wrong_image.py       and for those whose label hides another image
+wrong_image.py       and for those whose label hides another image, or old variables
 next_replacement.py  which of those come next, within the workload's strategy and its budgets
 hot.py           the interface of a scope, and how these modules work together
 """

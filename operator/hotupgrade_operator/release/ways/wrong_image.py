@@ -1,8 +1,9 @@
 """Finds pods with another image than the template, which its controller takes for current.
 
 It compares only a label. A pod that is restored in the middle of a release has the label of one
-template and the image of another, and the hold may end before the pod runs. missed_injection.py
-replaces these pods.
+template and the image of another, and the hold may end before the pod runs. A pod that is
+restored without the webhook after a hot restart has old `env` values, and is treated in the same
+way. missed_injection.py replaces these pods.
 """
 
 from datetime import datetime
@@ -17,13 +18,15 @@ WATCH_SECONDS = 20.0  # around a rolling update, one watch may be ahead of the o
 
 
 def pods(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
-    """Returns the pods with a wrong image, each with its problem."""
+    """Returns the pods with a wrong image or old variables, each with its problem."""
     return [(pod, why) for pod in wanted.pods if (why := problem(wanted, pod))]
 
 
 def problem(wanted: Wanted, pod: AssessedPod) -> str:
     """A pod has none if a hot upgrade or the workload brings the image, or a user keeps it."""
     workload = wanted.seen.workload
+    if pod.has_old_env and pod.is_live and not (wanted.release.holds_rollout or workload.rolling):
+        return "it was restored without the webhook, and lacks the env values of a hot restart"
     if wanted.release is not Release.LEFT_TO_WORKLOAD or not pod.is_live:
         return ""
     if workload.rolling or workload.unrollable or not _runs_first_image(pod):
@@ -37,9 +40,13 @@ def problem(wanted: Wanted, pod: AssessedPod) -> str:
 
 def why_kept(wanted: Wanted) -> str:
     """Returns why only a person may replace such a pod; empty if the operator may."""
-    if wanted.delivery.keeps_data:
+    images = {pod.running_image or pod.first_image for pod, _ in pods(wanted)}
+    if wanted.delivery.keeps_data and images != {wanted.app.image}:
         return "the template's image may be older than its data"
-    return "" if may_roll(wanted.spec) else "spec.strategy.type is HotOnly"
+    if not may_roll(wanted.spec):
+        return "spec.strategy.type is HotOnly"
+    why = wanted.seen.workload.unrollable
+    return f"the workload replaces no pod: {why}" if why else ""
 
 
 def may_replace(wanted: Wanted, now: datetime) -> bool:

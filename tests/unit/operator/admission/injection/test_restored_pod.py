@@ -18,7 +18,12 @@ from hotupgrade_operator.admission.injection.restored_pod import (
     trusting,
     without_wrong_label,
 )
-from hotupgrade_operator.objects.records import running_env, running_image, running_version
+from hotupgrade_operator.objects.records import (
+    revision_owner,
+    running_env,
+    running_image,
+    running_version,
+)
 from hotupgrade_operator.objects.records.data_version import DataVersion
 from tests.worlds.admitted_pods import init_names, pod, record, what
 from tests.worlds.followed_image import FOLLOWS
@@ -62,9 +67,12 @@ def test_it_equals_a_new_pod_with_the_variables_of_all_hot_restarts(injection):
         return inject(pod(env=[{"name": k, "value": v} for k, v in values.items()]), injection)
 
     saved = with_env(A="1", B="1", C="1")
+    app, notes = record(saved).container, saved["metadata"]["annotations"]
+    saved["metadata"]["uid"] = notes[revision_owner.ANNOTATION] = "first"
     for env in ({"A": "2", "B": "2"}, {"B": "3"}):
-        saved["metadata"]["annotations"] |= running_env.patch(saved, env)["metadata"]["annotations"]
-        assert running_env.patch(saved, env) is None
+        notes |= running_env.patch(saved, app, env)["metadata"]["annotations"]
+        assert running_env.patch(saved, app, env) is None
+    del saved["metadata"]["uid"]
     assert inject_again(as_new(saved)) == with_env(A="2", B="3", C="1")
 
 

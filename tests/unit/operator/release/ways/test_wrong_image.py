@@ -141,3 +141,31 @@ def test_ready_promises_no_second_replacement():
     go_on(w)
     assert len(w.rolls) == 1
     assert "did not help, so it stays" in w.message("Ready")
+
+
+def with_old_env(w, **more):
+    w.put(replace(w.find("web-1"), has_old_env=True, created=format_time(w.now), **more))
+    w.settle(rounds=3)
+    assert w.condition("Ready") == ("False", "PodsNotReplaced")
+    assert "lacks the env values" in w.message("Ready")
+    go_on(w)
+    return w
+
+
+@pytest.mark.parametrize(("make", "more"), [(image_world, {}), (stopping, {"top": CLAIMS})])
+def test_pod_that_lacks_the_variables_of_a_restart_is_replaced(make, more):
+    w = with_old_env(make(FOLLOWS, **more))
+    assert not any(each.has_old_env for each in w.seen.pods)
+    assert (len(w.rolls) + len(w.singles), w.condition("Ready")) == (1, ("True", "Upgraded"))
+
+
+def test_such_a_pod_stays_if_another_image_has_had_its_data():
+    w = with_old_env(stopping(FOLLOWS, top=CLAIMS), first_image="app:2")
+    assert (w.rolls, w.singles, w.condition("Ready")[0]) == ([], [], "False")
+
+
+def test_such_a_pod_stays_while_its_workload_replaces_none():
+    w = image_world(FOLLOWS)
+    w.change_workload(unrollable="its rollouts are paused")
+    assert "its rollouts are paused" in with_old_env(w).message("Ready")
+    assert (w.rolls, w.singles) == ([], [])
