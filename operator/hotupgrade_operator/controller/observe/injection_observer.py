@@ -37,7 +37,6 @@ class _Memory:
     suspect_since: float = 0.0  # since then, pods are missing or refused
     failing_since: dict[str, float] = field(default_factory=dict)  # by the UID of a pod
     has_quota: bool = False
-    may_have_trial_pod: bool = False
 
 
 class InjectionObserver:
@@ -51,13 +50,14 @@ class InjectionObserver:
         self._short_lived_pods = short_lived_pods
         self._settings = settings
         self._memories: dict[ObjectKey, _Memory] = {}
+        self._may_have_trial_pod: dict[ObjectKey, bool] = {}
 
     async def observe(self, seen: Observation) -> InjectionView | None:
         """Raises ApiError."""
         is_followed = seen.can_follow and follows_workload(seen.spec.artifact)
         has_app = bool(seen.workload.app(seen.spec.container).name)
         if not (is_followed and has_app and seen.spec.workload_ref.kind in HOLD_FIELDS):
-            self.forget(seen.key)
+            self._memories.pop(seen.key, None)
             return None
         view = await self._after_dry_runs(seen)
         memory = self._memories[seen.key]
@@ -67,8 +67,7 @@ class InjectionObserver:
             whole = await self._cluster.read_whole_pod(pod) if pod else None
             view = replace(view, failed_node=whole["spec"].get("nodeName", "") if whole else "")
         if seen.status.injection.checking != InjectionCheck.TRIAL:
-            return await self._with_left_trial(seen, view) if memory.may_have_trial_pod else view
-        memory.may_have_trial_pod = True
+            return view
         label = trial_label(seen.uid, seen.status.injection.tried_at)
         trial = next(iter(await self._cluster.list_short_lived_pods(seen.namespace, label)), None)
         if trial is None:
@@ -77,15 +76,26 @@ class InjectionObserver:
         node = await self._cluster.read_node(name) if name else None
         return replace(view, trial=trial, kernel=node.kernel if node else "")
 
+    async def left_trial_pods(self, seen: Observation) -> tuple[str, ...]:
+        """Names the pods of trials that have ended. A trial ends in the status first, so a kill or
+        a failed deletion leaves its pod. Raises ApiError."""
+        last = seen.status.injection
+        if last.checking == InjectionCheck.TRIAL:
+            self._may_have_trial_pod[seen.key] = True
+            return ()
+        # After an edit of the spec, the status may no longer show that there was a trial.
+        may_have_tried = bool(last.tried_for) or seen.generation > 1
+        if not (seen.can_follow and self._may_have_trial_pod.setdefault(seen.key, may_have_tried)):
+            return ()
+        pods = await self._cluster.list_short_lived_pods(seen.namespace, "")
+        trials = (pod.metadata for pod in pods if pod.is_trial_of(seen.name))
+        left = tuple(each.name for each in trials if not each.deletion_timestamp)
+        self._may_have_trial_pod[seen.key] = bool(left)
+        return left
+
     def forget(self, key: ObjectKey) -> None:
         self._memories.pop(key, None)
-
-    async def _with_left_trial(self, seen: Observation, view: InjectionView) -> InjectionView:
-        """A trial ends in the status first, so a kill or a failed deletion leaves its pod."""
-        pods = await self._cluster.list_short_lived_pods(seen.namespace, "")
-        left = [p for p in pods if p.is_trial_of(seen.name) and not p.metadata.deletion_timestamp]
-        self._memories[seen.key].may_have_trial_pod = bool(left)
-        return replace(view, trial=left[0]) if left else view
+        self._may_have_trial_pod.pop(key, None)
 
     async def _after_dry_runs(self, seen: Observation) -> InjectionView:
         """Repeats the dry runs while pods are missing or refused, at growing intervals."""
@@ -95,7 +105,6 @@ class InjectionObserver:
         memory = self._memories.get(seen.key)
         if memory is None or memory.view.occasion != occasion:
             memory = _Memory(InjectionView(occasion, seen.status.injection.refused))
-            memory.may_have_trial_pod = bool(seen.status.injection.tried_for)
             self._memories[seen.key] = memory
         is_due = not memory.checked_at or _seconds_left(seen, memory, now) <= 0
         # A slow webhook must not delay the commands of pods that are being upgraded.

@@ -108,8 +108,11 @@ class Observer:
         inspections = await self.inspections.observe(seen) if self.inspections else ()
         admission = await self._admission.observe(seen)
         injection = await self.injection.observe(seen) if self.injection else None
+        left = await self.injection.left_trial_pods(seen) if self.injection else ()
         edit = await self.edits.observe(seen) if self.edits else NO_EDIT
-        seen = replace(seen, admission=admission, injection=injection, edit=edit)
+        seen = replace(
+            seen, admission=admission, injection=injection, left_trial_pods=left, edit=edit
+        )
         misread = await self.readings.observe(seen) if self.readings else ()
         # The agents come late, because their answers are the first to be outdated.
         seen = replace(seen, pods=await pods.with_agents())

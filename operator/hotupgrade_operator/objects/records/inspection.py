@@ -24,6 +24,7 @@ from hotupgrade_operator.objects.records import image_container
 from hotupgrade_operator.objects.records.image_container import EphemeralStatus, ImageContainer
 
 LABEL = "hotupgrade.io/inspects-for"  # the UID of the HotUpgrade
+TRIAL_PREFIX = "trial-"  # the pod of a trial has such a value in the place of the UID
 LABEL_VALUE = "hotupgrade-inspection"  # of all other labels, so that no Service selects the pod
 OF_CONTROLLERS = re.compile(
     r"(hotupgrade\.io|(apps|batch|statefulset|topology)\.kubernetes\.io)/"
@@ -80,6 +81,7 @@ class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
     name: str
     creation_timestamp: str = ""
     deletion_timestamp: str = ""
+    labels: dict[str, str] = {}
     annotations: dict[str, str] = {}
     owner_references: tuple[Owner, ...] = ()
 
@@ -167,7 +169,7 @@ class InspectionPod(msgspec.Struct, frozen=True):
 
     def is_trial_of(self, hot_upgrade: str) -> bool:
         is_owned = any(each.name == hot_upgrade for each in self.metadata.owner_references)
-        return is_owned and self.metadata.name.startswith("hotupgrade-inspect-trial-")
+        return is_owned and self.metadata.labels.get(LABEL, "").startswith(TRIAL_PREFIX)
 
 
 class _Report(msgspec.Struct, frozen=True, rename="camel"):
@@ -183,7 +185,7 @@ def with_keys(pod: Object, labels: Iterable[str]) -> Object:
 
 def trial_label(hot_upgrade_uid: str, began: str) -> str:
     """Returns the value of LABEL on the pod of the trial that began at this time."""
-    return f"trial-{hashlib.sha256(repr((hot_upgrade_uid, began)).encode()).hexdigest()[:10]}"
+    return TRIAL_PREFIX + hashlib.sha256(repr((hot_upgrade_uid, began)).encode()).hexdigest()[:10]
 
 
 def digest_of(image_id: str) -> str:

@@ -259,6 +259,7 @@ class Observation:
     admission: Admission = NOT_ASKED
     edit: TemplateEdit = NO_EDIT
     injection: InjectionView | None = None  # None: the image is not followed
+    left_trial_pods: tuple[str, ...] = ()  # names; their trials have ended
     can_follow: bool = True  # whether the operator may hold rollouts
     can_change_images: bool = True  # whether it may change images of pods
     request: str = ""  # the annotation hotupgrade.io/request

@@ -65,6 +65,8 @@ def next_injection(seen: Observation, now: datetime) -> InjectionStatus:
 def trial_actions(wanted: Wanted) -> list[actions.TryAgentImage | actions.DeleteShortLivedPod]:
     """A trial has a pod for as long as the status names that trial."""
     seen, view, memory = wanted.seen, wanted.seen.injection, wanted.memory.injection
+    if seen.left_trial_pods:
+        return [actions.DeleteShortLivedPod(name) for name in seen.left_trial_pods]
     is_running = memory.checking == InjectionCheck.TRIAL
     if view and view.trial:
         is_current = is_running and memory.tried_at == seen.memory.injection.tried_at

@@ -8,9 +8,11 @@ from dataclasses import replace
 import pytest
 from msgspec.structs import replace as changed
 
+from hotupgrade_api.injection_status import InjectionCheck, InjectionStatus
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.controller.observe.injection_observer import InjectionObserver
 from hotupgrade_operator.controller.observe.inspection_observer import InspectionObserver
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
 from hotupgrade_operator.objects.records.inspection import (
@@ -27,6 +29,7 @@ from hotupgrade_operator.release.model.actions import (
     TryAgentImage,
 )
 from hotupgrade_operator.release.wanted.find import find_wanted
+from hotupgrade_operator.release.wanted.injection import trial_actions
 from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
 from tests.worlds.image_world import digest, image_world
 from tests.worlds.world import NOW
@@ -106,6 +109,25 @@ async def test_pod_of_a_trial_is_found_without_its_label(served):
     trials = [pod.metadata.name for pod in every if pod.is_trial_of(wanted.seen.name)]
     assert trials == [f"hotupgrade-inspect-{label}"]
     assert not any(pod.is_trial_of("another") for pod in every)
+
+
+@pytest.mark.parametrize("is_same_leader", [True, False])
+async def test_pod_of_a_trial_is_deleted_when_the_spec_no_longer_follows(served, is_same_leader):
+    server, api = served
+    wanted, pods, cluster = await with_workload(server), short_lived_pods(api), Cluster(api)
+    observer = InjectionObserver(cluster, PodCache(api), pods, settings())
+    await pods.execute(TryAgentImage(label := trial_label("u", "then"), ""), wanted)
+    if is_same_leader:
+        status = changed(
+            wanted.seen.status, injection=InjectionStatus(checking=InjectionCheck.TRIAL.value)
+        )
+        assert not await observer.left_trial_pods(replace(wanted.seen, status=status))
+    seen = replace(wanted.seen, generation=2)
+    assert await observer.observe(seen) is None
+    wanted = find_wanted(replace(seen, left_trial_pods=await observer.left_trial_pods(seen)), NOW)
+    for action in trial_actions(wanted):
+        await pods.execute(action, wanted)
+    assert not await cluster.list_short_lived_pods("default", label)
 
 
 async def test_only_one_hot_upgrade_of_a_namespace_inspects_an_image(served):
