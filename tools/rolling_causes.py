@@ -1,77 +1,82 @@
 """The tables of docs/rolling-updates.md.
 
-The operator's table gives the checks, their order and reasons, and the ways that they exclude. This
-module has the words for each. A check without words is an error.
+The operator's table gives the IDs of its checks, their order and reasons, and the ways that they
+exclude. This module has the words for each ID. An ID without words or without a place is an error.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable, Mapping
 
-from hotupgrade_operator.release.delivery import (
-    cluster_checks,
-    init_checks,
-    lifecycle_checks,
-    overlap_checks,
-    pod_checks,
-    stop_checks,
-    table,
-    workload_checks,
-)
+from hotupgrade_operator.release.delivery import pod_checks, table
+from hotupgrade_operator.release.model.causes import CauseId as Id
 from hotupgrade_operator.release.model.condition import Reason
-from hotupgrade_operator.release.model.delivery import HOT, OVERLAPPING, STOPPING, Cause, Way
+from hotupgrade_operator.release.model.delivery import HOT, OVERLAPPING, STOPPING, Cause
 
-Find = Callable[..., object]
 Cures = dict[str, str]  # by their cause
 
+USUAL = (
+    Id.TEMPLATE_CHANGED,
+    Id.IMAGE_DIFFERS,
+    Id.MAX_UNAVAILABLE,
+    Id.NETWORK_POLICY,
+    Id.PRE_STOP_HOOK,
+    Id.MEMORY_LIMIT,
+    Id.CPU_LIMIT,
+    Id.NO_LAUNCHER,
+    Id.WEBHOOK_AT_START,
+    Id.CANNOT_PULL,
+)
 SECTIONS = {
     HOT: "In any release",
     OVERLAPPING: "Side by side",
-    frozenset({Way.TWIN}): "Side by side, with scope Image",
+    table.TWIN: "Side by side, with scope Image",
     STOPPING: "If the app stops first",
-    frozenset({Way.STOP_FIRST}): "If the app stops first, with scope Path",
-    frozenset({Way.TWIN, Way.KEEPER}): "With scope Image",
-    HOT - {Way.KEEPER}: "Unless the app stops first with scope Image",
+    table.STOP_WITH_PATH: "If the app stops first, with scope Path",
+    table.WHOLE: "With scope Image",
+    table.NOT_KEEPER: "Unless the app stops first with scope Image",
 }
-ONLY_WARNS: Cures = {}
 WHOLE = "Use [scope Image](base-images.md)."
 ONCE = "None is needed: it happens once."
 NEWER = "Upgrade hotupgrade."
 POLICY = "Add [an exception](policies.md#admission-policies)."
 INIT = "An init container with the app's image"
-CURES: dict[Find, Cures] = {
-    workload_checks.rolling_strategy: {
+CURES: dict[Id, Cures] = {
+    Id.ROLLING_STRATEGY: {
         "The HotUpgrade has `strategy.type: RollingUpdate`.": "Remove that field."
     },
-    cluster_checks.suspended_injection: {
+    Id.INJECTION_SUSPENDED: {
         "A policy or a quota refuses injected pods, or a node cannot run the agent's image.": (
             "[Remove that cause](policies.md#if-the-cluster-changes-later)."
         )
     },
-    cluster_checks.on_delete: {
+    Id.ON_DELETE: {
         "The update strategy is `OnDelete`. You replace the pods yourself.": "Use `RollingUpdate`."
     },
-    cluster_checks.owner: ONLY_WARNS,
-    cluster_checks.kernels: {"The nodes' Linux is older than 5.10.": "Upgrade the nodes."},
-    cluster_checks.kernels_for_a_stop: {
-        "The nodes' Linux is older than 5.19.": "Upgrade the nodes."
-    },
-    cluster_checks.changed_by_others: {
+    Id.OLD_KERNEL: {"The nodes' Linux is older than 5.10.": "Upgrade the nodes."},
+    Id.OLD_KERNEL_FOR_STOP: {"The nodes' Linux is older than 5.19.": "Upgrade the nodes."},
+    Id.WEBHOOK_VALUE: {
         "[Another webhook](policies.md#other-webhooks) derives a variable or a label from what the "
-        "release changes.": "Give it a fixed value in the template.",
-        "A policy refuses a pod of the new version.": "Release a version that it allows.",
+        "release changes.": "Give it a fixed value in the template."
     },
-    cluster_checks.added_at_start: {
+    Id.POD_REFUSED: {
+        "A policy refuses a pod of the new version.": "Release a version that it allows."
+    },
+    Id.WEBHOOK_AT_START: {
         "[Another webhook](policies.md#other-webhooks) wraps the app's command, or adds an init "
-        "container that fills a volume of the app.": "Let the app or a sidecar fetch those values."
+        "container that fills a volume of the app, as those of Vault and OpenTelemetry do.": (
+            "Let the app or a sidecar fetch those values, or put the files into the image."
+        )
     },
-    workload_checks.edited_template: {
+    Id.TEMPLATE_CHANGED: {
         "More than the app's image and its [version labels](rules.md#version-labels) changes in "
         "the pod template. The message names the fields.": "For `checksum/*` annotations and `env` "
         "values, set [`restartOn`](configuration.md#restart-automatically). For a label, add it "
-        "to the chart's `images.versionLabels`. Other changes need new pods.",
+        "to the chart's `images.versionLabels`. Other changes need new pods."
+    },
+    Id.LABEL_IN_USE: {
         "A version label changes, and something [selects on it or reads it]"
         "(rules.md#version-labels).": "Remove the label from what the message names.",
     },
-    workload_checks.required_restart: {
+    Id.IMAGE_DIFFERS: {
         "Scope Path: a file outside of the app's folder differs, such as the base image, the "
         "runtime, or a file in a `VOLUME`.": WHOLE,
         "Scope Path: `USER`, `WORKDIR` or `HOME` differs, or an `ENV` was added or removed.": WHOLE,
@@ -80,37 +85,44 @@ CURES: dict[Find, Cures] = {
         "Scope Path: [an entrypoint script](rules.md#entrypoint-scripts) does not find the program "
         "through `PATH`, the command starts a script in a volume, or the app may use a file that "
         "it cannot read.": WHOLE,
-        "The image has another [command or stop signal](rules.md#command-and-stop-signal).": ONCE,
-        "The HotUpgrade has `artifact.requires: Restart`.": "Remove that field.",
     },
-    workload_checks.unreadable_template: {
-        "The pod template has a value of an unknown type.": NEWER
+    Id.COMMAND_CHANGED: {
+        "The image has another [command or stop signal](rules.md#command-and-stop-signal).": ONCE
     },
-    workload_checks.changed_unknown_fields: {"A field of a newer Kubernetes has changed.": NEWER},
-    lifecycle_checks.post_start: {
+    Id.CANNOT_COMPARE: {
+        "Scope Path: the pod's first image cannot be listed, for example because its tag has "
+        "moved. Or the pod has too many containers to report the result.": ONCE
+    },
+    Id.NO_DIGEST: {"The node reports no digest of the new image.": "Pull it from a registry."},
+    Id.REQUIRES_RESTART: {"The HotUpgrade has `artifact.requires: Restart`.": "Remove that field."},
+    Id.UNREADABLE_TEMPLATE: {"The pod template has a value of an unknown type.": NEWER},
+    Id.UNKNOWN_FIELD: {"A field of a newer Kubernetes has changed.": NEWER},
+    Id.POST_START_HOOK: {
         "The app has a `postStart` hook, and its container does not start again.": "Move it into "
         "the command, or [stop first with scope Image](rules.md#the-poststart-hook)."
     },
-    lifecycle_checks.post_start_request: {
+    Id.POST_START_REQUEST: {
         "The app has a `postStart` hook of kind `httpGet`.": "Move it into the command, or into a "
         "hook of kind `exec`."
     },
-    workload_checks.readiness_gates: {
+    Id.READINESS_GATE: {
         "The pod has `readinessGates`, other than those of OpenKruise and of the load balancers of "
         "AWS and Google.": "Use [a webhook](analysis.md#gates-and-smoke-tests) instead."
     },
-    workload_checks.fetched_volumes: {
+    Id.FETCHED_VOLUME: {
         "The app mounts a `gitRepo` volume.": "Put the files into the image.",
         "The app mounts an `image` volume with `pullPolicy: Always`.": "Use `IfNotPresent`.",
     },
-    workload_checks.prepared_files: {
+    Id.INIT_PREPARES_FILES: {
         "An init container with another image uses a ConfigMap or Secret, and writes an `emptyDir` "
         "of the app other than `/tmp`.": "Move that work into the app's command."
     },
-    init_checks.cannot_run: {
+    Id.INIT_NOT_ALLOWED: {
         f"{INIT} must [run again](migrations.md), and the chart does not allow that.": (
             "Install the chart with `images.whole`."
-        ),
+        )
+    },
+    Id.INIT_CANNOT_RUN: {
         f"{INIT} has no `command`, or a `resourceFieldRef` without `containerName`.": "Set it.",
         f"{INIT} has a `subPath`.": "Mount the whole volume there.",
         f"{INIT} fills an `emptyDir` that the app mounts with `subPathExpr` or a nested "
@@ -119,75 +131,72 @@ CURES: dict[Find, Cures] = {
         "a volume of a sidecar or of a later init container with another image, or an `emptyDir` "
         "of an earlier one.": "Give it an image of its own, if it need not change with the app.",
     },
-    init_checks.memory: {
+    Id.INIT_MEMORY: {
         f"{INIT} does not fit beside the old process in the pod's memory limit.": (
             "Set its limit below the app's, or set `overlap: Never`."
         )
     },
-    workload_checks.stop_signal: {
-        "The image's stop signal is unknown.": "Set `handoff.stopSignal`."
-    },
-    workload_checks.ports: {"The app has an SCTP port.": "There is none."},
-    lifecycle_checks.probes: {
+    Id.UNKNOWN_STOP_SIGNAL: {"The image's stop signal is unknown.": "Set `handoff.stopSignal`."},
+    Id.SCTP_PORT: {"The app has an SCTP port.": "There is none."},
+    Id.UNUSABLE_PROBE: {
         "A probe cannot tell the new process from the old one, such as one that reads a file "
         "in an `emptyDir`.": "Set [`spec.health`](rules.md#probes)."
     },
-    lifecycle_checks.probes_of_processes: {
+    Id.PROCESS_PROBE: {
         "A probe looks at processes, such as `pgrep`, and two would run.": (
             "Set `overlap: Never`, or [`spec.health`](rules.md#probes)."
         )
     },
-    lifecycle_checks.probes_of_files: {
+    Id.FILE_PROBE: {
         "A probe looks at a file of the container, such as `cat /tmp/ready`.": (
             "Set `overlap: Never` and scope Image, or [`spec.health`](rules.md#probes)."
         )
     },
-    lifecycle_checks.termination: {
-        "A `preStop` hook does more than sleep.": "Set `overlap: Never`. If the old process can do "
-        "without the hook, set `handoff.podTermination: Ignore`."
+    Id.PRE_STOP_HOOK: {
+        "Side by side: a `preStop` hook does more than sleep, or the grace period is over a day.": (
+            "Set `overlap: Never`. If the old process can do without the hook, set "
+            "`handoff.podTermination: Ignore`."
+        )
     },
-    lifecycle_checks.hook: {"A `preStop` hook is neither a sleep nor a command.": WHOLE},
-    lifecycle_checks.hook_of_replica: {
+    Id.PRE_STOP_REQUEST: {"A `preStop` hook is neither a sleep nor a command.": WHOLE},
+    Id.PRE_STOP_OF_REPLICA: {
         "A StatefulSet of several pods has a `preStop` command that does more than sleep.": WHOLE
     },
-    stop_checks.mode: {"The mode is Activation or Signal.": "Use the default mode."},
-    stop_checks.no_unavailable_pod: {
-        "The workload's `maxUnavailable` rounds down to 0. That is so by default in a Deployment "
-        "of one to three replicas.": "Set `overlap: Never` to allow the stop.",
-        "The workload has `maxUnavailable: 0`.": "Set it to 1.",
+    Id.MODE_CANNOT_STOP: {"The mode is Activation or Signal.": "Use the default mode."},
+    Id.MAX_UNAVAILABLE: {
+        "The app [must stop first](#what-makes-a-workload-stop-first), as with a GPU or a claim, "
+        "and the workload's `maxUnavailable` rounds down to 0. That is so by default in a "
+        "Deployment of one to three replicas.": "Enable it with `--overlap Never`.",
+        "The app must stop first, and the workload has `maxUnavailable: 0`.": "Set it to 1.",
     },
-    stop_checks.steps: {
+    Id.STEP_NEEDS_OVERLAP: {
         "A `setWeight` step has no route.": "Use `setPods`, or [a route](canary.md).",
         "A step is for only some pods, and the strategy is `Recreate`.": "Remove the step.",
     },
-    stop_checks.migration: {
+    Id.INIT_MIGRATES: {
         f"{INIT} writes to a persistent volume, and `goBack` is not `Always`.": WHOLE
     },
-    workload_checks.twin: {
+    Id.CONTAINER_CANNOT_RESTART: {
         "The mode is Signal.": "Use the default mode, or scope Path.",
         "The app has a `RestartAllContainers` rule.": "Remove the rule, or use scope Path.",
     },
-    workload_checks.second_container: {
+    Id.SECOND_CONTAINER: {
         "The app has a device or huge pages.": "Let it stop first, or use scope Path.",
         "The app has a `preStop` hook of kind `httpGet`.": "Let it stop first, or use a sleep.",
     },
-    workload_checks.no_twin: {
+    Id.NO_TWIN: {
         "A LimitRange does not allow the second container.": "Widen it, or use scope Path.",
         "Side by side before Kubernetes 1.36: the pod is Guaranteed, or has `spec.resources`.": (
             "Use scope Path."
         ),
     },
-    stop_checks.named_version: ONLY_WARNS,
-    lifecycle_checks.exec_probes: ONLY_WARNS,
-    overlap_checks.scratch_volumes: ONLY_WARNS,
-    workload_checks.present_unknown_fields: ONLY_WARNS,
-    pod_checks.no_copy: {
+    Id.NO_COPY: {
         "Scope Path: a policy refuses ephemeral containers.": POLICY,
         "Scope Path: the copy fails, for example because the pod's store is full.": (
             "Raise the chart's `agent.storeLimitBytes`."
         ),
     },
-    pod_checks.no_image_change: {
+    Id.NO_IMAGE_CHANGE: {
         "Scope Image: the pod was created before the scope was set.": ONCE,
         "Scope Image: a policy refuses an ephemeral container, or the change of an image.": POLICY,
         "Scope Image: the pod turned unready while its image changed.": (
@@ -195,47 +204,46 @@ CURES: dict[Find, Cures] = {
         ),
         "Scope Image: the node reports no digest of the old image.": "Pull it from a registry.",
     },
-    pod_checks.abandoned_container: {
+    Id.ABANDONED_CONTAINER: {
         "The kubelet restarted while it started an ephemeral container: "
         "one for a comparison or an init container, or any other three times.": ONCE
     },
-    pod_checks.no_init_container: {
+    Id.INIT_CANNOT_START: {
         "The copy of an init container cannot start.": "Correct what the message names."
     },
-    pod_checks.too_many_images: {
+    Id.TOO_MANY_IMAGES: {
         f"A pod keeps {pod_checks.MOST_IMAGES} images on its node. This does not apply when "
         "you go back to a stable image.": "None is needed: the new pod frees them."
     },
-    stop_checks.unable_pod: {
+    Id.POD_CANNOT_STOP: {
         "The app must stop first, and the pod was not created for that. A lock, for example, shows "
         "only when the app runs.": "Set `overlap: Never`, and remove `host` from the probes.",
         "The pod's agent is too old to stop first, or the pod was created to stop first and no "
         "longer does.": ONCE,
     },
-    lifecycle_checks.unhonoured_in_pod: {
+    Id.POD_PROBE_OR_HOOK: {
         "A webhook has given the pod an unusable probe or hook.": (
             "Set `spec.health`, or `handoff.podTermination: Ignore`."
         ),
         "The pod's agent is too old for one of the probes.": ONCE,
     },
-    pod_checks.no_cpu: {
+    Id.CPU_LIMIT: {
         "The start of a second process would use up [the CPU limit](cluster.md#cpu).": (
             "Raise or remove the limit, or set `overlap: Allow`."
         )
     },
-    pod_checks.no_memory: {
+    Id.MEMORY_LIMIT: {
         "The memory limit leaves no room for a second process.": "[Add room](cluster.md#memory)."
     },
-    stop_checks.no_version_starts: {
+    Id.NO_VERSION_STARTS: {
         "After a stop, neither the new nor the old version starts in the pod.": (
             "Let the app remove its files from `/dev/shm` and `emptyDir` volumes."
         )
     },
-    pod_checks.failed_in_pod: {
+    Id.HAND_OVER_FAILED: {
         "The new process failed [because of the old one](rules.md#volumes-and-locks): its lock, "
         "PID file, port or memory.": "Set `overlap: Never`.",
         "An `exec` probe did not connect to the app.": "Set [`spec.health`](rules.md#probes).",
-        "The pod could not get the program, or lacks its libraries.": WHOLE,
         "The launcher cannot hand over the sockets of [this program](limits.md#programs).": (
             "There is none."
         ),
@@ -243,86 +251,166 @@ CURES: dict[Find, Cures] = {
             "See [Configuration](configuration.md#what-needs-new-pods)."
         ),
     },
-    pod_checks.no_launcher: {
-        "The pod has no launcher.": "See "
+    Id.PROGRAM_INCOMPLETE: {"The pod could not get the program, or lacks its libraries.": WHOLE},
+    Id.NO_LAUNCHER: {
+        "The pod has no launcher: it lacks the label, missed the webhook, or [cannot get one]"
+        "(limits.md#pods), as with `hostNetwork` or the agent's ports.": "See "
         "[Troubleshoot](troubleshoot.md#a-pod-has-no-agent-or-nothing-happens)."
     },
-    pod_checks.not_capable: {
-        "The node does not allow what the launcher needs.": "See [Nodes](limits.md#nodes).",
-        "The pod is older than [a field of the HotUpgrade](rules.md#fields-for-new-pods).": ONCE,
+    Id.NOT_CAPABLE: {
+        "The node does not allow what the launcher needs, as in gVisor.": (
+            "See [Nodes](limits.md#nodes)."
+        )
+    },
+    Id.OUTDATED_POD: {
+        "The pod is older than [a field of the HotUpgrade](rules.md#fields-for-new-pods).": ONCE
+    },
+    Id.CONFIGURATION: {
         "New configuration cannot be applied in the pod.": (
             "See [Configuration](configuration.md#what-needs-new-pods)."
         ),
     },
-    pod_checks.no_response: {
+    Id.NO_RESPONSE: {
         "The app keeps crashing, or the pod has not responded for a minute.": (
             "See [Troubleshoot](troubleshoot.md#an-agent-cannot-be-reached)."
         )
     },
-}
-# These are no rows of the table. Its docstring says where they are decided.
-OTHERS: dict[str, Cures] = {
-    Reason.WORKLOAD_ROLLING.value: {
-        "A NetworkPolicy blocks the agents.": "[Open their port](cluster.md#network-policies).",
-        "Running pods cannot pull the image, as after `kind load`.": "Push it to a registry.",
-        "The image changed during a rolling update, or while the workload had `paused`, "
-        "`partition` or `OnDelete`.": "Wait for the rollout; use [steps](canary.md) instead.",
-        "No operator answered when the image changed.": "Run two replicas of the operator.",
-        "The label `hotupgrade.io/held` was removed.": "Keep other tools from removing it.",
-        "You edited the pod template during [a halt](rollback.md#what-to-do).": ONCE,
+    Id.NETWORK_POLICY: {
+        "A NetworkPolicy blocks the agents.": "[Open their port](cluster.md#network-policies)."
     },
-    Cause.RESOURCE_SHORTAGE.value: {
+    Id.CANNOT_PULL: {
+        "Running pods cannot pull the image, as after `kind load`.": "Push it to a registry."
+    },
+    Id.IMAGE_NOT_FOLLOWED: {
+        "The HotUpgrade has no `artifact`, or its spec is invalid.": (
+            "Set `artifact.source` to `{oci: {}}`, or correct what `lint` names."
+        )
+    },
+    Id.ROLLOUT_UNDER_WAY: {
+        "The image changed during a rolling update.": "Wait for the rollout before the next one."
+    },
+    Id.ROLLOUT_PAUSED: {
+        "The image changed while the workload had `paused` or a `partition`.": (
+            "Use [steps](canary.md) instead."
+        )
+    },
+    Id.NOT_HELD: {
+        "No operator answered when the image changed. This ID also stands for a cause that has "
+        "ended before an operator saw it.": "Run two replicas of the operator."
+    },
+    Id.HOLD_REMOVED: {
+        "The label `hotupgrade.io/held` was removed.": "Keep other tools from removing it."
+    },
+    Id.EDIT_DURING_HALT: {
+        "You edited the pod template during [a halt](rollback.md#what-to-do).": ONCE
+    },
+    Id.PODS_NOT_KEPT: {
+        "The pods were upgraded, but a policy refused their new labels or their ReplicaSet.": POLICY
+    },
+    Id.HAS_OWNER: {
+        "Another controller owns the workload, so `enable` refuses it.": (
+            "See [Other operators](policies.md#other-operators)."
+        )
+    },
+    Id.RESOURCE_SHORTAGE: {
         "The launcher lacked processes, files or kernel memory in three tries.": (
             "Raise the limit that the message names."
         )
     },
-    Reason.POD_REPLACED.value: {
+    Id.POD_REPLACED: {
         "A version [did not start](rollback.md#a-version-fails-after-the-old-one-has-stopped) in "
         "a pod, or somebody deleted a pod during the upgrade.": ONCE
     },
-    Reason.SCALED_TO_ZERO.value: {"The workload had no pods.": ONCE},
+    Id.NO_RUNNING_POD: {
+        "The workload had no pods, or every pod failed before its app ran, for example in an init "
+        "container.": ONCE
+    },
 }
-STOPS_FIRST: dict[Find, str] = {
-    overlap_checks.recreate: "The workload's strategy is `Recreate`.",
-    overlap_checks.lasting_volumes: "The app can write to a persistent volume that "
+# These are no rows of the table. Its docstring says where they are decided.
+OF_IMAGES = (Id.IMAGE_DIFFERS, Id.COMMAND_CHANGED, Id.CANNOT_COMPARE, Id.NO_DIGEST)
+OTHERS: dict[Id, tuple[str, ...]] = {
+    **dict.fromkeys(
+        (
+            Id.NETWORK_POLICY,
+            Id.CANNOT_PULL,
+            Id.IMAGE_NOT_FOLLOWED,
+            Id.ROLLOUT_UNDER_WAY,
+            Id.ROLLOUT_PAUSED,
+            Id.NOT_HELD,
+            Id.HOLD_REMOVED,
+            Id.EDIT_DURING_HALT,
+            Id.PODS_NOT_KEPT,
+        ),
+        (Reason.WORKLOAD_ROLLING,),
+    ),
+    Id.NO_RUNNING_POD: (Reason.WORKLOAD_ROLLING, Reason.SCALED_TO_ZERO),
+    Id.RESOURCE_SHORTAGE: (Cause.RESOURCE_SHORTAGE.value,),
+    Id.POD_REPLACED: (Reason.POD_REPLACED,),
+    Id.HAS_OWNER: (),
+}
+STOPS_FIRST: dict[Id, str] = {
+    Id.RECREATE: "The workload's strategy is `Recreate`.",
+    Id.DATA_VOLUME: "The app can write to a persistent volume that "
     "[only one pod uses](rules.md#volumes-and-locks).",
-    overlap_checks.devices: "The app has a device: an extended resource such as a GPU, huge "
+    Id.DEVICE: "The app has a device: an extended resource such as a GPU, huge "
     "pages, a resource claim, `volumeDevices`, or a device file of the node.",
-    init_checks.shared_volumes: f"{INIT} writes a volume of the app.",
-    overlap_checks.one_name: "The workload is a StatefulSet.",
-    overlap_checks.no_surge: "`maxSurge` is 0. That is the default of a DaemonSet.",
-    overlap_checks.one_identity: "The running app shows [a sign of one identity]"
+    Id.INIT_WRITES_VOLUME: f"{INIT} writes a volume of the app.",
+    Id.STATEFUL_SET: "The workload is a StatefulSet.",
+    Id.NO_SURGE: "`maxSurge` is 0. That is the default of a DaemonSet.",
+    Id.ONE_IDENTITY: "The running app shows [a sign of one identity]"
     "(rules.md#signs-of-one-identity).",
-    overlap_checks.never: "The HotUpgrade has `overlap: Never`.",
-    stop_checks.found_in_pods: "The running app holds a lock in a volume, or listens on no socket.",
+    Id.OVERLAP_NEVER: "The HotUpgrade has `overlap: Never`.",
+    Id.LOCK_OR_WORKER: "The running app holds a lock in a volume, or listens on no socket.",
 }
 
 
 def tables() -> str:
-    """Raises KeyError for a check without words."""
-    sections = {title: list[tuple[str, Cures]]() for title in SECTIONS.values()}
+    """Raises KeyError for an ID without words."""
+    sections: dict[str, dict[Id, tuple[str, ...]]] = {title: {} for title in SECTIONS.values()}
     for check in table.CHECKS:
-        sections[SECTIONS[check.excludes]].append((check.cause.value, CURES[check.find]))
-    of_images: list[Find] = [*dict.fromkeys(f for row in table.IMAGE_CHECKS.values() for f in row)]
-    sections["When a pod gets the image"] = [
-        (Cause.REQUIRES_RESTART.value, CURES[find])
-        for find in (*of_images, *table.NEW_IMAGE_CHECKS)
-    ]
-    sections["In a running pod"] = [
-        (cause.value, CURES[find]) for row in table.POD_CHECKS.values() for find, cause in row
-    ]
-    sections["Other causes"] = [*OTHERS.items()]
-    stops = "".join(f"- {STOPS_FIRST[check.find]}\n" for check in table.ALONE)
+        if check.id:
+            sections[SECTIONS[check.excludes]][check.id] = (check.cause.value,)
+    of_pods = (
+        row for rows in (*table.IMAGE_CHECKS.values(), table.NEW_IMAGE_CHECKS) for row in rows
+    )
+    of_images = (*OF_IMAGES, *(cause for _, cause in of_pods))
+    sections["When a pod gets the image"] = dict.fromkeys(
+        of_images, (Cause.REQUIRES_RESTART.value,)
+    )
+    sections["In a running pod"] = {
+        cause: (reason.value,) for rows in table.POD_CHECKS.values() for _, cause, reason in rows
+    }
+    sections["Other causes"] = OTHERS
+    reasons = {cause: each for rows in sections.values() for cause, each in rows.items()}
+    stops = "".join(
+        f"| {_anchor(check.id)} | {STOPS_FIRST[check.id]} |\n" for check in table.ALONE if check.id
+    )
     return (
-        "".join(f"\n## {title}\n\n{_table(rows)}" for title, rows in sections.items())
+        f"\n## The ten usual causes\n\n{_table(USUAL, reasons)}"
+        + "".join(f"\n## {title}\n\n{_section(rows)}" for title, rows in sections.items())
         + "\n## What makes a workload stop first\n\n"
-        + f"These cause no rolling update by themselves. They allow only one process:\n\n{stops}\n"
+        + "These cause no rolling update by themselves. They allow only one process:\n\n"
+        + f"| ID | Cause |\n|---|---|\n{stops}\n"
     )
 
 
-def _table(rows: Iterable[tuple[str, Cures]]) -> str:
-    return "| Cause | Cure | Reason |\n|---|---|---|\n" + "".join(
-        f"| {cause} | {cure} | `{reason}` |\n"
-        for reason, cures in rows
-        for cause, cure in cures.items()
-    )
+def _section(reasons: Mapping[Id, tuple[str, ...]]) -> str:
+    """An ID has one anchor, so a usual cause gets only a link here."""
+    links = ", ".join(f"[`{cause}`](#{cause})" for cause in reasons if cause in USUAL)
+    rest = _table((cause for cause in reasons if cause not in USUAL), reasons)
+    return f"See also {links}.\n\n{rest}" if links else rest
+
+
+def _table(causes: Iterable[Id], reasons: Mapping[Id, tuple[str, ...]]) -> str:
+    """Further rows of an ID have neither the ID nor its reason."""
+    lines = ["| ID | Cause | Cure | Reason |\n|---|---|---|---|\n"]
+    for cause in causes:
+        name, reason = _anchor(cause), ", ".join(f"`{each}`" for each in reasons[cause])
+        for text, cure in CURES[cause].items():
+            lines.append(f"| {name} | {text} | {cure} | {reason} |\n")
+            name = reason = ""
+    return "".join(lines)
+
+
+def _anchor(cause: Id) -> str:
+    return f'<a id="{cause}"></a>`{cause}`'

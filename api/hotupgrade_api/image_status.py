@@ -51,6 +51,8 @@ class ResolvedImage(Wire, frozen=True, kw_only=True):
     """Of a followed image: the pods' first images that differ from it only in the path."""
     refused: str = ""
     """Why running pods cannot get the image: a rolling update replaces them."""
+    cause: str = ""
+    """The ID of that cause, as in docs/rolling-updates.md."""
 
 
 class StableImage(Wire, frozen=True, kw_only=True):

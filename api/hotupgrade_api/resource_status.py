@@ -120,6 +120,8 @@ class DeliveryStatus(Wire, frozen=True, kw_only=True):
     """SideBySide, StopFirst, Rolling, Blocked, or Unknown while no agent has answered."""
     message: str = ""
     """Why it is not side by side."""
+    cause: str = ""
+    """The ID of that cause, as in docs/rolling-updates.md."""
 
 
 class HistoryEntry(Wire, frozen=True, kw_only=True):

@@ -73,6 +73,8 @@ class UpgradeRecord(Wire, frozen=True, kw_only=True):
     """Hot if the pods stayed, or Rolled if pods were replaced. Empty while that is not known."""
     reason: str = ""
     """Why it was rejected, or else why it was rolled."""
+    cause: str = ""
+    """Why it was rolled: an ID of docs/rolling-updates.md, such as template-changed."""
     message: str = ""
     metrics: list[MeasuredValue] = []
     trace_id: str = ""

@@ -11,6 +11,7 @@ import yaml
 from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource_status import Phase
 from hotupgrade_kubectl.lint.finding import Severity
+from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.standing import REPORTED
@@ -102,12 +103,13 @@ def test_every_page_that_code_and_messages_name_exists() -> None:
 
 
 def exists(folder: Path, link: str, own_name: str = "") -> bool:
-    """Whether the file is there, and has a heading for the link's fragment."""
+    """Whether the file is there, and has a heading or an anchor for the link's fragment."""
     name, _, fragment = link.partition("#")
     file = folder / (name or own_name)
     if not fragment or not file.exists():
         return file.exists()
-    headings = re.findall(r"^#+ (.*)$", file.read_text(), re.MULTILINE)
+    text = file.read_text()
+    headings = re.findall(r"^#+ (.*)$", text, re.MULTILINE) + re.findall(r'<a id="(.*?)"', text)
     return fragment in {re.sub(r"[^\w -]", "", each.lower()).replace(" ", "-") for each in headings}
 
 
@@ -131,6 +133,11 @@ def test_index_and_navigation_list_every_page() -> None:
 @pytest.mark.parametrize("cause", Cause)
 def test_every_reason_for_a_rolling_update_has_a_cure(cause: Cause) -> None:
     assert f"| `{cause.value}` |" in (ROOT / "docs/rolling-updates.md").read_text()
+
+
+def test_every_id_of_a_cause_has_one_anchor() -> None:
+    anchors = re.findall(r'<a id="(.*?)"', (ROOT / "docs/rolling-updates.md").read_text())
+    assert sorted(anchors) == sorted(CauseId)
 
 
 def test_every_hot_upgrade_in_the_manual_passes_lint() -> None:

@@ -1527,6 +1527,9 @@ spec:
                   refused:
                     type: string
                     description: 'Why running pods cannot get the image: a rolling update replaces them.'
+                  cause:
+                    type: string
+                    description: The ID of that cause, as in docs/rolling-updates.md.
               imageConfigs:
                 type: array
                 description: Command and stop signal of the images in use, and of five earlier ones.
@@ -1996,6 +1999,9 @@ spec:
                   message:
                     type: string
                     description: Why it is not side by side.
+                  cause:
+                    type: string
+                    description: The ID of that cause, as in docs/rolling-updates.md.
               gap:
                 description: The last time that each pod stopped its process first.
                 type: object
@@ -2102,6 +2108,9 @@ spec:
                     reason:
                       type: string
                       description: Why it was rejected, or else why it was rolled.
+                    cause:
+                      type: string
+                      description: 'Why it was rolled: an ID of docs/rolling-updates.md, such as template-changed.'
                     message:
                       type: string
                     metrics:

@@ -10,7 +10,7 @@ from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.kube.resource import ObjectKey
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, may_roll
-from hotupgrade_operator.release.model import condition, revisions
+from hotupgrade_operator.release.model import causes, condition, revisions
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.image_source import followed_scope
 from hotupgrade_operator.release.model.memory import records_of
@@ -44,7 +44,7 @@ def why_refused(  # noqa: PLR0913
         revisions.last_accepted(status) if invalid else revisions.target_of(seen, resolved, status)
     )
     scope = followed_scope(spec.artifact)
-    decided = delivery(Facts.of_reconcile(seen, resolved, scope, "", ""))
+    decided = delivery(Facts.of_reconcile(seen, resolved, scope, causes.NO_CAUSE, ""))
     release = Release.LEFT_TO_WORKLOAD if scope else Release.NAMED
     memory = seen.memory
     wanted = Wanted(seen, release, resolved, memory, target, found, decided, decided, scope=scope)

@@ -2,7 +2,7 @@
 new pods.
 
     table.py             `delivery`, and the table of all checks. Start here
-    facts.py             what the checks get. model/delivery.py has the result
+    facts.py             what the checks get. model/delivery.py and causes.py have the result
     overlap_checks.py    whether two processes may run at a time
     stop_checks.py       whether the old one can stop first
     lifecycle_checks.py  the probes, the preStop hook and the grace period

@@ -43,9 +43,12 @@ def added_at_start(facts: Facts) -> Iterator[Finding]:
         yield Finding("", f"what other webhooks add to a pod is not known yet: {why}", warning=True)
 
 
-def changed_by_others(facts: Facts) -> Iterator[Finding]:
+def refused_pod(facts: Facts) -> Iterator[Finding]:
     if why := facts.admission.refused:
         yield Finding("", f"the API server refuses a pod of this version: {why}")
+
+
+def changed_by_others(facts: Facts) -> Iterator[Finding]:
     if fields := ", ".join(facts.admission.changed[:MOST_FIELDS]):
         yield Finding("", f"another webhook gives a pod of this version another {fields}")
 

@@ -17,6 +17,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container, PodSpec
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.template_edit import NO_EDIT, TemplateEdit
 from hotupgrade_operator.objects.workload import Workload
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.delivery import Way
 from hotupgrade_operator.release.model.identity import sign_of
 from hotupgrade_operator.release.model.image_source import follows_workload
@@ -35,7 +36,7 @@ class Facts:
     changed: frozenset[str]  # the fields that the release changes
     can_change_images: bool  # the chart has images.whole
     no_twin: str  # why the webhook would give a new pod none
-    refused_image: str  # why running pods cannot get the image
+    refused_image: Why  # why running pods cannot get the image
     unknown_stop_signal: str  # why the old process would not get its own
     alone: str  # why the running pods allow no second process
     identity_sign: str  # see model/identity.py
@@ -62,7 +63,7 @@ class Facts:
             changed=frozenset(),
             can_change_images=can_change_images,
             no_twin=no_twin,
-            refused_image="",
+            refused_image=NO_CAUSE,
             unknown_stop_signal="",
             alone="",
             identity_sign="",
@@ -93,7 +94,7 @@ class Facts:
         seen: Observation,
         spec: HotUpgradeSpec,
         followed: OciScope | None,
-        refused_image: str,
+        refused_image: Why,
         unknown_stop_signal: str,
     ) -> Self:
         """`followed` is the scope if the release is the workload's image, and else None."""

@@ -23,6 +23,12 @@ def shared_volumes(facts: Facts) -> Iterator[Finding]:
         yield Finding(field, why, "set readOnly there if it only reads")
 
 
+def not_allowed(facts: Facts) -> Iterator[Finding]:
+    for init in () if facts.can_change_images else facts.reruns.containers:
+        remedy = "install the chart with images.whole: true to run it in the running pods"
+        yield Finding(init.path, f"has the app's image, {ONLY_NEW}", remedy)
+
+
 def cannot_run(facts: Facts) -> Iterator[Finding]:
     reruns = facts.reruns
     is_open = facts.changes_image and not facts.workload.held  # such a change is not held
@@ -31,9 +37,6 @@ def cannot_run(facts: Facts) -> Iterator[Finding]:
             why = "makes it a sidecar, which gets the app's new image only in a new pod"
             yield Finding(f"{each.path}.restartPolicy", why)
     for init in reruns.containers:
-        if not facts.can_change_images:
-            remedy = "install the chart with images.whole: true to run it in the running pods"
-            yield Finding(init.path, f"has the app's image, {ONLY_NEW}", remedy)
         yield from _own_fields(init)
         yield from _volumes(reruns, init)
 

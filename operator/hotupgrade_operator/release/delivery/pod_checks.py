@@ -16,6 +16,7 @@ from hotupgrade_operator.release.model.wanted import AssessedPod
 MAY_NOT_ADD = "the operator may not add a container to running pods"
 CREATED_BEFORE = "it was created before scope Image was set; a new pod gets one"
 MORE_MEMORY = "raise the limit, or set spec.handoff.resources to Resize or Ignore"
+NO_HOT_RESTART = "it cannot restart hot"
 # Kubernetes never removes one, and their results share 12 KiB.
 MOST_CONTAINERS = 100
 MOST_IMAGES = 10  # of one pod: the kubelet removes no image that one of its containers has had
@@ -23,6 +24,15 @@ MOST_IMAGES = 10  # of one pod: the kubelet removes no image that one of its con
 
 def no_launcher(_: HotUpgradeSpec, pod: PodObservation) -> str:
     return f"{pod.name} has no launcher"
+
+
+def no_hot_restart(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    return not_capable(spec, pod) if pod.incapable.startswith(NO_HOT_RESTART) else ""
+
+
+def outdated(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    """Its agent could go hot, but the pod lacks something that the spec asks for."""
+    return not_capable(spec, pod) if pod.incapable else ""
 
 
 def not_capable(_: HotUpgradeSpec, pod: AssessedPod) -> str:
@@ -51,9 +61,14 @@ def no_cpu(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
     return f"{pod.name}: {why}" if why and spec.strategy.type is not StrategyType.HOT_ONLY else ""
 
 
-def failed_in_pod(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+def failed_in_pod(_: HotUpgradeSpec, pod: AssessedPod) -> str:
     """Finds a failure that the pod or its old process has caused. The version may be good."""
-    failed = standing.failed_hand_over(pod) or standing.found_other_libraries(pod)
+    failed = standing.failed_hand_over(pod)
+    return f"{pod.name}: {failed.message}" if failed else ""
+
+
+def incomplete_program(spec: HotUpgradeSpec, pod: AssessedPod) -> str:
+    failed = standing.found_other_libraries(pod)
     if failed is None and image_source(spec.artifact) is not None:
         failed = standing.fetch_failed(pod)
     return f"{pod.name}: {failed.message}" if failed else ""

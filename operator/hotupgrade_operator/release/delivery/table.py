@@ -2,8 +2,8 @@
 
 A hot upgrade must give users what a new pod would. So a release goes hot only if no check in the
 tables below excludes the hot way of its spec. Otherwise Kubernetes replaces the pods, unless
-spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes a reason and the
-check's message to status.upgrades:
+spec.strategy.type is HotOnly. `why_rolled` in status/upgrade_facts.py then writes a reason, the
+row's ID and the check's message to status.upgrades:
 
     RequiresRestart   "needs new pods": a row of CHECKS or IMAGE_CHECKS. `required_restart` passes
                       on what a node found in a followed image (status.image.refused): files outside
@@ -18,7 +18,7 @@ check's message to status.upgrades:
     PodReplaced       no check: a single pod did not stay (`replaced_pod`, beside `why_rolled`)
     ScaledToZero      no check: there were no pods
 
-tools/rolling_causes.py has the cause and the cure of each row, for the manual.
+tools/rolling_causes.py has the cause and the cure of each ID, for the manual.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -38,7 +38,9 @@ from hotupgrade_operator.release.delivery import (
     workload_checks,
 )
 from hotupgrade_operator.release.delivery.facts import Facts, scope_of
-from hotupgrade_operator.release.model.condition import PreflightCheck
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
+from hotupgrade_operator.release.model.causes import CauseId as Id
+from hotupgrade_operator.release.model.condition import PreflightCheck as Report
 from hotupgrade_operator.release.model.delivery import (
     HOT,
     OVERLAPPING,
@@ -61,95 +63,133 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Wanted
 @dataclass(frozen=True)
 class Check:
     find: Callable[[Facts], Iterator[Finding]]
-    reported_as: PreflightCheck | None = None  # None: it is about one release, or the user's wish
+    id: Id | None  # None: it only warns
+    reported_as: Report | None = None  # None: it is about one release, or the user's wish
     cause: Cause = Cause.REQUIRES_RESTART
     excludes: frozenset[Way] = HOT
 
 
-STOP_WITH_PATH = frozenset({Way.STOP_FIRST})
+STOP_WITH_PATH, TWIN = frozenset({Way.STOP_FIRST}), frozenset({Way.TWIN})
+WHOLE, NOT_KEEPER = TWIN | {Way.KEEPER}, HOT - {Way.KEEPER}
 # One of these makes the old process stop first.
 ALONE = (
-    Check(overlap_checks.recreate, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.lasting_volumes, PreflightCheck.SHARED_VOLUMES, Cause.NO_OVERLAP),
-    Check(overlap_checks.devices, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(init_checks.shared_volumes, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.one_name, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.no_surge, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.one_identity, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(overlap_checks.never, PreflightCheck.OVERLAP, Cause.NO_OVERLAP),
-    Check(stop_checks.found_in_pods, cause=Cause.NO_OVERLAP),
+    Check(overlap_checks.recreate, Id.RECREATE, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.lasting_volumes, Id.DATA_VOLUME, Report.SHARED_VOLUMES, Cause.NO_OVERLAP),
+    Check(overlap_checks.devices, Id.DEVICE, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(init_checks.shared_volumes, Id.INIT_WRITES_VOLUME, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.one_name, Id.STATEFUL_SET, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.no_surge, Id.NO_SURGE, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.one_identity, Id.ONE_IDENTITY, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(overlap_checks.never, Id.OVERLAP_NEVER, Report.OVERLAP, Cause.NO_OVERLAP),
+    Check(stop_checks.found_in_pods, Id.LOCK_OR_WORKER, cause=Cause.NO_OVERLAP),
 )
 # For all pods. The first obstacle is the one that the status names.
 CHECKS = (
-    Check(workload_checks.rolling_strategy, cause=Cause.ROLLING_UPDATE),
-    Check(cluster_checks.suspended_injection, PreflightCheck.INJECTION, Cause.NOT_INJECTED),
-    Check(cluster_checks.on_delete, PreflightCheck.ROLLOUT),
-    Check(cluster_checks.owner, PreflightCheck.ROLLOUT),
-    Check(cluster_checks.kernels, PreflightCheck.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
-    Check(cluster_checks.kernels_for_a_stop, PreflightCheck.NODES, Cause.NOT_CAPABLE, STOPPING),
-    Check(stop_checks.mode, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(stop_checks.no_unavailable_pod, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(stop_checks.steps, PreflightCheck.OVERLAP, Cause.NO_OVERLAP, STOPPING),
-    Check(stop_checks.migration, PreflightCheck.POD_START, excludes=STOP_WITH_PATH),
-    Check(stop_checks.named_version, PreflightCheck.POD_START, excludes=STOPPING),
-    Check(workload_checks.edited_template),
-    Check(workload_checks.required_restart),
-    Check(cluster_checks.changed_by_others),
-    Check(cluster_checks.added_at_start, PreflightCheck.ADMISSION),
-    Check(workload_checks.unreadable_template, PreflightCheck.UNKNOWN_FIELDS),
-    Check(workload_checks.changed_unknown_fields),
-    Check(lifecycle_checks.post_start, PreflightCheck.POD_START, excludes=HOT - {Way.KEEPER}),
-    Check(lifecycle_checks.post_start_request, PreflightCheck.POD_START),
-    Check(workload_checks.readiness_gates, PreflightCheck.POD_START),
-    Check(workload_checks.fetched_volumes, PreflightCheck.POD_START),
-    Check(workload_checks.prepared_files, PreflightCheck.POD_START),
-    Check(init_checks.cannot_run, PreflightCheck.POD_START),
-    Check(init_checks.memory, PreflightCheck.POD_START, excludes=OVERLAPPING),
-    Check(workload_checks.stop_signal, PreflightCheck.STOP_SIGNAL),
-    Check(workload_checks.ports, PreflightCheck.PORTS),
-    Check(lifecycle_checks.probes, PreflightCheck.PROBES),
-    Check(lifecycle_checks.probes_of_processes, PreflightCheck.PROBES, excludes=OVERLAPPING),
-    Check(lifecycle_checks.probes_of_files, PreflightCheck.PROBES, excludes=HOT - {Way.KEEPER}),
-    Check(lifecycle_checks.exec_probes, PreflightCheck.PROBES, excludes=OVERLAPPING),
-    Check(lifecycle_checks.termination, PreflightCheck.PRE_STOP_HOOKS, excludes=OVERLAPPING),
-    Check(lifecycle_checks.hook, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
-    Check(lifecycle_checks.hook_of_replica, PreflightCheck.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH),
-    Check(workload_checks.twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),
-    Check(workload_checks.second_container, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN})),
-    Check(workload_checks.no_twin, PreflightCheck.TWIN, excludes=frozenset({Way.TWIN, Way.KEEPER})),
-    Check(overlap_checks.scratch_volumes, PreflightCheck.SHARED_VOLUMES, excludes=OVERLAPPING),
-    Check(workload_checks.present_unknown_fields, PreflightCheck.UNKNOWN_FIELDS),
+    Check(workload_checks.rolling_strategy, Id.ROLLING_STRATEGY, cause=Cause.ROLLING_UPDATE),
+    Check(
+        cluster_checks.suspended_injection,
+        Id.INJECTION_SUSPENDED,
+        Report.INJECTION,
+        Cause.NOT_INJECTED,
+    ),
+    Check(cluster_checks.on_delete, Id.ON_DELETE, Report.ROLLOUT),
+    Check(cluster_checks.owner, None, Report.ROLLOUT),
+    Check(cluster_checks.kernels, Id.OLD_KERNEL, Report.NODES, Cause.NOT_CAPABLE, OVERLAPPING),
+    Check(
+        cluster_checks.kernels_for_a_stop,
+        Id.OLD_KERNEL_FOR_STOP,
+        Report.NODES,
+        Cause.NOT_CAPABLE,
+        STOPPING,
+    ),
+    Check(stop_checks.mode, Id.MODE_CANNOT_STOP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(
+        stop_checks.no_unavailable_pod,
+        Id.MAX_UNAVAILABLE,
+        Report.OVERLAP,
+        Cause.NO_OVERLAP,
+        STOPPING,
+    ),
+    Check(stop_checks.steps, Id.STEP_NEEDS_OVERLAP, Report.OVERLAP, Cause.NO_OVERLAP, STOPPING),
+    Check(stop_checks.migration, Id.INIT_MIGRATES, Report.POD_START, excludes=STOP_WITH_PATH),
+    Check(stop_checks.named_version, None, Report.POD_START, excludes=STOPPING),
+    Check(workload_checks.edited_template, Id.TEMPLATE_CHANGED),
+    Check(workload_checks.used_label, Id.LABEL_IN_USE),
+    Check(workload_checks.required_restart, Id.REQUIRES_RESTART),
+    Check(cluster_checks.refused_pod, Id.POD_REFUSED),
+    Check(cluster_checks.changed_by_others, Id.WEBHOOK_VALUE),
+    Check(cluster_checks.added_at_start, Id.WEBHOOK_AT_START, Report.ADMISSION),
+    Check(workload_checks.unreadable_template, Id.UNREADABLE_TEMPLATE, Report.UNKNOWN_FIELDS),
+    Check(workload_checks.changed_unknown_fields, Id.UNKNOWN_FIELD),
+    Check(lifecycle_checks.post_start, Id.POST_START_HOOK, Report.POD_START, excludes=NOT_KEEPER),
+    Check(lifecycle_checks.post_start_request, Id.POST_START_REQUEST, Report.POD_START),
+    Check(workload_checks.readiness_gates, Id.READINESS_GATE, Report.POD_START),
+    Check(workload_checks.fetched_volumes, Id.FETCHED_VOLUME, Report.POD_START),
+    Check(workload_checks.prepared_files, Id.INIT_PREPARES_FILES, Report.POD_START),
+    Check(init_checks.not_allowed, Id.INIT_NOT_ALLOWED, Report.POD_START),
+    Check(init_checks.cannot_run, Id.INIT_CANNOT_RUN, Report.POD_START),
+    Check(init_checks.memory, Id.INIT_MEMORY, Report.POD_START, excludes=OVERLAPPING),
+    Check(workload_checks.stop_signal, Id.UNKNOWN_STOP_SIGNAL, Report.STOP_SIGNAL),
+    Check(workload_checks.ports, Id.SCTP_PORT, Report.PORTS),
+    Check(lifecycle_checks.probes, Id.UNUSABLE_PROBE, Report.PROBES),
+    Check(
+        lifecycle_checks.probes_of_processes, Id.PROCESS_PROBE, Report.PROBES, excludes=OVERLAPPING
+    ),
+    Check(lifecycle_checks.probes_of_files, Id.FILE_PROBE, Report.PROBES, excludes=NOT_KEEPER),
+    Check(lifecycle_checks.exec_probes, None, Report.PROBES, excludes=OVERLAPPING),
+    Check(
+        lifecycle_checks.termination, Id.PRE_STOP_HOOK, Report.PRE_STOP_HOOKS, excludes=OVERLAPPING
+    ),
+    Check(
+        lifecycle_checks.hook, Id.PRE_STOP_REQUEST, Report.PRE_STOP_HOOKS, excludes=STOP_WITH_PATH
+    ),
+    Check(
+        lifecycle_checks.hook_of_replica,
+        Id.PRE_STOP_OF_REPLICA,
+        Report.PRE_STOP_HOOKS,
+        excludes=STOP_WITH_PATH,
+    ),
+    Check(workload_checks.twin, Id.CONTAINER_CANNOT_RESTART, Report.TWIN, excludes=WHOLE),
+    Check(workload_checks.second_container, Id.SECOND_CONTAINER, Report.TWIN, excludes=TWIN),
+    Check(workload_checks.no_twin, Id.NO_TWIN, Report.TWIN, excludes=WHOLE),
+    Check(overlap_checks.scratch_volumes, None, Report.SHARED_VOLUMES, excludes=OVERLAPPING),
+    Check(workload_checks.present_unknown_fields, None, Report.UNKNOWN_FIELDS),
 )
 # For each pod, while a followed image is held. An obstacle in one pod applies to all.
 IMAGE_CHECKS = {
     OciScope.PATH: (
-        pod_checks.no_copy,
-        pod_checks.no_init_container,
-        pod_checks.abandoned_container,
+        (pod_checks.no_copy, Id.NO_COPY),
+        (pod_checks.no_init_container, Id.INIT_CANNOT_START),
+        (pod_checks.abandoned_container, Id.ABANDONED_CONTAINER),
     ),
     OciScope.IMAGE: (
-        pod_checks.no_image_change,
-        pod_checks.no_init_container,
-        pod_checks.abandoned_container,
+        (pod_checks.no_image_change, Id.NO_IMAGE_CHANGE),
+        (pod_checks.no_init_container, Id.INIT_CANNOT_START),
+        (pod_checks.abandoned_container, Id.ABANDONED_CONTAINER),
     ),
 }
 # The same, but only once, before an image begins. They never apply to HotOnly or to a way back.
-NEW_IMAGE_CHECKS = (pod_checks.too_many_images,)
+NEW_IMAGE_CHECKS = ((pod_checks.too_many_images, Id.TOO_MANY_IMAGES),)
 # For each pod with this standing. One with another standing keeps the way that it began.
-POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Cause]]] = {
+POD_CHECKS: dict[Standing, list[tuple[Callable[[HotUpgradeSpec, AssessedPod], str], Id, Cause]]] = {
     Standing.WAITING: [
-        (stop_checks.unable_pod, Cause.NO_OVERLAP),
-        (lifecycle_checks.unhonoured_in_pod, Cause.NOT_CAPABLE),
-        (pod_checks.no_cpu, Cause.NOT_CAPABLE),
-        (pod_checks.no_memory, Cause.MEMORY_HEADROOM),
+        (stop_checks.unable_pod, Id.POD_CANNOT_STOP, Cause.NO_OVERLAP),
+        (lifecycle_checks.unhonoured_in_pod, Id.POD_PROBE_OR_HOOK, Cause.NOT_CAPABLE),
+        (pod_checks.no_cpu, Id.CPU_LIMIT, Cause.NOT_CAPABLE),
+        (pod_checks.no_memory, Id.MEMORY_LIMIT, Cause.MEMORY_HEADROOM),
     ],
     Standing.FAILED: [
-        (stop_checks.no_version_starts, Cause.NOT_CAPABLE),
-        (pod_checks.failed_in_pod, Cause.HAND_OVER_FAILED),
+        (stop_checks.no_version_starts, Id.NO_VERSION_STARTS, Cause.NOT_CAPABLE),
+        (pod_checks.failed_in_pod, Id.HAND_OVER_FAILED, Cause.HAND_OVER_FAILED),
+        (pod_checks.incomplete_program, Id.PROGRAM_INCOMPLETE, Cause.HAND_OVER_FAILED),
     ],
-    Standing.NOT_INJECTED: [(pod_checks.no_launcher, Cause.NOT_INJECTED)],
-    Standing.NOT_CAPABLE: [(pod_checks.not_capable, Cause.NOT_CAPABLE)],
-    Standing.UNREACHABLE: [(pod_checks.no_response, Cause.UNREACHABLE)],
+    Standing.NOT_INJECTED: [(pod_checks.no_launcher, Id.NO_LAUNCHER, Cause.NOT_INJECTED)],
+    Standing.NOT_CAPABLE: [
+        (pod_checks.no_hot_restart, Id.CONFIGURATION, Cause.NOT_CAPABLE),
+        (pod_checks.outdated, Id.OUTDATED_POD, Cause.NOT_CAPABLE),
+        (pod_checks.not_capable, Id.NOT_CAPABLE, Cause.NOT_CAPABLE),
+    ],
+    Standing.UNREACHABLE: [(pod_checks.no_response, Id.NO_RESPONSE, Cause.UNREACHABLE)],
 }
 
 
@@ -183,7 +223,11 @@ def delivery(facts: Facts) -> Delivery:
 
 
 def forecast(
-    seen: Observation, spec: HotUpgradeSpec, scope: OciScope, refused: str = "", no_signal: str = ""
+    seen: Observation,
+    spec: HotUpgradeSpec,
+    scope: OciScope,
+    refused: Why = NO_CAUSE,
+    no_signal: str = "",
 ) -> CheckResults:
     """Finds what would keep a new image from coming hot, before any pod has pulled it."""
     return delivery(Facts.of_reconcile(seen, spec, scope, refused, no_signal))
@@ -197,8 +241,10 @@ def _of_admitted_pod(facts: Facts, checks: Iterable[Check]) -> tuple[Obstacle, .
     return tuple(
         Obstacle(
             each.cause,
-            Finding("", f"as other webhooks change the pod, {each.finding.fact}"),
-            PreflightCheck.ADMISSION,
+            Finding(
+                "", f"as other webhooks change the pod, {each.finding.fact}", id=each.finding.id
+            ),
+            Report.ADMISSION,
         )
         for each in found
     )
@@ -218,7 +264,8 @@ def _found(facts: Facts, checks: Iterable[Check]) -> list[Obstacle]:
     for check in checks:
         for finding in check.find(facts):
             key = finding.text, check.reported_as is None
-            found.setdefault(key, Obstacle(check.cause, finding, check.reported_as))
+            named = replace(finding, id=finding.id or str(check.id or ""))
+            found.setdefault(key, Obstacle(check.cause, named, check.reported_as))
     return [*found.values()]
 
 
@@ -244,21 +291,22 @@ def _can_replace_pods(facts: Facts, *, keeps_data: bool) -> bool:
     return kind == "StatefulSet" or not keeps_data
 
 
-def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> str:
+def image_obstacle(spec: HotUpgradeSpec, observed: Iterable[PodObservation]) -> Why:
     """Returns why a pod cannot get the followed image, without asking its agent."""
-    checks = IMAGE_CHECKS[scope_of(spec)]
-    found = (check(spec, pod) for pod in observed if not pod.terminating for check in checks)
-    return next(filter(None, found), "")
+    checks, present = IMAGE_CHECKS[scope_of(spec)], (p for p in observed if not p.terminating)
+    found = (Why(cause, check(spec, pod)) for pod in present for check, cause in checks)
+    return next(filter(None, found), NO_CAUSE)
 
 
-def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> str:
+def new_image_obstacle(seen: Observation, spec: HotUpgradeSpec, digest: str) -> Why:
     """Returns why the image with this digest is to come in new pods, although it could come hot."""
     stable = (image_source(each.artifact) for each in seen.memory.history if each.result == STABLE)
     had = {image_digest(each.ref) for each in stable if each} | {p.image_digest for p in seen.pods}
     if digest in had or not may_roll(spec):
-        return ""
+        return NO_CAUSE
     present = (pod for pod in seen.pods if not pod.terminating)
-    return next(filter(None, (check(p, digest) for p in present for check in NEW_IMAGE_CHECKS)), "")
+    found = (Why(cause, check(pod, digest)) for pod in present for check, cause in NEW_IMAGE_CHECKS)
+    return next(filter(None, found), NO_CAUSE)
 
 
 def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
@@ -276,7 +324,7 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
     if not failed:
         return found
     text = f"in {len(failed)} pods, {found[failed[0]].message}"
-    counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text))
+    counted = Obstacle(Cause.HAND_OVER_FAILED, Finding("", text, id=found[failed[0]].finding.id))
     found |= dict.fromkeys(failed, counted)
     did_harm = any(killed_for_memory(pod) for pod, where in left if where is Standing.FAILED)
     if len(failed) < wanted.spec.strategy.fallback_after and not did_harm:
@@ -285,10 +333,12 @@ def pod_obstacles(wanted: Wanted, standings: Standings) -> Obstacles:
 
 
 def _of_pod(spec: HotUpgradeSpec, pod: AssessedPod, standing: Standing) -> Obstacle | None:
-    for check, cause in POD_CHECKS[standing]:
+    for check, cause_id, cause in POD_CHECKS[standing]:
         if why := check(spec, pod):
             lasting = cause is Cause.NOT_INJECTED and bool(pod.refused) and not pod.outdated
             room = pod.headroom if cause is Cause.MEMORY_HEADROOM else None
             may_pass = room is not None and room.fits_twice
-            return Obstacle(cause, Finding("", why), lasting=lasting, may_pass=may_pass)
+            return Obstacle(
+                cause, Finding("", why, id=cause_id), lasting=lasting, may_pass=may_pass
+            )
     return None

@@ -30,12 +30,16 @@ def rolling_strategy(facts: Facts) -> Iterator[Finding]:
 def required_restart(facts: Facts) -> Iterator[Finding]:
     artifact = facts.spec.artifact
     if artifact is not None and artifact.requires is ArtifactRequires.RESTART:
-        yield Finding("", facts.refused_image or "spec.artifact.requires is Restart")
+        found = facts.refused_image
+        yield Finding("", found.text or "spec.artifact.requires is Restart", id=found.id)
 
 
 def edited_template(facts: Facts) -> Iterator[Finding]:
     if facts.workload.hold.rolls:
         yield Finding("", facts.edit.text or "spec.template has changed in more than the image")
+
+
+def used_label(facts: Facts) -> Iterator[Finding]:
     if facts.edit.used_label:
         yield Finding("", facts.edit.used_label)
 

@@ -5,7 +5,7 @@ Dashboards and alerts of users contain these values, so they stay when a class i
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import Enum
 from typing import ClassVar
 
@@ -17,6 +17,7 @@ from hotupgrade_operator.objects.records.data_version import DataVersion
 from hotupgrade_operator.objects.records.hold import NOT_STARTED, Hold
 from hotupgrade_operator.objects.records.inspection import Program, Question
 from hotupgrade_operator.objects.twin_pod import ImageChange
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.memory import Memory
 from hotupgrade_operator.release.model.observation import PodObservation
 from hotupgrade_operator.release.model.resolution import Comparison
@@ -283,6 +284,7 @@ class ReleaseWorkload:
 
     command: ClassVar[str] = "ReleaseWorkload"
     upgraded: bool
+    why: Why = field(default=NO_CAUSE, compare=False)  # pods are replaced; only for the history
 
 
 @dataclass(frozen=True)

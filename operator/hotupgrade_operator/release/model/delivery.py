@@ -7,6 +7,7 @@ from enum import Enum
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_operator.objects.app_init_containers import Reruns
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.condition import PreflightCheck
 
 
@@ -45,6 +46,7 @@ class Finding:
     message: str
     remedy: str = ""
     warning: bool = False  # no obstacle, or none that the facts show
+    id: str = ""  # a CauseId. A check leaves it empty, unless it passes on another one's cause
 
     @property
     def fact(self) -> str:
@@ -71,6 +73,10 @@ class Obstacle:
     def message(self) -> str:
         return self.finding.text
 
+    @property
+    def why(self) -> Why:
+        return Why(self.finding.id, self.message)
+
 
 Obstacles = Mapping[str, Obstacle]  # the first one of each pod, by its name
 
@@ -91,7 +97,11 @@ class CheckResults:
     @property
     def why_not_hot(self) -> str:
         """Names the first obstacle. It is empty if the release goes hot."""
-        return self.obstacles[0].message if self.obstacles else ""
+        return self.first_cause.text
+
+    @property
+    def first_cause(self) -> Why:
+        return self.obstacles[0].why if self.obstacles else NO_CAUSE
 
 
 @dataclass(frozen=True)

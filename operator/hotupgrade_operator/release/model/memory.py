@@ -18,6 +18,7 @@ from hotupgrade_api.resource_status import (
     ResolvedImage,
 )
 from hotupgrade_api.upgrade_record import Result, UpgradeRecord
+from hotupgrade_operator.release.model.causes import Why
 from hotupgrade_operator.release.model.condition import ConditionType, PreflightCheck, Reason
 from hotupgrade_operator.release.model.delivery import Cause
 
@@ -33,7 +34,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
     last_stable_image: str
     images_since_stable: tuple[tuple[str, str], ...]  # with their start times, the newest first
     has_open_release: bool
-    hold_obstacles: dict[str, str]  # by image: what has ended its hold, until its rollout begins
+    hold_obstacles: dict[str, Why]  # by image: what has ended its hold, until its rollout begins
     # From status.failedPods, by the pod's name. Beyond 20 pods, a pod's time begins only when
     # another one has left the list.
     unreachable_since: dict[str, str]
@@ -57,7 +58,7 @@ class Memory(RememberedStatus, frozen=True, kw_only=True):
             images_since_stable=tuple((e.image, e.started_at) for e in recent if e.image),
             has_open_release=any(not each.result for each in records[-1:]),
             hold_obstacles={
-                each.image: each.message
+                each.image: Why(each.cause, each.message)
                 for each in records[-1:]
                 if each.reason == Cause.REQUIRES_RESTART.value and not (each.result or each.method)
             },

@@ -11,6 +11,7 @@ from msgspec.structs import replace
 from hotupgrade_api.image_copy import AppContainer
 from hotupgrade_api.resource import ArtifactRequires, HotUpgradeSpec
 from hotupgrade_api.resource_status import ResolvedImage
+from hotupgrade_operator.release.model.causes import NO_CAUSE, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.image_source import with_digest
 from hotupgrade_operator.release.model.observation import Observation
@@ -68,7 +69,7 @@ class Pulling(Unresolved):
 class PullingForRollout(Pulling):
     """The workload's own rollout brings the image, as soon as a node has reported its command."""
 
-    obstacle: str = ""  # why it cannot come hot, unless the template shows that
+    obstacle: Why = NO_CAUSE  # why it cannot come hot, unless the template shows that
 
 
 class PullingInNewPod(Pulling):

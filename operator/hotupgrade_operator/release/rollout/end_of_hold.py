@@ -14,6 +14,7 @@ from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.hold import Hold, HoldEvent, HoldState, next_state
 from hotupgrade_operator.release.delivery.table import is_gated, may_roll
 from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReportHold
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import DECIDED
 from hotupgrade_operator.release.model.image_process import process_change
 from hotupgrade_operator.release.model.image_source import follows_workload
@@ -48,7 +49,8 @@ def actions(
     event = _event(rollout) if wanted.release.holds_rollout else HoldEvent.NO_CHANGE
     after = next_state(hold.state, event)
     if after is HoldState.FREE:
-        return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED)]
+        why = _why_it_rolls(rollout) if event is HoldEvent.MUST_ROLL else NO_CAUSE
+        return [ReleaseWorkload(upgraded=event is HoldEvent.DELIVERED, why=why)]
     goes_back = after is HoldState.FAILED and decision.goal is Goal.ROLL_BACK
     # If more than the image has changed, only a Deployment still has the good template. For another
     # workload, the guard would refuse every new pod.
@@ -88,6 +90,33 @@ def _event(rollout: "_HeldRollout") -> HoldEvent:
         (rollout.old_pod_starts, HoldEvent.NO_CHANGE),
     )
     return next((event for applies, event in rules if applies()), HoldEvent.DELIVERED)
+
+
+def _why_it_rolls(rollout: "_HeldRollout") -> Why:
+    """Says what has ended the hold, because nothing shows that afterwards. It is empty if the
+    status already has an obstacle."""
+    wanted, found = rollout.wanted, rollout.wanted.resolution
+    if wanted.image.refused and wanted.image.ref == wanted.app.image:
+        return NO_CAUSE
+    edit = wanted.seen.edit.text or "spec.template has changed in more than the image"
+    if rollout.edit_may_fix_halt():
+        return Why(CauseId.EDIT_DURING_HALT, edit)
+    if rollout.hold.is_edited:
+        return Why(CauseId.TEMPLATE_CHANGED, edit)
+    if isinstance(found, Unavailable) and rollout.cannot_be_pulled():
+        return Why(CauseId.CANNOT_PULL, found.message)
+    started = [pod for pod, where in rollout.state.standings if where is not Standing.ABSENT]
+    if not started:
+        return Why(CauseId.NO_RUNNING_POD, "no pod ran its app, so none could be upgraded")
+    if not wanted.follows_workload:
+        text = found.message if isinstance(found, Invalid) else "spec.artifact follows no image"
+        return Why(CauseId.IMAGE_NOT_FOLLOWED, text)
+    if wanted.is_pulling and not any(pod.responds for pod in started):
+        if silent := next((pod for pod in started if pod.injected), None):
+            return Why(CauseId.NO_RESPONSE, f"{silent.name} does not respond: {silent.reason}")
+        return Why(CauseId.NO_LAUNCHER, f"{started[0].name} has no launcher")
+    change = process_change(wanted.image_facts, wanted.followed_image, wanted.image)
+    return Why(CauseId.COMMAND_CHANGED, change)
 
 
 def _failure(wanted: Wanted, decision: Decision, state: UpgradeState) -> str:

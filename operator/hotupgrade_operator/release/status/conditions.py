@@ -13,10 +13,12 @@ from hotupgrade_api.resource_status import (
 from hotupgrade_api.upgrade_record import Method
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model import metric_results
+from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import (
     WAITED_FOR,
     ConditionContent,
     ConditionType,
+    PreflightCheck,
     Reason,
     false,
     true,
@@ -50,6 +52,12 @@ from hotupgrade_operator.release.status.upgrade_records import open_record
 from hotupgrade_operator.release.ways.rolling import STUCK
 
 UNVERIFIED = (FailureReason.DIGEST_MISMATCH, FailureReason.VERIFICATION_FAILED)
+BLOCKING_CHECKS: dict[str, CauseId] = {  # those of running pods; the table names the others
+    PreflightCheck.TWIN: CauseId.NO_IMAGE_CHANGE,
+    PreflightCheck.MEMORY_HEADROOM: CauseId.MEMORY_LIMIT,
+    PreflightCheck.CPU_HEADROOM: CauseId.CPU_LIMIT,
+    PreflightCheck.NETWORK_POLICIES: CauseId.NETWORK_POLICY,
+}
 
 
 def conditions(
@@ -115,11 +123,11 @@ def delivery_status(
     fallback, expected = plan.fallback, wanted.forecast
     capable, checked = found[ConditionType.HOT_CAPABLE], found[ConditionType.PREFLIGHT]
     unable = DeliveryWay.ROLLING if may_roll(wanted.spec) else DeliveryWay.BLOCKED
-    last = open_record(after.upgrades)
+    last, cause = open_record(after.upgrades), fallback.cause_id if fallback else ""
     if fallback and fallback.state in STUCK:
         way, why = DeliveryWay.BLOCKED, fallback.why_stuck
     elif last and last.method == Method.ROLLED:
-        way, why = DeliveryWay.ROLLING, last.message
+        way, why, cause = DeliveryWay.ROLLING, last.message, last.cause
     elif fallback or (
         completion.replaces_pods(wanted) and not completion.awaits_controller(wanted)
     ):
@@ -127,16 +135,33 @@ def delivery_status(
     elif expected.obstacles and (
         expected.obstacles[0].check or wanted.is_under_way(after) or not after.image.refused
     ):
-        way, why = unable, expected.why_not_hot
+        way, why, cause = unable, expected.why_not_hot, expected.first_cause.id
     elif checked.status == "False":
         way, why = DeliveryWay.BLOCKED if checked.reason in WAITED_FOR else unable, checked.message
+        cause = _of_blocking_check(wanted, after)
     elif capable.status != "True":
         way, why = unable if capable.status == "False" else DeliveryWay.UNKNOWN, capable.message
+        # A pod that is not capable at all blocks the preflight check.
+        cause = CauseId.HAND_OVER_FAILED if capable.status == "False" else ""
     elif expected.reasons:
-        way, why = DeliveryWay.STOP_FIRST, expected.reasons[0].finding.fact
+        first = expected.reasons[0].finding
+        way, why, cause = DeliveryWay.STOP_FIRST, first.fact, first.id
     else:
         way, why = DeliveryWay.SIDE_BY_SIDE, ""
-    return DeliveryStatus(way=way.value, message=plain(why))
+    return DeliveryStatus(way=way.value, message=plain(why), cause=str(cause))
+
+
+def _of_blocking_check(wanted: Wanted, after: HotUpgradeStatus) -> str:
+    """Returns the ID that the next release would get from this preflight finding."""
+    first = after.preflight[0]
+    pod = next((each for each in wanted.pods if each.name == first.pod), None)
+    if first.check != PreflightCheck.PODS_CAPABLE or pod is None:
+        return BLOCKING_CHECKS.get(first.check, "")
+    if not pod.injected:
+        return CauseId.NO_LAUNCHER
+    if pod.hot_capable:
+        return CauseId.POD_PROBE_OR_HOOK
+    return CauseId.OUTDATED_POD if pod.incapable else CauseId.NOT_CAPABLE
 
 
 def _paused(wanted: Wanted, after: HotUpgradeStatus, complete: bool) -> ConditionContent:

@@ -3,13 +3,14 @@
 from msgspec.structs import replace
 
 from hotupgrade_api.plain_text import one_line
-from hotupgrade_api.resource import IMAGE_REVISION
+from hotupgrade_api.resource import IMAGE_REVISION, LABEL_HELD
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import program_of, restart_of
 from hotupgrade_api.upgrade_record import Author, Result, UpgradeRecord
 from hotupgrade_operator.objects.kube.timestamps import is_before
 from hotupgrade_operator.objects.template_edit import TEMPLATE
-from hotupgrade_operator.release.model.actions import ReplacePods
+from hotupgrade_operator.release.model.actions import ReleaseWorkload, ReplacePods
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.image_source import tag_of
@@ -22,10 +23,17 @@ from hotupgrade_operator.release.status.upgrade_records import running
 from hotupgrade_operator.release.ways.rolling import STARTED, Replacement
 
 MAX_NAME_CHARACTERS = 253
-NOT_HELD = (
-    "the workload's rollout was not held to its end, or a running pod could not pull the image"
+NOT_HELD = Why(
+    CauseId.NOT_HELD,
+    "the rollout was not held, usually because no operator answered when the image changed",
 )
-NOT_KEPT = "the pods were upgraded hot, but the workload replaced them when its hold ended"
+HOLD_REMOVED = Why(CauseId.HOLD_REMOVED, f"the label {LABEL_HELD} was removed during the upgrade")
+UNDER_WAY = Why(CauseId.ROLLOUT_UNDER_WAY, "the image changed before the last rolling update ended")
+NO_PODS = Why(CauseId.NO_RUNNING_POD, "the workload had no pods")
+NOT_KEPT = Why(
+    CauseId.PODS_NOT_KEPT,
+    "the pods were upgraded hot, but the workload replaced them when its hold ended",
+)
 
 
 def image_version(wanted: Wanted) -> str:
@@ -107,22 +115,56 @@ def has_arrived(wanted: Wanted, plan: Plan, status: HotUpgradeStatus, complete: 
     return bool(wanted.followed_image) or replaced
 
 
-def why_rolled(wanted: Wanted, plan: Plan, status: HotUpgradeStatus) -> tuple[str, str] | None:
-    """Returns the reason and its message, if the version comes with new pods."""
+def why_rolled(
+    wanted: Wanted, plan: Plan, status: HotUpgradeStatus, record: UpgradeRecord
+) -> tuple[str, Why] | None:
+    """Returns the reason and the cause, if the version comes with new pods."""
     fallback = plan.fallback
     if fallback and (fallback.state in STARTED or status.fallback_revision == plan.target.revision):
-        return fallback.reason, fallback.message
+        return fallback.reason, with_network(plan, Why(fallback.cause_id, fallback.message))
     restarts = restart_of(plan.target.revision) and not wanted.seen.workload.rolling
     # Pods go back to their own program hot if the spec had an artifact before.
     before = running(status.upgrades)
     has_new_image = wanted.seen.workload.rolling or before is None or before.image
     if wanted.release is Release.LEFT_TO_WORKLOAD and has_new_image and not restarts:
         if wanted.image.refused and wanted.image.ref == wanted.app.image:
-            return Cause.REQUIRES_RESTART.value, with_edit(wanted, wanted.image.refused)
-        return Reason.WORKLOAD_ROLLING.value, wanted.seen.edit.text or NOT_HELD
+            why = Why(wanted.image.cause, with_edit(wanted, wanted.image.refused))
+            return Cause.REQUIRES_RESTART.value, why
+        return Reason.WORKLOAD_ROLLING.value, _why_left_to_workload(wanted, record)
     if status.fallback_revision == plan.target.revision:
-        return Reason.SCALED_TO_ZERO.value, "the workload had no pods"
+        return Reason.SCALED_TO_ZERO.value, NO_PODS
     return None
+
+
+def _why_left_to_workload(wanted: Wanted, record: UpgradeRecord) -> Why:
+    """The webhook stores nothing about a rollout that it does not hold, so this looks for the
+    conditions of admission/holds/changed_workload.py."""
+    workload, before = wanted.seen.workload, wanted.seen.status
+    if record.reason == Reason.WORKLOAD_ROLLING:  # the operator has ended the hold
+        return Why(record.cause, with_edit(wanted, record.message))
+    if edit := wanted.seen.edit.text:
+        return Why(CauseId.TEMPLATE_CHANGED, edit)
+    if workload.replicas == 0:
+        return NO_PODS
+    if workload.unrollable:
+        return Why(CauseId.ROLLOUT_PAUSED, f"the rollout was not held: {workload.unrollable}")
+    if record.author.user:  # only a hold names one
+        return HOLD_REMOVED
+    is_new = all(each.number != record.number for each in before.upgrades)
+    return UNDER_WAY if is_new and before.awaits_last_pod else NOT_HELD
+
+
+def why_hold_ends(plan: Plan) -> Why:
+    """It is empty unless the plan leaves the held rollout to the workload."""
+    ends = (each.why for each in plan.actions if isinstance(each, ReleaseWorkload))
+    return with_network(plan, next(ends, NO_CAUSE))
+
+
+def with_network(plan: Plan, why: Why) -> Why:
+    """Names the NetworkPolicy, if that is why an agent does not respond."""
+    if why.id == CauseId.NO_RESPONSE and plan.network and plan.network.blocking:
+        return Why(CauseId.NETWORK_POLICY, f"{why.text}; {plan.network.message}")
+    return why
 
 
 def with_edit(wanted: Wanted, why: str) -> str:
@@ -145,12 +187,16 @@ def deleted_pod(plan: Plan) -> str:
     return next((pod.name for pod in deleted), "")
 
 
-def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
+def replaced_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> Why:
     """Returns which pod has not stayed during this upgrade, without a rolling update; empty if all
     have. Somebody else may have deleted it."""
-    if plan.fallback and plan.replacement is Replacement.IN_STEPS:
+    if (steps := plan.fallback) and plan.replacement is Replacement.IN_STEPS:
         is_begun = any(isinstance(each, ReplacePods) for each in plan.actions)
-        return plan.fallback.message if is_begun else ""
+        return Why(steps.cause_id or CauseId.POD_REPLACED, steps.message if is_begun else "")
+    return Why(CauseId.POD_REPLACED, _single_pod(wanted, plan, record))
+
+
+def _single_pod(wanted: Wanted, plan: Plan, record: UpgradeRecord) -> str:
     if name := deleted_pod(plan):
         return f"the operator replaced the pod {name}"
     if name := _deleted_for_undo(wanted, record):

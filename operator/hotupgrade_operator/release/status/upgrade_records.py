@@ -43,4 +43,7 @@ def measured_text(record: UpgradeRecord) -> str:
 
 
 def why_text(record: UpgradeRecord) -> str:
-    return ": ".join(part for part in (record.reason, record.message) if part)
+    """The cause comes after the reason, unless that is the reason of a rejection."""
+    cause = f"({record.cause})" if record.cause and record.result != Result.REJECTED else ""
+    reason = " ".join(filter(None, (record.reason, cause))) if record.reason else record.cause
+    return ": ".join(filter(None, (reason, record.message)))

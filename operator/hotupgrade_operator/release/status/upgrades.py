@@ -7,11 +7,12 @@ from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus, MetricStatus, Phase
 from hotupgrade_api.revision import restart_of
 from hotupgrade_api.upgrade_record import MeasuredValue, Method, Result, UpgradeRecord
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.memory import records_of
 from hotupgrade_operator.release.model.resolution import PullingForRollout
-from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.model.wanted import Release, Wanted
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status import upgrade_facts as facts
@@ -88,6 +89,7 @@ class _Change:
         other_image = new.revision == IMAGE_REVISION and not new.image
         if other_image and new.version not in ("", stable.version):
             fact = replace(new, ended_at=self._time, result=Result.STABLE.value)
+            fact = replace(fact, cause=CauseId.IMAGE_NOT_FOLLOWED.value)
             return _numbered([*records, fact])
         return records
 
@@ -99,14 +101,16 @@ class _Change:
         revision, version = new.revision or last.revision, new.version or last.version
         last = replace(last, revision=revision, version=version)
         if wanted.release.holds_rollout and not last.method:
-            found = wanted.resolution
-            obstacle = found.obstacle if isinstance(found, PullingForRollout) else ""
-            last = _with_obstacle(last, obstacle or wanted.seen.edit.used_label)
+            last = self._with_obstacle(last)
         is_restart = restart_of(revision) == after.restart.number
         if is_restart and after.restart.cause and not last.message:
             last = _with_reason(last, "", f"a restart for {after.restart.cause}")
-        if new.revision and (why := facts.why_rolled(wanted, plan, after)) and not last.method:
-            last = _with_reason(replace(last, method=Method.ROLLED.value), *why)
+        if (
+            new.revision
+            and not last.method
+            and (why := facts.why_rolled(wanted, plan, after, last))
+        ):
+            last = _with_cause(replace(last, method=Method.ROLLED.value), *why)
         if new.revision == after.update_revision != IMAGE_REVISION and not after.going_back:
             done, known = after.current_step_index, last.steps_ended_at
             last = replace(last, steps_ended_at=[*known, *[self._time] * done][:done])
@@ -127,17 +131,30 @@ class _Change:
         elif (last.result, last.method) == (Result.STABLE, Method.HOT):
             if rolls_after_hold(self._wanted) and last.image == self._wanted.app.image:
                 last = replace(last, method=Method.ROLLED.value)
-                last = _with_reason(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
+                last = _with_cause(last, Reason.WORKLOAD_ROLLING, facts.NOT_KEPT)
         elif not last.result:
             last = self._with_replacement(last, is_over=False)
         return [*records[:-1], last]
+
+    def _with_obstacle(self, record: UpgradeRecord) -> UpgradeRecord:
+        """It is recorded before the hold ends. The method follows when the rollout has begun."""
+        wanted, found = self._wanted, self._wanted.resolution
+        obstacle = found.obstacle if isinstance(found, PullingForRollout) else NO_CAUSE
+        if why := obstacle or Why(CauseId.LABEL_IN_USE, wanted.seen.edit.used_label):
+            return _with_cause(record, Cause.REQUIRES_RESTART.value, why)
+        if record.reason in (Cause.REQUIRES_RESTART.value, Reason.WORKLOAD_ROLLING):
+            record = _with_cause(record, "", NO_CAUSE)
+        why = facts.why_hold_ends(self._plan)
+        if why and wanted.release is Release.NEW_IMAGE and not record.reason:
+            return _with_cause(record, Reason.WORKLOAD_ROLLING, why)
+        return record
 
     def _with_replacement(self, record: UpgradeRecord, *, is_over: bool) -> UpgradeRecord:
         """Until the end, an obstacle that is recorded comes first: the rolling update follows."""
         if record.method or record.reason == Reason.POD_REPLACED or (record.reason and not is_over):
             return record
         why = facts.replaced_pod(self._wanted, self._plan, record)
-        return _with_reason(record, Reason.POD_REPLACED, why) if why else record
+        return _with_cause(record, Reason.POD_REPLACED, why) if why else record
 
     def _end(self, record: UpgradeRecord, analysis: list[MetricStatus]) -> UpgradeRecord:
         values = [MeasuredValue(name=m.name, phase=m.phase.value, value=m.value) for m in analysis]
@@ -222,11 +239,8 @@ def _with_reason(record: UpgradeRecord, reason: str, message: str) -> UpgradeRec
     return replace(record, reason=str(reason), message=plain(message)[:MAX_MESSAGE_CHARACTERS])
 
 
-def _with_obstacle(record: UpgradeRecord, why: str) -> UpgradeRecord:
-    """It is recorded before the hold ends. The method follows when the rollout has begun."""
-    if why:
-        return _with_reason(record, Cause.REQUIRES_RESTART.value, why)
-    return _with_reason(record, "", "") if record.reason == Cause.REQUIRES_RESTART.value else record
+def _with_cause(record: UpgradeRecord, reason: str, why: Why) -> UpgradeRecord:
+    return replace(_with_reason(record, reason, why.text), cause=str(why.id))
 
 
 def _numbered(records: Records) -> Records:

@@ -14,6 +14,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.table import delivery, forecast, may_roll
+from hotupgrade_operator.release.model.causes import Why
 from hotupgrade_operator.release.model.image_process import ImageFacts
 from hotupgrade_operator.release.model.image_source import followed_scope, image_source, version_of
 from hotupgrade_operator.release.model.image_view import ImageView
@@ -72,7 +73,7 @@ def _find(seen: Observation, now: datetime) -> Wanted:
     memory = msgspec.structs.replace(memory, injection=next_injection(seen, now))
     target = target_of(seen, spec, memory, followed) if is_accepted else last_accepted(memory)
     # 4. The delivery, with what the nodes have found in the image.
-    of_image = (resolved.refused, images.unknown_stop_signal)
+    of_image = (Why.of_image(resolved), images.unknown_stop_signal)
     known = Facts.of_reconcile(seen, spec, scope if followed else None, *of_image)
     decided = delivery(known)
     of_next = forecast(seen, spec, scope, *of_image) if scope and not followed else decided

@@ -22,6 +22,7 @@ from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
 from hotupgrade_operator.objects.records.image_container import NO_PERMISSION, PREFIX
 from hotupgrade_operator.release.delivery.pod_checks import MAY_NOT_ADD, forbidden_container
 from hotupgrade_operator.release.delivery.table import forecast, may_roll, new_image_obstacle
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.image_process import ImageFacts, process_change
 from hotupgrade_operator.release.model.image_source import (
     image_source,
@@ -119,11 +120,12 @@ def after_inspection(seen: Observation, facts: ImageFacts, found: Resolved) -> R
         return replace(waits, comparisons=found.comparisons)
     if found.image.refused or found.cannot_start:
         return found
-    return _with_obstacle(found, process_change(facts, ref, found.image))
+    why = Why(CauseId.COMMAND_CHANGED, process_change(facts, ref, found.image))
+    return _with_obstacle(found, why)
 
 
-def _with_obstacle(found: Resolved, why: str) -> Resolved:
-    return replace(found, image=msgspec.structs.replace(found.image, refused=why))
+def _with_obstacle(found: Resolved, why: Why) -> Resolved:
+    return replace(found, image=why.written_to(found.image))
 
 
 def _rolled_out(
@@ -134,12 +136,12 @@ def _rolled_out(
     known, stable_images, workload = seen.memory.image, seen.memory.stable_images, seen.workload
     if known.refused and any(each.image == known.ref for each in workload.containers):
         return known
-    image, why = workload.app(spec.container).image, ""
+    image, why = workload.app(spec.container).image, NO_CAUSE
     if release is Release.LEFT_TO_WORKLOAD and stable_images and stable_images[-1].ref != image:
-        why = forecast(seen, spec, scope).why_not_hot
+        why = forecast(seen, spec, scope).first_cause
     # The old pods that showed the obstacle may be gone by now.
-    why = why or seen.memory.hold_obstacles.get(image, "")
-    return ResolvedImage(ref=image, image=image, refused=why) if why else ResolvedImage()
+    why = why or seen.memory.hold_obstacles.get(image, NO_CAUSE)
+    return why.written_to(ResolvedImage(ref=image, image=image)) if why else ResolvedImage()
 
 
 def _of_followed(
@@ -157,14 +159,14 @@ def _of_followed(
             return _left_to_workload(seen, source)
         if is_new and expected.obstacles and may_roll(spec):
             if can_go_back or spec.strategy.steps:
-                return rolling.resolve(seen, spec, source, expected.why_not_hot)
-            return _left_to_workload(seen, source, expected.why_not_hot)
+                return rolling.resolve(seen, spec, source, expected.first_cause)
+            return _left_to_workload(seen, source, expected.first_cause)
     if is_resolved(source, known) and _is_rejected(seen, pinned_spec(spec, known)):
         return Resolved(known)  # no obstacle may lead to a rolling update with this image
     return HOT_WAYS[source.scope].resolve(seen, release, spec, source)
 
 
-def _left_to_workload(seen: Observation, source: OciSource, obstacle: str = "") -> Pulling:
+def _left_to_workload(seen: Observation, source: OciSource, obstacle: Why = NO_CAUSE) -> Pulling:
     """The image gets no revision, so nothing rolls it back: it may change the data."""
     waits = pulling(seen, f"{source.ref} and reports its command")
     return PullingForRollout(waits.message, obstacle=obstacle)
@@ -187,7 +189,9 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
         if NO_PERMISSION in why:
             why += "; install the chart with images.enabled: true"
         elif image_digest(ref):  # which the init container of a new pod needs
-            return rolling.resolve(seen, spec, source, f"{MAY_NOT_ADD}: {why}")
+            return rolling.resolve(
+                seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_ADD}: {why}")
+            )
         else:
             why += "; name the image by its digest, so that a rolling update can bring it"
     elif done := next((each for each in found if each.passed), None):
@@ -196,7 +200,7 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
         return unavailable(ref, "its node reports no digest: name one in ref")
     elif why := next((each.problem for each in found if each.outdated), ""):
         if image_digest(ref):
-            return rolling.resolve(seen, spec, source, why)
+            return rolling.resolve(seen, spec, source, Why(CauseId.OUTDATED_POD, why))
         why += ": replace the pods, for example with `kubectl rollout restart`"
     else:
         errors = [*(c.problem for c in found), *(pod.image_container_error for pod in seen.pods)]

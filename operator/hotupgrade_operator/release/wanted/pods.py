@@ -17,7 +17,7 @@ from hotupgrade_operator.objects.kube.pod_template import Container
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.release.delivery.facts import Facts
-from hotupgrade_operator.release.delivery.pod_checks import no_init_run, no_restart
+from hotupgrade_operator.release.delivery.pod_checks import NO_HOT_RESTART, no_init_run, no_restart
 from hotupgrade_operator.release.model.delivery import Delivery
 from hotupgrade_operator.release.model.observation import UNREAD, Observation, PodObservation
 from hotupgrade_operator.release.model.origin import origin
@@ -85,7 +85,7 @@ def for_restart(
             return replace(pod, restarted=had)
         is_able = pod.hot_capable and pod.responds
         why = is_able and (obstacle or no_restart(pod, revision, kinds, others))
-        incapable = f"it cannot restart hot: {why}" if why else pod.incapable
+        incapable = f"{NO_HOT_RESTART}: {why}" if why else pod.incapable
         in_place = pod.twin is not None and pod.twin.app.version.revision == program_of(revision)
         return replace(pod, restarted=had, incapable=incapable, restarts_in_place=in_place)
 

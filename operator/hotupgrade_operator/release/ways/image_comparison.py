@@ -18,6 +18,7 @@ from hotupgrade_api.resource_status import ResolvedImage
 from hotupgrade_api.revision import program_of, revision_of
 from hotupgrade_operator.objects.records.image_container import PREFIX, ImageContainer
 from hotupgrade_operator.release.delivery.pod_checks import abandoned_container
+from hotupgrade_operator.release.model.causes import NO_CAUSE, CauseId, Why
 from hotupgrade_operator.release.model.image_source import (
     is_resolved,
     name_to_pull,
@@ -44,7 +45,7 @@ class _Result:
     comparison: Comparison
     image: str = ""
     brought: Brought | None = None
-    obstacle: str = ""
+    obstacle: Why = NO_CAUSE
     unavailable: str = ""
 
 
@@ -63,6 +64,10 @@ def compare(
     return _compare_others(seen, spec, known, asked)
 
 
+def no_digest(ref: str) -> Why:
+    return Why(CauseId.NO_DIGEST, f"the node reports no digest of {ref}")
+
+
 def _compare_all(
     seen: Observation, ref: str, asked: AppContainer
 ) -> Resolved | Pulling | Unavailable:
@@ -73,8 +78,8 @@ def _compare_all(
     # A tag may have moved since an earlier upgrade to it.
     results = _results(seen, pods, ref, asked, f"{seen.generation} {seen.memory.attempt}")
     refused = ResolvedImage(ref=ref, image=ref, path=asked.path)
-    if obstacle := next((each.obstacle for each in results if each.obstacle), ""):
-        return Resolved(msgspec.structs.replace(refused, refused=obstacle))
+    if obstacle := next((each.obstacle for each in results if each.obstacle), NO_CAUSE):
+        return Resolved(obstacle.written_to(refused))
     needed = {pod.first_image_key for pod in [pod for pod in pods if pod.ready] or pods}
     waiting = [each for each in results if each.brought is None]
     found = [(each.brought, each) for each in results if each.brought is not None]
@@ -85,8 +90,7 @@ def _compare_all(
         return replace(waits, comparisons=tuple(each.comparison for each in waiting))
     brought, widest = min(found, key=lambda each: len(each[0].path))
     if not (name := name_with_digest(ref, widest.image)):
-        why = f"the node reports no digest of {ref}"
-        return Resolved(msgspec.structs.replace(refused, refused=why))
+        return Resolved(no_digest(ref).written_to(refused))
     same = [r for b, r in found if (b.path, r.image) == (brought.path, widest.image)]
     image = ResolvedImage(
         ref=ref,
@@ -115,11 +119,10 @@ def _compare_others(
     replaces = asked.replaces or known.replaces
     fixed = msgspec.structs.replace(asked, path=known.path, replaces=replaces)
     results = _results(seen, pods, name_to_pull(known.image, known.ref), fixed, known.image)
-    image = msgspec.structs.replace(
-        known,
-        compared=[*known.compared, *(r.comparison.first_image for r in results if r.brought)],
-        refused=next((why for r in results if (why := r.obstacle or r.unavailable)), ""),
-    )
+    compared = [*known.compared, *(r.comparison.first_image for r in results if r.brought)]
+    causes = (each.obstacle or Why(CauseId.CANNOT_PULL, each.unavailable) for each in results)
+    why = next(filter(None, causes), NO_CAUSE)
+    image = why.written_to(msgspec.structs.replace(known, compared=compared))
     waiting = tuple(each.comparison for each in results if each.brought is None)
     return Resolved(image, comparisons=() if image.refused else waiting)
 
@@ -154,32 +157,39 @@ def _result(seen: Observation, comparison: Comparison, pod: PodObservation) -> _
     listed = pod.image_container(comparison.lister) or ImageContainer("")
     compared = pod.image_container(comparison.container) or ImageContainer("")
     result = _Result(comparison, compared.image)
+
+    def refused(cause: CauseId, why: str) -> _Result:
+        return replace(result, obstacle=Why(cause, why))
+
     # An image that cannot be pulled would stop a rolling update, too.
     if compared.problem and not compared.finished_at:
         return replace(result, unavailable=compared.problem)
     if listed.abandoned or compared.abandoned:
-        return replace(result, obstacle=abandoned_container(seen.spec, pod))
+        return refused(CauseId.ABANDONED_CONTAINER, abandoned_container(seen.spec, pod))
     first = f"{pod.first_image}, the image that {pod.name} was created with"
     if listed.problem:
-        return replace(result, obstacle=f"cannot list {first}: {listed.problem}")
+        return refused(CauseId.CANNOT_COMPARE, f"cannot list {first}: {listed.problem}")
     if listed.finished_at and pod.image_digest not in ("", image_digest(listed.image)):
-        return replace(result, obstacle=f"cannot list {first}: the tag names another image now")
+        return refused(
+            CauseId.CANNOT_COMPARE, f"cannot list {first}: the tag names another image now"
+        )
     if compared.problem:
         why = f"{compared.problem} (compared with {pod.first_image})"
         has_no_twin = comparison.wanted.only_file  # mode Signal
-        return replace(
-            result, obstacle=why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
-        )
+        why = why if has_no_twin else f"{why}; {_about_scope_image(seen)}"
+        return refused(CauseId.IMAGE_DIFFERS, why)
     if not (listed.finished_at and compared.finished_at):
         return result
     try:
         brought = decode(compared.message, Brought)
     except msgspec.DecodeError:
         # All containers of a pod share 12 KiB for their messages, and each upgrade adds some.
-        return replace(result, obstacle=f"{pod.name} has too many containers to report a result")
+        return refused(
+            CauseId.CANNOT_COMPARE, f"{pod.name} has too many containers to report a result"
+        )
     if brought.by_name and not all(map(_can_start_by_name, seen.pods)):
         why = f"a script starts {brought.path}, and a pod stops first or has an earlier launcher"
-        return replace(result, obstacle=f"{why}; {_about_scope_image(seen)}")
+        return refused(CauseId.IMAGE_DIFFERS, f"{why}; {_about_scope_image(seen)}")
     return replace(result, brought=brought)
 
 

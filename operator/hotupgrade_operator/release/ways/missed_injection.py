@@ -26,6 +26,7 @@ from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.pod_checks import missing_twin
 from hotupgrade_operator.release.delivery.table import may_roll
 from hotupgrade_operator.release.model.actions import AttachPods
+from hotupgrade_operator.release.model.causes import CauseId
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause
 from hotupgrade_operator.release.model.memory import Memory
@@ -78,13 +79,14 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
     pods, (pod, why) = [pod for pod, _ in allowed], allowed[0]
     what = REPLACES_IMAGE if wrong_image.problem(wanted, pod) else REPLACES
     cause, message = Cause.NOT_INJECTED.value, f"{pod.name}: {why}"
-    later = Fallback(Replacement.BACKING_OFF, cause, message, what=what)
+    cause_id = CauseId.OUTDATED_POD if pod.injected else CauseId.NO_LAUNCHER
+    later = Fallback(Replacement.BACKING_OFF, cause, message, what=what, cause_id=cause_id)
     if _is_too_early(wanted, memory, pod, now):
         return later
     if can_roll_all(wanted, pods):
         token = TOKEN + hashlib.sha256(pod.uid.encode()).hexdigest()[:16]
         token = last.token if last.token.startswith(TOKEN) else token
-        return Fallback(Replacement.DUE, cause, message, token)
+        return Fallback(Replacement.DUE, cause, message, token, cause_id=cause_id)
     step = next_pods(wanted, pods, _available(wanted, now), is_first=not _is_of_single_pods(last))
     if isinstance(step, str):
         return later if _is_changing(wanted, last, now) else None
@@ -92,7 +94,9 @@ def find_replacement(wanted: Wanted, memory: Memory, now: datetime) -> Fallback 
         _newest_before(last) if _is_of_single_pods(last) else max(p.created for p in wanted.pods)
     )
     token = f"{SINGLE_PODS}{newest}/{step.pods[0].uid}"
-    return Fallback(Replacement.DUE, cause, message, token, single=step, what=what)
+    return Fallback(
+        Replacement.DUE, cause, message, token, single=step, what=what, cause_id=cause_id
+    )
 
 
 def replacement_for_check(wanted: Wanted, now: datetime) -> Fallback | None:

@@ -22,6 +22,7 @@ from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_sin
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.delivery.table import may_roll, pod_obstacles
 from hotupgrade_operator.release.model.actions import ReplaceMissed, StartRollingUpdate
+from hotupgrade_operator.release.model.causes import CauseId, Why
 from hotupgrade_operator.release.model.condition import Reason
 from hotupgrade_operator.release.model.delivery import Cause, Finding, Obstacle
 from hotupgrade_operator.release.model.image_process import moved_tag
@@ -74,16 +75,17 @@ class Fallback:
     why_stuck: str = ""
     single: ReplaceMissed | None = None  # what is due in the place of a rolling update
     what: str = "a rolling update replaces the pods"
+    cause_id: str = ""  # empty once the rolling update runs
 
     @property
     def text(self) -> str:
         return f"{self.what}: {self.message}"
 
 
-def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: str) -> Resolved:
+def resolve(seen: Observation, spec: HotUpgradeSpec, source: OciSource, why: Why) -> Resolved:
     """Accepts an image that only new pods can get. Their nodes resolve its tag."""
     path = source.path or replaced_path(spec, seen.workload)
-    return Resolved(ResolvedImage(ref=source.ref, image=source.ref, path=path, refused=why))
+    return Resolved(why.written_to(ResolvedImage(ref=source.ref, image=source.ref, path=path)))
 
 
 def find_fallback(
@@ -173,7 +175,10 @@ def _remaining_obstacle(
         or not _has_revision(pod, standing, targets[pod.name].revision)
     )
     short = {
-        pod.name: Obstacle(Cause.RESOURCE_SHORTAGE, Finding("", f"{pod.name}: {message}"))
+        pod.name: Obstacle(
+            Cause.RESOURCE_SHORTAGE,
+            Finding("", f"{pod.name}: {message}", id=CauseId.RESOURCE_SHORTAGE),
+        )
         for pod, standing in lacking
         if standing is Standing.WAITING
         and (message := _lasting_shortage(wanted.seen, memory, pod, targets[pod.name]))
@@ -226,7 +231,7 @@ def _for_obstacle(
         reason, message = Reason.ROLLOUT_UNDONE, _undone_message(wanted, rollout)
         if rollout.count > len(PAUSES_SECONDS):
             state, why = Replacement.IMPOSSIBLE, f"{message}; edit the spec to try again"
-    return Fallback(state, reason, message, rollout.token, why)
+    return Fallback(state, reason, message, rollout.token, why, cause_id=obstacle.finding.id)
 
 
 def _has_revision(pod: AssessedPod, standing: Standing, revision: str) -> bool:

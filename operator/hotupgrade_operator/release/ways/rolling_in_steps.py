@@ -73,7 +73,10 @@ def find_fallback(
     elif not applies(wanted, memory, target, standings):
         return None
     elif found := obstacles(wanted, standings):
-        reason, message = found[0].cause.value, found[0].message
+        first = found[0]
+        return Fallback(
+            Replacement.IN_STEPS, first.cause.value, first.message, cause_id=first.finding.id
+        )
     return Fallback(Replacement.IN_STEPS, reason, message)
 
 

@@ -21,6 +21,7 @@ from hotupgrade_operator.release.model.actions import (
     PlanSoFar,
     StartUpgrade,
 )
+from hotupgrade_operator.release.model.causes import CauseId, Why
 from hotupgrade_operator.release.model.image_source import copied_source, name_to_pull
 from hotupgrade_operator.release.model.memory import is_uncompared
 from hotupgrade_operator.release.model.observation import Observation
@@ -40,12 +41,12 @@ def resolve(
 ) -> Resolution:
     found = compare(seen, spec, source)
     if found.comparisons and (why := forbidden_container(seen.pods)):
-        return rolling.resolve(seen, spec, source, f"{MAY_NOT_ADD}: {why}")
+        return rolling.resolve(seen, spec, source, Why(CauseId.NO_COPY, f"{MAY_NOT_ADD}: {why}"))
     may_still_roll = release.holds_rollout and may_roll(spec)
     if not isinstance(found, Resolved) or found.image.refused or not may_still_roll:
         return found
-    why = image_obstacle(resolution.pinned_spec(spec, found.image), seen.pods)
-    return rolling.resolve(seen, spec, source, why) if why else found
+    obstacle = image_obstacle(resolution.pinned_spec(spec, found.image), seen.pods)
+    return rolling.resolve(seen, spec, source, obstacle) if obstacle else found
 
 
 def prepare(wanted: Wanted, target: Target, commands: list[Action]) -> list[Action]:

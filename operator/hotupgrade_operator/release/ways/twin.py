@@ -27,6 +27,7 @@ from hotupgrade_operator.release.model.actions import (
     StartUpgrade,
     TwinAction,
 )
+from hotupgrade_operator.release.model.causes import NO_CAUSE
 from hotupgrade_operator.release.model.image_source import (
     image_source,
     is_of_repository,
@@ -48,6 +49,7 @@ from hotupgrade_operator.release.model.standing import Standing
 from hotupgrade_operator.release.model.standings import stable_target
 from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wanted
 from hotupgrade_operator.release.ways import keeper, whole_image
+from hotupgrade_operator.release.ways.image_comparison import no_digest
 from hotupgrade_operator.release.ways.whole_image import Image
 
 MOST_CHECKS = 3  # before the return: an image that has passed once fails only by accident
@@ -61,8 +63,8 @@ def resolve(
     known, ref = seen.memory.image, source.ref
     if is_resolved(source, known) and known.refused:
         return Resolved(known)
-    if release.holds_rollout and (why := image_obstacle(spec, seen.pods)):
-        return Resolved(ResolvedImage(ref=ref, image=ref, refused=why))
+    if release.holds_rollout and (obstacle := image_obstacle(spec, seen.pods)):
+        return Resolved(obstacle.written_to(ResolvedImage(ref=ref, image=ref)))
     tried = (each for pod in seen.pods for each in whole_image.checks_of(pod, ref)[-1:])
     cannot_start = release.holds_rollout and any(each.cannot_start for each in tried)
     if is_resolved(source, known):
@@ -76,8 +78,8 @@ def resolve(
         waits = unavailable(ref, why) if why else pulling(seen, ref)
         return replace(waits, check=ImageCheck(name, ref, "", whole=True))
     pinned = name_with_digest(ref, ended.image)
-    refused = "" if pinned or ended.cannot_start else f"the node reports no digest of {ref}"
-    image = ResolvedImage(ref=ref, image=pinned or ref, refused=refused)
+    refused = NO_CAUSE if pinned or ended.cannot_start else no_digest(ref)
+    image = refused.written_to(ResolvedImage(ref=ref, image=pinned or ref))
     return Resolved(image, cannot_start=cannot_start)
 
 
