@@ -27,8 +27,7 @@ def last_name(node):
     [
         ({"seen", "observed"}, {"controller/observe/observer.py"}),
         ({"agent"}, set()),
-        # Only where it is made: whether a new pod can check an image depends on all the rest.
-        ({"wanted"}, {"release/wanted/find.py"}),
+        ({"wanted"}, set()),
     ],
 )
 def test_who_makes_changed_copies(calls, names, files):

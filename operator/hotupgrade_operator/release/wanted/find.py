@@ -43,10 +43,13 @@ def find_wanted(seen: Observation, now: datetime) -> Wanted:
     wanted = _find(seen.remembering(lost_status.with_started(seen)), now)
     if recovered := lost_status.with_stable_revision(wanted, now):
         wanted = _find(seen.remembering(recovered), now)
-    return replace(wanted, resolution=image.after_assessment(wanted, now))
+    if unchecked := image.without_launcher(wanted, now):
+        wanted = _find(wanted.seen, now, unchecked)
+    return wanted
 
 
-def _find(seen: Observation, now: datetime) -> Wanted:
+def _find(seen: Observation, now: datetime, unchecked: Resolution | None = None) -> Wanted:
+    """`unchecked` is the resolution of a named image that no pod can check."""
     # 1. The spec, the image that it names or follows, and the kind of release.
     named, invalid = checked_spec(seen)
     scope, followed = None if invalid else followed_scope(named.artifact), ""
@@ -57,7 +60,7 @@ def _find(seen: Observation, now: datetime) -> Wanted:
         named = image.spec_with_ref(named, followed)
     release = _classify(seen, follows=scope is not None, came_hot=bool(followed))
     # 2. The image's digest, command and stop signal. The spec is not accepted without them.
-    found = invalid or image.resolve(seen, release, named, scope)
+    found = invalid or unchecked or image.resolve(seen, release, named, scope)
     spec, resolved = _in_force(seen, named, found)
     facts = ImageFacts(seen.stored_images, spec, seen.workload, seen.pods)
     images = inspected(seen, facts, resolved, now)

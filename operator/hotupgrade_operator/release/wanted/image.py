@@ -209,16 +209,26 @@ def _of_named(seen: Observation, spec: HotUpgradeSpec, source: OciSource) -> Res
     return replace(waits, check=check)
 
 
-def after_assessment(wanted: Wanted, now: datetime) -> Resolution:
-    """The launcher's file checks a named image, so that needs a new pod if none has a launcher."""
+def without_launcher(wanted: Wanted, now: datetime) -> Resolution | None:
+    """The launcher's file checks a named image, so that needs a new pod if none has a launcher.
+    Returns None if the resolution stays as it is."""
     found = wanted.resolution
     check = found.check if isinstance(found, Pulling) and not wanted.follows_workload else None
+    if check is None:
+        return None
     started = [pod for pod in wanted.pods if pod.started and not pod.is_ending]
-    if check is None or not started or any(pod.injected for pod in started):
-        return found
-    if step := missed_injection.replacement_for_check(wanted, now):
+    if any(pod.injected for pod in started):
+        return None
+    why = "no pod has a launcher that could check it"
+    if missed_injection.is_successor_overdue(wanted, now):
+        deadline = wanted.spec.progress_deadline_seconds
+        why += f", and no successor has started within {deadline} s: see `kubectl describe pods`"
+    elif not started:
+        return None
+    elif step := missed_injection.replacement_for_check(wanted, now):
         return PullingInNewPod(f"a new pod will check the image {check.ref}; {step.text}", check)
-    why = "no pod has a launcher that could check it: replace the pods (kubectl rollout restart)"
+    else:
+        why += ": replace the pods (kubectl rollout restart)"
     return replace(unavailable(check.ref, why), check=check)
 
 

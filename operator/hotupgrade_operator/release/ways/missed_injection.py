@@ -44,7 +44,7 @@ INSTALL_SECONDS = 600.0  # older pods may serve users who expect no replacement
 WEBHOOK_SECONDS = 20.0  # an operator reconciles before the API server reaches its webhook
 SETTLE_SECONDS = 20.0  # until a budget and a workload show that a pod has become ready
 REPLACES = "pods that missed their injection are replaced"
-REPLACES_IMAGE = "pods with another image are replaced"
+REPLACES_IMAGE = "pods that differ from the pod template are replaced"
 
 
 def missed(wanted: Wanted) -> list[tuple[AssessedPod, str]]:
@@ -107,6 +107,18 @@ def replacement_for_check(wanted: Wanted, now: datetime) -> Fallback | None:
     if not is_stable or edited.paused or memory.paused or _keeps_pods(edited):
         return None
     return find_replacement(wanted, memory, now)
+
+
+def is_successor_overdue(wanted: Wanted, now: datetime) -> bool:
+    """Returns whether a replacement has waited for a new pod for progressDeadlineSeconds. That pod
+    may find no node, or a quota may refuse it. Each new pod begins the time again."""
+    last, pods = wanted.memory.rollout, [pod for pod in wanted.pods if pod.is_live]
+    has_begun = _has_rolled(wanted.seen.workload, last) or _is_of_single_pods(last)
+    waits = _is_under_way(wanted, last) or not all(pod.started for pod in pods)
+    if not (pods and has_begun and waits):
+        return False
+    since = max(last.time, *(pod.created for pod in pods))
+    return seconds_since(since, now) >= wanted.spec.progress_deadline_seconds
 
 
 def why_kept(wanted: Wanted) -> str:

@@ -130,6 +130,26 @@ def test_pods_are_replaced_once_so_that_one_can_check_a_named_image():
     assert (len(w.rolls), w.condition("Stalled")) == (1, ("True", "ImageUnavailable"))
 
 
+@pytest.mark.parametrize("successor", ["beside", "alone", "refused"])
+def test_named_image_waits_for_a_successor_only_until_the_deadline(successor):
+    w = named_without_launchers()
+    w.wait(60)
+    w.reconcile()
+    old = w.seen.pods
+    new = replace(new_pod("new"), created=format_time(w.now))
+    pending = replace(new, started=False, ready=False, agent=None)
+    pods = {"beside": (*old, pending), "alone": (pending,), "refused": old}[successor]
+    w.seen = dataclasses.replace(w.seen, pods=pods)
+    for seconds, reason in ((500, "NotStalled"), (200, "ImageUnavailable")):
+        w.wait(seconds)
+        w.reconcile()
+        assert w.condition("Stalled")[1] == reason
+    assert "no successor has started" in w.message("Ready")
+    w.seen = dataclasses.replace(w.seen, pods=(*old, new))
+    w.reconcile()
+    assert (len(w.rolls), w.condition("Ready")) == (1, ("False", "ResolvingImage"))
+
+
 @pytest.mark.parametrize(
     "edit",
     [
