@@ -50,10 +50,17 @@ func (l *Launcher) measureUsage() {
 func (l *Launcher) countOutgoing() {
 	l.mu.Lock()
 	g := l.generations.Serving
-	isAtRest := g != nil && g.State == protocol.ProcessServing && !g.Remote && len(l.upgrades.active()) == 0
+	var state protocol.ProcessState
+	if g != nil && g.PID > 0 && !g.Remote && len(l.upgrades.active()) == 0 {
+		state = g.State
+	}
 	l.mu.Unlock()
-	if isAtRest {
-		g.Calls.Peers.Count(func() connections.Server { return l.generations.ServerOf(g) })
+	find := func() connections.Server { return l.generations.ServerOf(g) }
+	switch state {
+	case protocol.ProcessServing:
+		g.Calls.Peers.Count(find)
+	case protocol.ProcessStarting:
+		g.Calls.Peers.LookDuringStart(find)
 	}
 }
 

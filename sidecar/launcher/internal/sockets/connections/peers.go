@@ -3,9 +3,7 @@ package connections
 import (
 	"maps"
 	"net/netip"
-	"os"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -36,15 +34,20 @@ type Peers struct {
 	second  int64 // in which reads addresses were read
 	reads   int
 	countAt time.Time // when the next count is due
+	lookAt  time.Time // the same for LookDuringStart
 	// others has the destinations of other programs, while closed connections count. Otherwise it is nil.
 	others map[netip.AddrPort]bool
 	closed *sockdiag.ClosedWatcher // for the same time
+
+	api       *apiServer
+	undecided []netip.AddrPort // destinations with the API's port, whose address a lookup may still find
 }
 
 // Seen returns what is known.
 func (p *Peers) Seen() Destinations {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.seen.Kubernetes = p.seen.Kubernetes || slices.ContainsFunc(p.undecided, p.apiLocked().has)
 	return p.seen
 }
 
@@ -75,6 +78,7 @@ func (p *Peers) Connects(now time.Time, read func() netip.AddrPort) {
 // An app may register with a service by one short request, and its connect is not trapped. The kernel does not say whose a closed
 // connection was. So a destination does not count if it was used before, or if another program is connected to it.
 func (p *Peers) CountClosed() (end func()) {
+	kubernetesAPI() // so its addresses are known before the app calls it
 	others := map[netip.AddrPort]bool{}
 	add := func(c sockdiag.Connection) { others[c.Remote] = true }
 	_ = sockdiag.EachConnection(add)
@@ -119,7 +123,30 @@ func (p *Peers) Count(find func() Server) {
 	if err != nil {
 		p.seen.Kept = max(p.seen.Kept, min(len(p.seen.Ports), 1))
 	}
-	p.countAt = began.Add(max(minCountPause, countPauseRatio*time.Since(began)))
+	p.countAt = nextCount(began)
+}
+
+// LookDuringStart records the destinations of open connections, unless it has done so recently. An app without a port may be at
+// work long before its start counts as ended. These connections do not count as kept, because most of them end with the start.
+func (p *Peers) LookDuringStart(find func() Server) {
+	began := time.Now()
+	p.mu.Lock()
+	isDue := !began.Before(p.lookAt)
+	p.mu.Unlock()
+	if !isDue {
+		return
+	}
+	open, _, _ := find().outgoing()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, c := range open {
+		p.addLocked(c.Remote)
+	}
+	p.lookAt = nextCount(began)
+}
+
+func nextCount(began time.Time) time.Time {
+	return began.Add(max(minCountPause, countPauseRatio*time.Since(began)))
 }
 
 func (p *Peers) addClosedLocked(closed []netip.AddrPort, foreign []sockdiag.Connection) {
@@ -141,7 +168,7 @@ func (p *Peers) addLocked(to netip.AddrPort) bool {
 	if !to.IsValid() || to.Port() == 0 {
 		return false
 	}
-	p.seen.Kubernetes = p.seen.Kubernetes || netip.AddrPortFrom(to.Addr().Unmap(), to.Port()) == kubernetesAPI()
+	p.noteAPILocked(netip.AddrPortFrom(to.Addr().Unmap(), to.Port()))
 	index, found := slices.BinarySearch(p.seen.Ports, to.Port())
 	if found || index >= maxPorts {
 		return false
@@ -151,12 +178,26 @@ func (p *Peers) addLocked(to netip.AddrPort) bool {
 	return true
 }
 
-// kubernetesAPI returns the address that the kubelet gives to every container. It is invalid outside of a pod.
-var kubernetesAPI = sync.OnceValue(func() netip.AddrPort {
-	ip, _ := netip.ParseAddr(os.Getenv("KUBERNETES_SERVICE_HOST"))
-	port, _ := strconv.ParseUint(os.Getenv("KUBERNETES_SERVICE_PORT"), 10, 16)
-	return netip.AddrPortFrom(ip, uint16(port))
-})
+// noteAPILocked keeps a destination that may be the Kubernetes API. Seen decides, when its addresses are known.
+func (p *Peers) noteAPILocked(to netip.AddrPort) {
+	switch api := p.apiLocked(); {
+	case p.seen.Kubernetes:
+	case api.has(to):
+		p.seen.Kubernetes = true
+	case api.mayHave(to):
+		var isNew bool
+		if p.undecided, isNew = withRecent(p.undecided, to); isNew {
+			api.lookUpSoon()
+		}
+	}
+}
+
+func (p *Peers) apiLocked() *apiServer {
+	if p.api == nil {
+		p.api = kubernetesAPI()
+	}
+	return p.api
+}
 
 // outgoing returns the connections that the server has opened to others, and those that other programs have.
 func (s Server) outgoing() (own, foreign []sockdiag.Connection, err error) {

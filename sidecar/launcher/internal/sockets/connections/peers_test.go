@@ -72,3 +72,26 @@ func TestConnectionThatTheServiceClosesFirstCounts(t *testing.T) {
 	}
 	t.Errorf("ports %v, want %d", peers.Seen().Ports, port)
 }
+
+func TestConnectionDuringTheStartIsADestinationAndNotKept(t *testing.T) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	client, err := net.Dial("tcp", listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var peers Peers
+	app := func() Server { return Server{PIDs: []int{os.Getpid()}} }
+	peers.LookDuringStart(app)
+	if seen := peers.Seen(); !slices.Contains(seen.Ports, uint16(listener.Addr().(*net.TCPAddr).Port)) || seen.Kept != 0 {
+		t.Errorf("during the start: %+v", seen)
+	}
+	peers.Count(app)
+	if seen := peers.Seen(); seen.Kept == 0 {
+		t.Errorf("right after the start: %+v", seen)
+	}
+}

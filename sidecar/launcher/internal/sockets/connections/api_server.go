@@ -1,0 +1,122 @@
+package connections
+
+import (
+	"errors"
+	"net/netip"
+	"os"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"hotupgrade.io/launcher/internal/sockets/hostname"
+)
+
+const (
+	serviceName, servicePort = "kubernetes.default.svc", 443
+	lookupPause              = 30 * time.Second
+	maxAddresses             = 256
+)
+
+// An apiServer knows the addresses of the Kubernetes API. The kubelet gives every container that of its Service, but Gardener and
+// AKS may put the name of a load balancer in its place. The addresses of such a name can change.
+type apiServer struct {
+	names  []namedPort
+	lookup func(name string) ([]netip.Addr, error)
+	pause  time.Duration // between two lookups
+
+	mu        sync.Mutex
+	known     []netip.AddrPort // also former ones, because connections last
+	isWanted  bool             // another lookup must follow
+	isLooking bool
+}
+
+type namedPort struct {
+	name string
+	port uint16
+}
+
+// kubernetesAPI has no address outside of a pod.
+var kubernetesAPI = sync.OnceValue(func() *apiServer {
+	return newAPIServer(os.Getenv, func(name string) ([]netip.Addr, error) { return hostname.System().Lookup(name) }, lookupPause)
+})
+
+func newAPIServer(getenv func(string) string, lookup func(string) ([]netip.Addr, error), pause time.Duration) *apiServer {
+	a := &apiServer{lookup: lookup, pause: pause}
+	add := func(host, name string, port uint16) {
+		if ip, err := netip.ParseAddr(host); err == nil {
+			a.known = append(a.known, netip.AddrPortFrom(ip, port))
+		} else if host != "" {
+			a.names = append(a.names, namedPort{name, port})
+		}
+	}
+	host := getenv("KUBERNETES_SERVICE_HOST")
+	port, _ := strconv.ParseUint(getenv("KUBERNETES_SERVICE_PORT"), 10, 16)
+	add(host, host, uint16(port))
+	// Some clients call the Service by its name, whatever the variables say.
+	add(getenv("KUBERNETES_PORT_443_TCP_ADDR"), serviceName, servicePort)
+	if len(a.names) > 0 {
+		a.lookUpSoon()
+	}
+	return a
+}
+
+func (a *apiServer) has(to netip.AddrPort) bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return slices.Contains(a.known, to)
+}
+
+// mayHave reports whether a lookup could show that the destination is the API.
+func (a *apiServer) mayHave(to netip.AddrPort) bool {
+	return slices.ContainsFunc(a.names, func(each namedPort) bool { return each.port == to.Port() })
+}
+
+// lookUpSoon does not wait, because the app may be stopped in its call of connect.
+func (a *apiServer) lookUpSoon() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.isWanted = true
+	if !a.isLooking {
+		a.isLooking = true
+		go a.lookUpWhileWanted()
+	}
+}
+
+func (a *apiServer) lookUpWhileWanted() {
+	for a.beginLookup() {
+		var failures error
+		for _, each := range a.names {
+			found, err := a.lookup(each.name)
+			a.add(found, each.port)
+			failures = errors.Join(failures, err)
+		}
+		if failures != nil {
+			a.lookUpSoon()
+		}
+		time.Sleep(a.pause)
+	}
+}
+
+func (a *apiServer) beginLookup() bool {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.isLooking, a.isWanted = a.isWanted, false
+	return a.isLooking
+}
+
+func (a *apiServer) add(found []netip.Addr, port uint16) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	for _, ip := range found {
+		a.known, _ = withRecent(a.known, netip.AddrPortFrom(ip.Unmap(), port))
+	}
+}
+
+// withRecent appends a new address, and drops the oldest one if there are too many.
+func withRecent(list []netip.AddrPort, address netip.AddrPort) (after []netip.AddrPort, isNew bool) {
+	if slices.Contains(list, address) {
+		return list, false
+	}
+	return append(list[max(0, len(list)+1-maxAddresses):], address), true
+}
