@@ -22,8 +22,8 @@ from hotupgrade_operator.admission.injection import (
     keeper_container,
     probe_gate,
     removal,
-    scale_down,
     twin_container,
+    volume_lists,
 )
 from hotupgrade_operator.admission.injection.file_containers import with_image
 from hotupgrade_operator.admission.injection.inputs import Injection
@@ -173,7 +173,7 @@ def inject(pod: Object, injection: Injection) -> Object:
         objects_of_others=[each.name for each in watched.objects if each.of_others],
     )
     annotations = service_mesh.exclude_ports(_without_other_version(after, injection.boot), ports)
-    annotations = scale_down.add_volumes(annotations, containers.VOLUMES_ON_DISK)
+    annotations = volume_lists.add_volumes(annotations)
     after = with_record(after, record, annotations)
     support = injection.twin_support
     return _completed(after, support, is_whole_image(injection.spec.artifact), injection.stop_first)

@@ -5,8 +5,8 @@ from collections.abc import Iterable
 
 from hotupgrade_api.injection_record import InjectionRecord
 from hotupgrade_api.pod_layout import BOOT_AND_AGENT, ENV_RESERVED_MEMORY, WATCHED_VOLUME
-from hotupgrade_operator.admission.injection import scale_down
-from hotupgrade_operator.admission.injection.containers import VOLUMES, VOLUMES_ON_DISK
+from hotupgrade_operator.admission.injection import volume_lists
+from hotupgrade_operator.admission.injection.containers import VOLUMES
 from hotupgrade_operator.admission.injection.launcher_command import (
     APP_ENV,
     END,
@@ -48,7 +48,7 @@ def without_injection(pod: Object, record: InjectionRecord) -> Object:
         secrets, added = spec.get("imagePullSecrets") or [], set(record.pull_secrets)
         spec["imagePullSecrets"] = [s for s in secrets if s.get("name") not in added]
     metadata = pod.get("metadata", {})
-    annotations = scale_down.remove_volumes(annotations_of(pod), VOLUMES_ON_DISK)
+    annotations = volume_lists.remove_volumes(annotations_of(pod))
     annotations = service_mesh.include_ports(annotations, agent_ports(init))
     return {**pod, "metadata": {**metadata, "annotations": annotations}, "spec": spec}
 

@@ -1,4 +1,4 @@
-"""The cluster autoscaler takes a node away though its pods have volumes of ours."""
+"""Our volumes keep no node from the cluster autoscaler, and are in no backup of Velero."""
 
 import pytest
 
@@ -8,6 +8,7 @@ from hotupgrade_operator.admission.injection.inject import inject, not_injected
 from tests.worlds.admitted_pods import Pod, pod, what
 
 SAFE = "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"
+OPT_IN, OPT_OUT = "backup.velero.io/backup-volumes", "backup.velero.io/backup-volumes-excludes"
 
 
 def keeps_its_node(found: Pod) -> bool:
@@ -32,3 +33,25 @@ def test_volumes_of_ours_keep_no_pod_on_its_node_and_the_users_own_word_stays(
     again = not_injected(after, InjectionRecord(refused="why"))
     del again["metadata"]["annotations"][ANNOTATION_INJECTED]
     assert again["metadata"]["annotations"].get(SAFE) == own
+
+
+def copied(found, by_default):
+    """The emptyDirs that Velero copies: GetVolumesByPod in its util/podvolume."""
+    notes = found["metadata"].get("annotations", {})
+    if not by_default:
+        return notes.get(OPT_IN)
+    excluded = notes.get(OPT_OUT, "").split(",")
+    volumes = found["spec"]["volumes"]
+    return [each["name"] for each in volumes if "emptyDir" in each and each["name"] not in excluded]
+
+
+@pytest.mark.parametrize("by_default", [True, False])
+@pytest.mark.parametrize("own", [{}, {OPT_OUT: "cache"}, {OPT_IN: "files"}])
+def test_backup_has_the_same_volumes_as_that_of_a_plain_pod(own, by_default):
+    before = pod()
+    before["spec"]["volumes"] = [{"name": name, "emptyDir": {}} for name in ("cache", "files")]
+    before["metadata"]["annotations"] = dict(own)
+    after = inject(before, what())
+    assert copied(after, by_default) == copied(before, by_default)
+    again = not_injected(after, InjectionRecord(refused="why"))["metadata"]["annotations"]
+    assert {key: again[key] for key in again if key != ANNOTATION_INJECTED} == own
