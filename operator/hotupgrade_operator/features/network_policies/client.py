@@ -86,7 +86,7 @@ class NetworkPolicyClient:
 
 def endpoint_of(pod: Pod, namespace_labels: dict[str, str]) -> connections.Endpoint:
     if pod.spec.host_network:  # no policy selects a pod in its node's network
-        return connections.Endpoint(pod.status.pod_ip)
+        return connections.Endpoint(pod.status.pod_ip, is_node=True)
     containers: Sequence[Any] = (*pod.spec.init_containers, *pod.spec.containers)
     ports = tuple(
         connections.NamedPort(port.name, port.container_port, port.protocol)

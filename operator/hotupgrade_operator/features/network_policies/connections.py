@@ -47,10 +47,11 @@ class PodEndpoint:
 @dataclass(frozen=True)
 class Endpoint:
     """One end of a connection. Without a pod, it is a Service or a host outside the cluster.
-    Without an address, it is a host name."""
+    Without an address, it is a host name. is_node: it is a pod in its node's network."""
 
     address: str = ""
     pod: PodEndpoint | None = None
+    is_node: bool = False
 
 
 @dataclass(frozen=True)
@@ -93,7 +94,7 @@ class Decisions:
     ) -> Decision:
         if pod is None:
             return Decision(Allowed.YES)  # policies select only pods
-        to = (other.address, other.pod and other.pod.identity)
+        to = (other.address, other.is_node, other.pod and other.pod.identity)
         key = (direction, pod.identity, to, connection.port, connection.protocol)
         if key not in self._known:
             selecting = tuple(
@@ -132,8 +133,8 @@ def _peer(peer: Peer, other: Endpoint, policy: Policy) -> Allowed:
             return Allowed.MAYBE
         if not peer.ip_block.contains(other.address):
             return Allowed.NO
-        # Network plugins differ in whether a block of addresses includes pods.
-        return Allowed.MAYBE if other.pod else Allowed.YES
+        # Network plugins differ in whether a block of addresses includes pods and nodes.
+        return Allowed.MAYBE if other.pod or other.is_node else Allowed.YES
     if other.pod is None:
         return Allowed.MAYBE  # the address may be that of a Service, which leads to pods
     if peer.namespace_selector is None:

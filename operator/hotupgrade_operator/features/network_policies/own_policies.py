@@ -8,13 +8,12 @@ operator runs.
 
 import hashlib
 from collections.abc import Iterator, Mapping
-from ipaddress import ip_network
 
 import msgspec
 
 from hotupgrade_api import resource
 from hotupgrade_api.revision import program_of
-from hotupgrade_operator.features.network_policies.connections import Decisions, Endpoint
+from hotupgrade_operator.features.network_policies.connections import Decisions
 from hotupgrade_operator.features.network_policies.paths import DNS_PORTS, NetworkView
 from hotupgrade_operator.features.network_policies.types import (
     API_VERSION,
@@ -62,10 +61,11 @@ def desired_policies(
     if network.mode is not resource.NetworkPolicyMode.MANAGE:
         return ()
     agents = tuple(Port(port=port) for port in sorted(set(view.agent_ports.values())))
+    # No peer selects an operator in its node's network everywhere: with Cilium, a block of
+    # addresses matches no node. The agent accepts only the operator's certificate.
+    peers = () if view.operator.is_node else (operator,)
     ingress = Spec(
-        ingress=(
-            IngressRule(peers=(_host_network_peer(view.operator) or operator,), ports=agents),
-        ),
+        ingress=(IngressRule(peers=peers, ports=agents),),
         policy_types=(Direction.INGRESS,),
     )
     egress = Spec(egress=tuple(_egress(network, view)), policy_types=(Direction.EGRESS,))
@@ -100,13 +100,6 @@ def _peer(rule: resource.EgressRule) -> Peer:
         pod_selector=LabelSelector(rule.pod_labels) if rule.pod_labels else None,
         namespace_selector=LabelSelector(rule.namespace_labels) if rule.namespace_labels else None,
     )
-
-
-def _host_network_peer(operator: Endpoint) -> Peer | None:
-    """Selects an operator in its node's network by address, as no pod selector matches it."""
-    if not operator.address or operator.pod is not None:
-        return None
-    return Peer(ip_block=IPBlock(str(ip_network(operator.address))))
 
 
 def _selecting(view: NetworkView, pods: list[str], direction: Direction) -> list[Policy]:

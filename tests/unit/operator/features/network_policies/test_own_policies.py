@@ -121,14 +121,17 @@ def test_own_policies_allow_only_the_needed_paths() -> None:
         assert decisions.decide(Connection(end, Endpoint("10.9.0.1"), 22)).allowed is Allowed.NO
 
 
-def test_operator_in_the_host_network_is_allowed_by_its_address() -> None:
-    operator = Endpoint("192.0.2.7")
-    view = replace(VIEW, policies=(DENY_IN,), operator=operator)
+@pytest.mark.parametrize("rules", [[], [{"from": [{"ipBlock": {"cidr": "192.0.2.0/24"}}]}]])
+def test_operator_in_the_host_network_gets_a_rule_that_needs_no_address(rules) -> None:
+    """With Cilium, a block of addresses matches no node. That also applies to the user's block."""
+    users = policy("users", policyTypes=["Ingress"], ingress=rules)
+    operator = Endpoint("192.0.2.7", is_node=True)
+    view = replace(VIEW, policies=(users,), operator=operator)
     (made,) = desired_policies("web", resource.NetworkPolicy(mode=MANAGE), view, ALL, PEER)
-    open_to = view.agent_path("web-1")
-    assert open_to.decide(Decisions((DENY_IN, made))).allowed is Allowed.YES
-    stranger = Connection(Endpoint("192.0.2.8"), VIEW.pods["web-1"], 9440)
-    assert Decisions((DENY_IN, made)).decide(stranger).allowed is Allowed.NO
+    assert [rule.peers for rule in made.spec.ingress] == [()]
+    assert view.agent_path("web-1").is_open(Decisions((users, made)))
+    to_app = Connection(operator, VIEW.pods["web-1"], 8080)
+    assert Decisions((made,)).decide(to_app).allowed is Allowed.NO
 
 
 def test_dns_is_allowed_only_if_the_host_is_a_name() -> None:
