@@ -15,7 +15,7 @@ SERVICES = {
     "the coordination service etcd": (2379,),
     "the coordination service ZooKeeper": (2181, 2281),
     "an MQTT broker": (1883, 8883),
-    "the broker ActiveMQ": (61616,),
+    "the broker ActiveMQ": (61616, 61617),  # with TLS, as in Amazon MQ
 }
 BY_PORT = {port: name for name, ports in SERVICES.items() for port in ports}
 KUBERNETES = "the Kubernetes API"

@@ -68,6 +68,7 @@ def test_pods_without_an_old_process_go_back_side_by_side():
     [
         ({"connects_to": [53, 8500]}, "Consul"),
         ({"connects_to": [1883]}, "MQTT"),
+        ({"connects_to": [61617]}, "ActiveMQ"),
         ({"calls_kubernetes": True}, "the Kubernetes API"),
         ({"surge": 0}, "maxSurge is 0"),
     ],
