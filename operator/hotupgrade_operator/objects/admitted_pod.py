@@ -15,7 +15,7 @@ from hotupgrade_operator.objects.workload_reader import read_spec
 Fields = dict[str, object]  # by path
 
 TOKEN_VOLUME = re.compile(r"\A(kube-api-access)-\w{5}\Z")  # its end is random
-KEYS = ("mountPath", "name")  # that identify an item of a list
+KEYS = ("mountPath", "name", "conditionType")  # that identify an item of a list
 ANNOTATIONS = "metadata.annotations"
 
 

@@ -15,7 +15,12 @@ from hotupgrade_api.pod_layout import AGENT_CONTAINER
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.controller.observe.agent_poller import NOT_CALLED, AgentPoller, Answer
-from hotupgrade_operator.objects.kube.pod_status import is_node_lost, ready_since, unready_since
+from hotupgrade_operator.objects.kube.pod_status import (
+    has_outdated_gate,
+    is_node_lost,
+    ready_since,
+    unready_since,
+)
 from hotupgrade_operator.objects.pod import RESTORE_HELPER, Pod
 from hotupgrade_operator.objects.records.injection_record import read_record
 from hotupgrade_operator.objects.twin_pod import read_twin_pod
@@ -113,6 +118,7 @@ def _without_agent(pod: Pod, writes: _Writes) -> PodObservation:
         ready=pod.ready,
         unready_since="" if pod.is_agent_newer(unready) else unready,
         ready_since=ready_since(pod.status.conditions),
+        has_outdated_gate=has_outdated_gate(pod.status.conditions),
         probes_are_gated=pod.spec.probes_are_gated(record.container),
         has_readiness_gate=record.stop_first or pod.spec.has_readiness_gate(record.container),
         termination=pod.spec.termination(record.container),

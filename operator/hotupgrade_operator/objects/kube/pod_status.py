@@ -7,6 +7,15 @@ import msgspec
 
 UNREADY = re.compile(r"containers with unready status: \[(.+)\]")  # the kubelet's message
 NOT_STARTED = ("CreateContainerError", "RunContainerError", "StartError")
+# The readiness gates that wait until a load balancer of AWS or Google sends clients to the pod.
+LOAD_BALANCER_GATES = (
+    "target-health.elbv2.k8s.aws/",
+    "target-health.alb.ingress.k8s.aws/",
+    "cloud.google.com/load-balancer-neg-ready",
+)
+# The reasons of AWS that are about the load balancer, such as Elb.RegistrationInProgress. Those
+# about the app begin with "Target.".
+OF_LOAD_BALANCER = "Elb."
 
 
 class Waiting(msgspec.Struct, frozen=True, gc=False):
@@ -82,18 +91,40 @@ def is_node_lost(conditions: Iterable[PodCondition]) -> bool:
 
 def unready_since(conditions: Sequence[PodCondition], ignored: set[str]) -> str:
     """Returns since when the pod is unready, in RFC 3339. Returns "" if it is ready, or is unready
-    only because of the ignored containers or a lost node."""
-    for each in () if is_node_lost(conditions) else conditions:
+    only because of the ignored containers, a lost node, or a load balancer that registers it."""
+    for each in () if is_node_lost(conditions) or _is_being_registered(conditions) else conditions:
         if each.type == "Ready" and each.status == "False":
             named = UNREADY.fullmatch(each.message)
             return "" if named and set(named[1].split()) <= ignored else each.since
     return ""
 
 
+def _is_being_registered(conditions: Sequence[PodCondition]) -> bool:
+    """AWS registers a pod again after it was unready, and closes its gate for up to minutes."""
+    closed = [each for each in _gates(conditions) if each.status != "True"]
+    is_waiting = bool(closed) and all(each.reason.startswith(OF_LOAD_BALANCER) for each in closed)
+    return is_waiting and _true("ContainersReady", conditions) is not None
+
+
+def has_outdated_gate(conditions: Sequence[PodCondition]) -> bool:
+    """Returns whether a load balancer's gate opened before the containers last turned ready. It
+    stays open while they are unready, although the load balancer drops the pod."""
+    ready = _true("ContainersReady", conditions)
+    return ready is not None and any(each.since < ready.since for each in _gates(conditions))
+
+
+def _gates(conditions: Iterable[PodCondition]) -> list[PodCondition]:
+    return [each for each in conditions if each.type.startswith(LOAD_BALANCER_GATES)]
+
+
+def _true(kind: str, conditions: Iterable[PodCondition]) -> PodCondition | None:
+    return next((each for each in conditions if (each.type, each.status) == (kind, "True")), None)
+
+
 def ready_since(conditions: Iterable[PodCondition]) -> str:
     """Returns since when the pod is ready, in RFC 3339, or "" if it is not."""
-    ready = (each for each in conditions if (each.type, each.status) == ("Ready", "True"))
-    return next((each.since for each in ready), "")
+    ready = _true("Ready", conditions)
+    return ready.since if ready else ""
 
 
 def resize_problem(conditions: Iterable[PodCondition]) -> str:

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from hotupgrade_api.resource import ArtifactRequires, StrategyType
 from hotupgrade_operator.objects.app_init_containers import TEMPORARY
+from hotupgrade_operator.objects.kube.pod_status import LOAD_BALANCER_GATES
 from hotupgrade_operator.objects.kube.pod_template import POD_SPEC
 from hotupgrade_operator.release.delivery.facts import Facts
 from hotupgrade_operator.release.delivery.fields import FIELDS
@@ -13,13 +14,7 @@ from hotupgrade_operator.release.model.delivery import Finding
 HANDED_OVER = ("TCP", "UDP")
 # These gates wait until a load balancer knows the pod's address, or belong to OpenKruise. They say
 # nothing about a version.
-GATES_OF_THE_POD = (
-    "target-health.elbv2.k8s.aws/",
-    "target-health.alb.ingress.k8s.aws/",
-    "cloud.google.com/load-balancer-neg-ready",
-    "InPlaceUpdateReady",
-    "KruisePodReady",
-)
+GATES_OF_THE_POD = (*LOAD_BALANCER_GATES, "InPlaceUpdateReady", "KruisePodReady")
 
 
 def rolling_strategy(facts: Facts) -> Iterator[Finding]:

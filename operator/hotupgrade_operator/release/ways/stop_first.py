@@ -53,6 +53,9 @@ from hotupgrade_operator.release.model.wanted import AssessedPod, Release, Wante
 from hotupgrade_operator.release.ways import keeper
 
 START_SECONDS = 120.0  # a pod that takes longer may never find a node
+# A load balancer drops an unready pod, and takes it back only after its own health checks. If the
+# next pod stopped before that, the load balancer could have none left.
+LOAD_BALANCER_SECONDS = 60
 NOT_BEGUN = (Standing.WAITING, Standing.OTHER, Standing.UNREACHABLE)
 BEFORE_START = (PodState.STAGED, PodState.STARTING, PodState.STOPPING, PodState.STOPPED)
 
@@ -358,12 +361,12 @@ def _is_available(wanted: Wanted, memory: Memory, pod: AssessedPod, now: datetim
     if pod.is_stopping_first and _has_permit(pod, Permit.WITHDRAW):
         return False
     since, rules = pod.ready_since, wanted.delivery.rules
+    seconds = max(rules.min_ready_seconds, LOAD_BALANCER_SECONDS if pod.has_outdated_gate else 0)
     if (progress := pod.progress) and pod.stop and pod.stop.started:
         released = progress.weighted_at or progress.flipped_at or progress.finished_at
         since = max(since, format_time(datetime.fromtimestamp(released, UTC)))
-        seconds = max(rules.min_ready_seconds, wanted.first_wave_seconds)
-        rules = dataclasses.replace(rules, min_ready_seconds=seconds)
-    return rules.is_available(since, now)
+        seconds = max(seconds, wanted.first_wave_seconds)
+    return dataclasses.replace(rules, min_ready_seconds=seconds).is_available(since, now)
 
 
 def _may_stop_out_of_turn(wanted: Wanted, memory: Memory, pod: AssessedPod) -> bool:

@@ -122,6 +122,17 @@ def test_mirror_token_and_records_are_no_differences():
     assert not of_release(change)
 
 
+def test_order_of_readiness_gates_is_no_difference():
+    """The AWS Load Balancer Controller adds one for each target group, in any order."""
+
+    def change(pod, app):
+        groups = sorted("ab", reverse=app["image"] == "app:2.0")
+        gates = [{"conditionType": f"target-health.elbv2.k8s.aws/{each}"} for each in groups]
+        pod["spec"]["readinessGates"] = gates
+
+    assert not of_release(change)
+
+
 def test_annotation_that_a_container_reads_is_a_difference():
     def change(pod, app):
         pod["metadata"]["annotations"]["v"] = app["image"]
