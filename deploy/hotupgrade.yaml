@@ -2302,6 +2302,8 @@ spec:
                   - type
                   - status
                   - reason
+            default:
+              observedGeneration: 0
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 63
           message: 'must have at most 63 characters: it is the value of the label hotupgrade.io/name'
@@ -3087,6 +3089,9 @@ metadata:
     app.kubernetes.io/version: "0.3.0"
     app.kubernetes.io/managed-by: Helm
     helm.sh/chart: hotupgrade-0.3.0
+  annotations:
+    # Otherwise AKS edits each namespaceSelector, and Helm 4 reports a conflict at the next upgrade.
+    admissions.enforcer/disabled: "true"
 webhooks:
 - name: inject.hotupgrade.io
   admissionReviewVersions: [v1]

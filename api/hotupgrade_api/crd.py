@@ -60,7 +60,10 @@ def definition() -> Schema:
     ]
     # The status has no rules: only the operator writes it, and the API server limits the estimated
     # cost of all rules.
-    schema = _object(spec=_root(HotUpgradeSpec, RULES), status=_root(HotUpgradeStatus, {}))
+    status = _root(HotUpgradeStatus, {})
+    # Flux and Helm take an object without this field for ready, although no operator has seen it.
+    status["default"] = {"observedGeneration": 0}
+    schema = _object(spec=_root(HotUpgradeSpec, RULES), status=status)
     version = {
         "subresources": {"status": {}},
         "additionalPrinterColumns": columns,

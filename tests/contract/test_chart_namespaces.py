@@ -64,3 +64,11 @@ def test_value_must_be_a_list_of_names(value):
     with pytest.raises(subprocess.CalledProcessError) as refused:
         render(f"namespaces={value}")
     assert "namespaces" in refused.value.stderr
+
+
+@pytest.mark.parametrize("values", [ALL, LIMITED])
+def test_aks_leaves_the_selectors_to_helm_also_before_the_first_list(values):
+    found = [each for each in objects(*values) if each["kind"].endswith("WebhookConfiguration")]
+    assert {each["metadata"]["annotations"]["admissions.enforcer/disabled"] for each in found} == {
+        "true"
+    }

@@ -61,3 +61,7 @@ def test_rules_stand_in_bounded_lists_and_maps_only() -> None:
 def test_no_rule_stands_in_the_status() -> None:
     rules = "x-kubernetes-validations"
     assert not [path for path, n in nodes(SCHEMA["properties"]["status"]) if rules in n]
+
+
+def test_new_object_is_in_progress_for_kstatus_until_an_operator_has_seen_it() -> None:
+    assert SCHEMA["properties"]["status"]["default"] == {"observedGeneration": 0}

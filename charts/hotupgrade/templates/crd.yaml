@@ -2211,6 +2211,8 @@ spec:
                   - type
                   - status
                   - reason
+            default:
+              observedGeneration: 0
         x-kubernetes-validations:
         - rule: self.metadata.name.size() <= 63
           message: 'must have at most 63 characters: it is the value of the label hotupgrade.io/name'

@@ -4,6 +4,9 @@ metadata:
   name: {{ include "hotupgrade.fullname" . | quote }}
   labels:
     {{- include "hotupgrade.labels" . | nindent 4 }}
+  annotations:
+    # Otherwise AKS edits each namespaceSelector, and Helm 4 reports a conflict at the next upgrade.
+    admissions.enforcer/disabled: "true"
 webhooks:
 {{- if .Values.images.follow }}
 {{- $controllers := list "system:kube-controller-manager" }}
