@@ -1,7 +1,8 @@
 # The health of workloads, for Argo CD's ConfigMap argocd-cm; see docs/gitops.md.
 # It replaces Argo CD's own check of these kinds in all applications. A workload is Healthy when
 # `kubectl rollout status` would succeed. One that hotupgrade holds is also Healthy while its upgrade
-# is paused, so that the sync ends and a revert arrives, and Degraded once its image is rejected.
+# is paused and all pods are available, so that the sync ends and a revert arrives. It is Degraded
+# once its image is rejected.
 data:
   resource.customizations.health.apps_Deployment: &check |
     local meta, spec, status = obj.metadata, obj.spec, obj.status or {}
@@ -11,14 +12,34 @@ data:
     local function waits(what)
       return {status = "Progressing", message = "waiting until " .. what}
     end
+    -- Argo CD has no string library. A text that begins so sorts between these two.
+    local function begins(text, start)
+      return text >= start and text < start .. "\127"
+    end
 
-    local is_held = (meta.labels or {})["hotupgrade.io/held"] ~= nil
-    local hold = is_held and (meta.annotations or {})["hotupgrade.io/hold-state"] or ""
+    -- While no operator runs, the annotations stay, also if the workload gets another image.
+    local notes, hold = meta.annotations or {}, ""
+    if (meta.labels or {})["hotupgrade.io/held"] ~= nil then
+      for _, each in ipairs(spec.template.spec.containers) do
+        local record = '{"container":"' .. each.name .. '","image":"' .. (each.image or "") .. '"'
+        if begins(notes["hotupgrade.io/hold"] or "", record) then
+          hold = notes["hotupgrade.io/hold-state"] or ""
+        end
+      end
+    end
     if hold == "Paused" then
+      local needed, available = spec.replicas or 1, count("availableReplicas")
+      if obj.kind == "StatefulSet" then
+        available = count("readyReplicas")
+      elseif obj.kind == "DaemonSet" then
+        needed, available = count("desiredNumberScheduled"), count("numberAvailable")
+      end
+      if available < needed then
+        return waits("every pod is available")
+      end
       return {status = "Healthy", message = "hotupgrade: the upgrade is paused or measured"}
     end
-    -- Argo CD has no string library. "Failed: why" sorts between these two.
-    if hold >= "Failed:" and hold < "Failed;" then
+    if begins(hold, "Failed:") then
       return {status = "Degraded", message = "hotupgrade: " .. hold}
     end
     if spec.paused then

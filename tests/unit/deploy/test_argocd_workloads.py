@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from hotupgrade_operator.objects.records.hold import Hold, HoldState, metadata_patch
+from hotupgrade_operator.objects.records.hold import Hold, HoldRecord, HoldState, metadata_patch
 from tests.unit.deploy.argocd import ROOT, run
 
 SCRIPTS = yaml.safe_load((ROOT / "deploy/argocd/workloads.yaml").read_text())["data"]
@@ -12,6 +12,12 @@ COUNTS = {  # of all pods, the updated ones, and the available ones
     "StatefulSet": ("replicas", "updatedReplicas", "readyReplicas"),
     "DaemonSet": ("desiredNumberScheduled", "updatedNumberScheduled", "numberAvailable"),
 }
+CONTAINERS = [{"name": "proxy", "image": "proxy:1"}, {"name": "web", "image": "web:2"}]
+
+
+def held(state, image="web:2"):
+    record = HoldRecord("web", image, good_image="web:1", rest="")
+    return metadata_patch("web", Hold(state, record, failure=f"{image} was rolled back"))
 
 
 def health(kind, counts=(2, 0, 2), metadata=None, status=None, **spec):
@@ -19,7 +25,7 @@ def health(kind, counts=(2, 0, 2), metadata=None, status=None, **spec):
     workload = {
         "kind": kind,
         "metadata": {"generation": 2, **(metadata or {})},
-        "spec": {"replicas": 2, **spec},
+        "spec": {"replicas": 2, "template": {"spec": {"containers": CONTAINERS}}, **spec},
         "status": {"observedGeneration": 2, **counted, **(status or {})},
     }
     return run(SCRIPTS[f"resource.customizations.health.apps_{kind}"], workload).status
@@ -55,5 +61,18 @@ def test_rules_of_each_kind_apply():
     ],
 )
 def test_held_workload_shows_the_state_of_its_hold(kind, state, expected):
-    patch = metadata_patch("web", Hold(state, failure="web:2 was rolled back"))
-    assert health(kind, metadata=patch) == expected
+    assert health(kind, metadata=held(state)) == expected
+
+
+@pytest.mark.parametrize("kind", COUNTS)
+def test_pause_that_no_operator_ends_does_not_hide_missing_pods(kind):
+    found = {health(kind, (2, 0, available), held(HoldState.PAUSED)) for available in (0, 1)}
+    assert found == {"Progressing"}
+
+
+@pytest.mark.parametrize("kind", COUNTS)
+@pytest.mark.parametrize("state", [HoldState.PAUSED, HoldState.FAILED])
+@pytest.mark.parametrize("image", ["web:1.9", "web:2.1", "web:"])
+def test_hold_says_nothing_about_an_image_that_came_without_the_operator(kind, state, image):
+    assert health(kind, (2, 1, 2), held(state, image)) == "Progressing"
+    assert health(kind, (2, 2, 2), held(state, image)) == "Healthy"
