@@ -155,6 +155,12 @@ async def _in_time(address: str, request: Awaitable[T]) -> T:
             return await request
     except (TimeoutError, OSError) as error:
         why = str(error) or type(error).__name__
+        if isinstance(error, ConnectionResetError):  # later resets are CannotExchange
+            why = (
+                "the connection was closed during the TLS handshake; if the pod is in a service "
+                "mesh, that must accept clients from outside on this port: see "
+                "docs/cluster.md#service-meshes"
+            )
         raise AgentUnreachable(f"cannot reach the agent at {address}: {why}") from error
 
 

@@ -15,6 +15,7 @@ import uvloop
 from hotupgrade_agent.certificate import make_pem
 from hotupgrade_api import tls
 from hotupgrade_operator.clients.agents import connection as agent_connection
+from hotupgrade_operator.clients.agents.client import Agents, AgentUnreachable
 from hotupgrade_operator.clients.agents.connection import (
     MAX_BYTES,
     MAX_TOTAL_BYTES,
@@ -194,6 +195,15 @@ async def test_answer_that_cannot_be_used(answer: bytes, why: str) -> None:
     async with listening(server) as address:
         with pytest.raises(CannotExchange, match=why):
             await used.request("GET", address, "/v1/status", None)
+
+
+async def test_connection_that_a_mesh_refuses_is_explained() -> None:
+    """In mode STRICT, the proxy of Istio's ambient mode accepts it, and closes it."""
+    agents = Agents(reviewer=None)  # no token comes
+    agents.set_tls_context(context())
+    async with await asyncio.start_server(lambda _, out: out.close(), "127.0.0.1", 0) as proxy:
+        with pytest.raises(AgentUnreachable, match="service mesh"):
+            await agents.status(f"127.0.0.1:{proxy.sockets[0].getsockname()[1]}", "uid")
 
 
 async def test_large_answers_that_never_end_make_room_for_others() -> None:
