@@ -156,7 +156,7 @@ cluster: cluster-build  ## opens a shell in the cluster of the e2e tests, with K
 
 ##@ Long tests, which CI does not run
 
-LONG := test-publish test-variations e2e-long e2e-mesh e2e-gitops e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
+LONG := test-publish test-variations e2e-long e2e-mesh e2e-gitops e2e-flux e2e-kyverno e2e-nodes e2e-quickstart e2e-oldest e2e-ipv6 e2e-cgroup2 stories race soak fuzz test-model test-kernels test-releases test-jaeger conformance images-conformance programs-conformance
 test-long: FUZZTIME := 20s
 test-long:  ## runs all long tests, also after a failure, for hours; needs root. LONG="race soak"
 	@code=0; results=; for target in $(LONG); do began=$$(date +%s); \
@@ -179,6 +179,10 @@ e2e-mesh: cluster-build  ## runs all tests with Istio's sidecars, in mode STRICT
 e2e-gitops: cluster-build  ## releases and reverts with Argo CD's real controller; needs root and micromamba
 	$(BIN)/python -m tests.cluster.conda argocd-cli redis-server
 	$(IN_OWN_CLUSTER) tests/e2e/gitops.py
+
+e2e-flux: cluster-build  ## releases with Flux's real kustomize-controller, which it builds once; needs root
+	$(BIN)/python -m tests.cluster.flux
+	$(IN_OWN_CLUSTER) tests/e2e/flux.py
 
 e2e-kyverno: cluster-build  ## releases under the policies of the real Kyverno, which it builds once; needs root
 	$(BIN)/python -m tests.cluster.kyverno

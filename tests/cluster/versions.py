@@ -2,6 +2,7 @@
 
 CONTAINERD = "v2.4.2"
 KYVERNO = "v1.19.1"
+FLUX_KUSTOMIZE_CONTROLLER = "v1.9.6"
 DEBIAN_SUITE = "bookworm"
 NEXT_DEBIAN_SUITE = "trixie"
 PYTHON = "3.11"  # of that suite, for the images of agent and operator

@@ -13,6 +13,7 @@ import yaml
 from tests.cluster import conda
 from tests.e2e.cluster import TIMEOUT, Cluster, Object
 from tests.e2e.daemon import running
+from tests.e2e.manifests import schemaless_crd
 from tests.e2e.namespace import Namespace
 
 HOME, API = "argocd", "argoproj.io/v1alpha1"
@@ -129,7 +130,8 @@ class Application:
 
 
 def _configure(home: Namespace) -> None:
-    home.cluster.apply(_crd("Application"), _crd("AppProject"))
+    kinds = ("Application", "AppProject")  # the package has only the program
+    home.cluster.apply(*(schemaless_crd(API, each, f"{each.lower()}s") for each in kinds))
     home.kubectl("wait", "crd", "--all", "--for=condition=Established", TIMEOUT)
     anywhere = {"sourceRepos": ["*"], "destinations": [{"server": "*", "namespace": "*"}]}
     home.apply(
@@ -144,21 +146,6 @@ def _configure(home: Namespace) -> None:
 def _object(version: str, kind: str, name: str, **rest: object) -> Object:
     metadata = {"name": name, "labels": {"app.kubernetes.io/part-of": "argocd"}}
     return {"apiVersion": version, "kind": kind, "metadata": metadata, **rest}
-
-
-def _crd(kind: str) -> Object:
-    """Without a schema: the package has only the program."""
-    (group, version), plural = API.split("/"), f"{kind.lower()}s"
-    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
-    spec = {
-        "group": group,
-        "scope": "Namespaced",
-        "names": {"kind": kind, "plural": plural},
-        "versions": [{"name": version, "served": True, "storage": True, "schema": schema}],
-    }
-    return _object(
-        "apiextensions.k8s.io/v1", "CustomResourceDefinition", f"{plural}.{group}", spec=spec
-    )
 
 
 def _listens(port: int) -> bool:

@@ -247,3 +247,20 @@ def _pod_spec(name: str, server: Server, options: Options) -> Object:
         "containers": [container],
         "volumes": volumes,
     }
+
+
+def schemaless_crd(api_version: str, kind: str, plural: str) -> Object:
+    """For a kind of another project. Its status is no subresource, so `apply` writes it."""
+    group, version = api_version.split("/")
+    schema = {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": True}}
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": f"{plural}.{group}"},
+        "spec": {
+            "group": group,
+            "scope": "Namespaced",
+            "names": {"kind": kind, "plural": plural},
+            "versions": [{"name": version, "served": True, "storage": True, "schema": schema}],
+        },
+    }
