@@ -8,14 +8,19 @@ from hotupgrade_api.init_run import NAME_PREFIX
 from hotupgrade_api.pod_layout import STORE_MEMORY_VOLUME, STORE_VOLUME
 from hotupgrade_demo.object_store import merge
 from hotupgrade_operator.admission.injection.file_containers import (
+    followed_copier,
     image_container,
     init_copy,
     with_store_memory,
 )
+from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.objects.kube.env_expansion import references
+from hotupgrade_operator.objects.kube.openshift import within_scc
 from hotupgrade_operator.objects.records.hold import ANNOTATION_HOLD, HoldRecord
 from tests.admission import Policy, Request
 from tests.contract.rendered_chart import HOT, OPERATOR
+from tests.worlds import admitted_pods
+from tests.worlds.openshift import RUNTIME_DEFAULT, constrained
 from tools.chart import Object, objects
 
 pytestmark = pytest.mark.needs("Helm")
@@ -211,3 +216,24 @@ def test_values_go_into_memory_if_the_pod_has_the_volume_and_never_into_a_messag
         {"terminationMessagePath": f"{memory['mountPath']}/images/a"},
     ):
         assert refusals_of_added(policies, both | change), change
+
+
+def test_a_container_may_lack_a_seccomp_profile_only_where_an_scc_has_given_the_app_none(policies):
+    plain = constrained(merge(admitted_pods.pod(), {"metadata": {"labels": HOT}}), "anyuid")
+    old = constrained(inject(plain, admitted_pods.what()), "anyuid")
+    (app,) = old["spec"]["containers"]
+    own = within_scc(followed_copier("hotupgrade-image-1", "app:2", "/a", "0" * 16, app), old, app)
+    new = constrained(merge(old, {"spec": {"ephemeralContainers": [own]}}), "anyuid")
+
+    def refused(change):
+        request = Request(OPERATOR, "default", merge(new, change), merge(old, change))
+        return policies["images"].refusals(request)
+
+    assert refused({}) == []
+    profile = {"securityContext": {"seccompProfile": RUNTIME_DEFAULT}}
+    for change in (
+        {"metadata": {"annotations": {"openshift.io/scc": None}}},
+        {"spec": profile},
+        {"spec": {"containers": [merge(app, profile)]}},
+    ):
+        assert refused(change) == ["a container of the operator must be restricted"], change

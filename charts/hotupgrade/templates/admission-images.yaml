@@ -111,13 +111,18 @@ spec:
             mount.name == 'hotupgrade-store-memory' && mount.mountPath == '/hotupgrade/store-memory') &&
           !has(mount.subPath) && !has(mount.subPathExpr)))
     message: a container of the operator may mount only the store, at its usual path
+  # OpenShift's SCC anyuid allows no seccomp profile, and drops one more capability by its name.
   - expression: >-
       variables.added.all(container, has(container.securityContext) &&
         container.securityContext.?readOnlyRootFilesystem.orValue(false) &&
         !container.securityContext.?allowPrivilegeEscalation.orValue(true) &&
         !container.securityContext.?privileged.orValue(false) &&
-        container.securityContext.?capabilities.drop.orValue([]) == ['ALL'] &&
-        container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault')
+        'ALL' in container.securityContext.?capabilities.drop.orValue([]) &&
+        (container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault' ||
+          !has(container.securityContext.seccompProfile) && 'openshift.io/scc' in object.metadata.?annotations.orValue({}) &&
+          !object.spec.?securityContext.seccompProfile.hasValue() &&
+          object.spec.containers.exists(app, !app.?securityContext.seccompProfile.hasValue() &&
+            app.?volumeMounts.orValue([]).exists(mount, mount.name == 'hotupgrade-socket'))))
     message: a container of the operator must be restricted
   # To read a followed image, it has the user of the app's container.
   - expression: >-

@@ -10,7 +10,7 @@ from itertools import pairwise
 
 import msgspec
 
-from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY
+from hotupgrade_api.pod_layout import AGENT_CONTAINER, ENV_RESERVED_MEMORY, ENV_STORE_LIMIT
 from hotupgrade_operator.objects.kube import limit_range
 from hotupgrade_operator.objects.kube.limit_range import Range
 from hotupgrade_operator.objects.kube.pod_resources import (
@@ -183,6 +183,20 @@ def _with_disk(spec: Object, resources: Object, store_limit_bytes: int) -> Objec
     if is_limited or DISK in resource_names(spec, "requests"):
         after["requests"] = {**resources.get("requests", {}), DISK: DISK_REQUEST}
     return after
+
+
+def with_disk_requested(container: Object) -> Object:
+    """Makes boot or agent request all of its disk limit, if another webhook has lowered the limit
+    to the request, as GKE Autopilot does. The kubelet would evict the pod once the store grows."""
+    resources = container.get("resources") or {}
+    amounts = [(resources.get(kind) or {}).get(DISK) for kind in ("requests", "limits")]
+    if amounts != [DISK_REQUEST, DISK_REQUEST]:
+        return container
+    store = (each["value"] for each in container.get("env", ()) if each["name"] == ENV_STORE_LIMIT)
+    if (limit := next(store, "")).isdecimal():
+        disk = {DISK: str(int(limit) + LOG_BYTES)}
+        resources = resources | {kind: resources[kind] | disk for kind in ("requests", "limits")}
+    return {**container, "resources": resources}
 
 
 def _as_dict(amounts: Amounts) -> dict[str, str]:

@@ -16,7 +16,7 @@ from hotupgrade_api.resource import HotUpgradeSpec
 from hotupgrade_operator.admission.injection import agent_user
 from hotupgrade_operator.admission.injection.container_resources import CAP_OPTION, Allocation
 from hotupgrade_operator.admission.injection.inputs import Injection
-from hotupgrade_operator.objects.kube import service_mesh
+from hotupgrade_operator.objects.kube import openshift, service_mesh
 from hotupgrade_operator.objects.kube.env_expansion import literal
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records import running_version
@@ -47,10 +47,10 @@ Secrets = Mapping[str, str]  # names of Secrets, by volume
 
 
 def boot_and_agent(
-    spec: Object, app: Object, injection: Injection, health: HealthDefault, allocation: Allocation
+    pod: Object, app: Object, injection: Injection, health: HealthDefault, allocation: Allocation
 ) -> list[Object]:
-    """`spec` is the pod's, without boot and agent. `app` is the app's container in it."""
-    common = _common(spec, injection, allocation)
+    """`pod` is not injected yet. `app` is the app's container in it."""
+    common = openshift.within_scc(_common(pod["spec"], injection, allocation), pod, app)
     common["env"] += _volumes_of(app)
     boot = {**common, "name": layout.BOOT_CONTAINER, "command": [*BOOT]}
     return [boot, _agent(common, injection, health, allocation)]

@@ -28,9 +28,10 @@ from hotupgrade_api.twin import Mounts
 from hotupgrade_operator.admission.injection import agent_user, containers
 from hotupgrade_operator.admission.injection.agent_user import IMAGE_UID
 from hotupgrade_operator.admission.injection.removal import as_written
+from hotupgrade_operator.objects.kube import openshift
 from hotupgrade_operator.objects.kube.env_expansion import literal, references
 from hotupgrade_operator.objects.kube.quantity import parse_quantity
-from hotupgrade_operator.objects.kube.resource import Object, annotations_of
+from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.release.model.image_source import image_source
 from hotupgrade_operator.release.model.resolution import Comparison
 
@@ -50,7 +51,6 @@ AS_INIT = (
 )
 SOURCES = ("configMapRef", "secretRef")
 KEYS = ("configMapKeyRef", "secretKeyRef")
-OPENSHIFT = "openshift.io/scc"  # an annotation that OpenShift sets before it calls webhooks
 
 
 def image_container(
@@ -258,6 +258,6 @@ def _security_of_boot(pod: Object, boot: Object) -> Object:
     UID, it comes from boot's image, or OpenShift adds it to each container."""
     user = agent_user.run_as_user(pod["spec"])
     by_pod = (pod["spec"].get("securityContext") or {}).get("runAsUser")
-    if user is not None or by_pod is not None or OPENSHIFT in annotations_of(pod):
+    if user is not None or by_pod is not None or openshift.assigns_users(pod):
         return dict(boot["securityContext"])
     return {**boot["securityContext"], "runAsUser": agent_user.IMAGE_UID}

@@ -133,7 +133,7 @@ def inject(pod: Object, injection: Injection) -> Object:
     own_volumes = containers.volumes(allocation.store_limit_bytes, mounted)
     watched = watches(app, before, injection.spec.restart_on)
     spec["volumes"] = [*(spec.get("volumes") or []), *own_volumes, *watched.volumes]
-    boot, agent = containers.boot_and_agent(before, app, injection, health, allocation)
+    boot, agent = containers.boot_and_agent(pod, app, injection, health, allocation)
     agent = watched.added_to(agent)
     if follows_workload(injection.spec.artifact):
         own = [containers.with_boot_as_hook(agent)]
@@ -219,7 +219,8 @@ def inject_again(pod: Object, support: TwinSupport = SUPPORTED) -> Object:
     """
     after = copy.deepcopy(_plain(pod))
     init = after["spec"]["initContainers"]
-    own = [c for c in init if c["name"] in layout.BOOT_AND_AGENT]
+    ours = (c for c in init if c["name"] in layout.BOOT_AND_AGENT)
+    own = [container_resources.with_disk_requested(each) for each in ours]
     rest = {**pod, "spec": _spec_of_others(after)}
     eligibility.check_pod(rest, removal.agent_ports(init))
     after["spec"]["initContainers"] = _placed(rest["spec"]["initContainers"], own)

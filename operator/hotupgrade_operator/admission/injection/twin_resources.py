@@ -7,7 +7,7 @@ explicit 0: a missing one would default to the limit, and autoscalers need one i
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from hotupgrade_operator.admission.injection.container_resources import reserved_memory
+from hotupgrade_operator.admission.injection.container_resources import DISK, reserved_memory
 from hotupgrade_operator.objects.kube.limit_range import Range, fit_resources, sum_of_containers
 from hotupgrade_operator.objects.kube.pod_resources import (
     COMPUTE,
@@ -38,6 +38,9 @@ def allocate(spec: Object, app: Object, ranges: Sequence[Range], given: Object) 
         requests[name] = amount
         if name in limits:
             limits[name] = max(limits[name], amount, key=parse_quantity)
+    if DISK in limits and (given.get("limits") or {}).get(DISK) == requests[DISK]:
+        # GKE Autopilot lowers this limit to the request, and the app would be evicted for it.
+        requests[DISK] = limits[DISK]
     of_containers = [each for each in ranges if each.type == "Container"]
     of_twin = fit_resources({"requests": requests, "limits": limits}, spec, of_containers)
     of_pod = {}
@@ -59,7 +62,7 @@ def why_too_large(spec: Object, resources: TwinResources, ranges: Sequence[Range
             "the pod's limits default to those of its containers, so with the twin it would not be "
             "Guaranteed: set spec.resources.limits of cpu and memory"
         )
-    for name in (*COMPUTE, "ephemeral-storage"):
+    for name in (*COMPUTE, DISK):
         request, limit = (sum_of_containers(both, kind, name) for kind in ("requests", "limits"))
         if (own := (whole.get("requests") or {}).get(name)) is not None:
             if request > max(parse_quantity(own), sum_of_containers(spec, "requests", name)):

@@ -22,8 +22,6 @@ RETRY_SECONDS = 2.0  # after an error that passes
 
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
     init_containers: tuple[dict[str, Any], ...] = ()
-    containers: tuple[dict[str, Any], ...] = ()
-    volumes: tuple[dict[str, Any], ...] = ()
 
 
 class _Pod(msgspec.Struct, frozen=True):
@@ -55,13 +53,6 @@ class EphemeralContainers:
     def error(self, pod_uid: str) -> ApiError | None:
         """Why the last container of this pod was not added, until it is time to try again."""
         return self._errors.get(pod_uid)
-
-    async def read(self, pod: Pod, container: str) -> tuple[dict[str, Any], set[str]]:
-        """A container of the pod, whole: the cache has only a few fields. Empty if the pod has
-        none of that name, or was deleted. Then the names of the pod's volumes. Raises ApiError."""
-        found = await read_pod(self._pods, pod, _Pod) or _Pod()
-        whole = next((each for each in found.spec.containers if each["name"] == container), {})
-        return whole, {each["name"] for each in found.spec.volumes}
 
     async def read_init(self, pod: Pod) -> dict[str, dict[str, Any]]:
         """All its init containers, whole, by name."""

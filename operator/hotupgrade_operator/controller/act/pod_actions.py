@@ -24,6 +24,7 @@ from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.act import agent_commands
 from hotupgrade_operator.controller.act.refusals import Refusals
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
+from hotupgrade_operator.objects.kube import openshift
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.pod import Pod
 from hotupgrade_operator.objects.records import running_image, running_version
@@ -121,12 +122,7 @@ class PodActions:
         containers, app = self._cluster.ephemeral_containers, action.pod.record.container
         match action:
             case actions.AddImageContainer():
-                whole, volumes = Object(), set[str]()
-                if action.copy or action.comparison or action.settings:
-                    whole, volumes = await containers.read(pod, app)
-                if (action.comparison or action.settings) and not whole:
-                    return None
-                return await containers.add(pod, *_image_containers(action, pod, whole, volumes))
+                return await self._add_image_containers(action, pod)
             case actions.AddInitContainers():
                 found = await containers.read_init(pod)
                 added = (init_copy(each.name, each.image, found[each.of]) for each in action.copies)
@@ -184,14 +180,26 @@ class PodActions:
                 await self._cluster.publish_revision(key, uid, revision, version, notes)
             )
 
+    async def _add_image_containers(
+        self, action: actions.AddImageContainer, pod: Pod
+    ) -> Pod | None:
+        whole = await self._cluster.read_whole_pod(pod)
+        app = _app_of(whole, action) if whole else {}
+        if whole is None or ((action.comparison or action.settings) and not app):
+            return None
+        volumes = {each["name"] for each in whole["spec"].get("volumes") or []}
+        added = _image_containers(action, pod, app, volumes)
+        return await self._cluster.ephemeral_containers.add(
+            pod, *(openshift.within_scc(each, whole, app) for each in added)
+        )
+
     async def _check_image(
         self, seen: Observation, action: actions.CheckImage, pod: Pod
     ) -> Pod | None:
         whole = await self._cluster.read_whole_pod(pod) if action.pod.twin else None
         if whole is None:
             return None
-        name = action.pod.record.container
-        app = next(each for each in whole["spec"]["containers"] if each["name"] == name)
+        app = _app_of(whole, action)
         both = action.pod.agent.launchers if action.pod.agent else None
         known = both and (both.app or both.twin)
         files = known.mounted_files if known else []
@@ -202,7 +210,15 @@ class PodActions:
             is_created = await self._short_lived_pods.check(seen, whole, app, checker)
             if is_created:
                 return None
-        return await self._cluster.ephemeral_containers.add(pod, checker)
+        return await self._cluster.ephemeral_containers.add(
+            pod, openshift.within_scc(checker, whole, app)
+        )
+
+
+def _app_of(whole: Object, action: actions.PodAction) -> Object:
+    """Returns the app's container, or an empty one if the pod's record names none of them."""
+    name = action.pod.record.container
+    return next((each for each in whole["spec"]["containers"] if each["name"] == name), {})
 
 
 def _image_containers(
@@ -219,4 +235,4 @@ def _image_containers(
     if action.followed:
         return [with_store_memory(followed_copier(name, image, path, copy, app), volumes)]
     container = image_container(name, image, path, copy, pod.agent_user, action.runner)
-    return [container | variables_set_by_pod(app)]
+    return [container | variables_set_by_pod(app) if copy else container]

@@ -97,9 +97,10 @@ def test_image_container_gets_the_names_of_the_variables_that_the_pod_sets() -> 
         ({"securityContext": {"runAsUser": 1000}}, {}, None),
         ({"securityContext": {"runAsUser": 0}}, {}, 65532),
         ({"shareProcessNamespace": True}, {}, 60944),
-        ({}, {"openshift.io/scc": "restricted-v2"}, None),
+        (pod(securityContext={"runAsUser": 7})["spec"], {"openshift.io/scc": "restricted"}, None),
+        ({}, {"openshift.io/scc": "any"}, 65532),
     ],
-    ids=["the pod's", "not root", "one of its own", "OpenShift's"],
+    ids=["the pod's", "not root", "one of its own", "OpenShift's", "an SCC that assigns none"],
 )
 def test_image_container_runs_as_the_owner_of_the_store(
     spec: dict[str, Any], annotations: dict[str, str], user: int | None
