@@ -83,9 +83,27 @@ class Trouble:
         return await handler(request)
 
 
+def admitting(admit: Callable[[dict], tuple[int, str] | None], quotas: tuple = ()) -> Callable:
+    """For `embedded_api`. `admit` gets each new pod, and returns the status and the text of a
+    refusal, or None. A dry run answers with the pod as `admit` has edited it. `quotas` are the
+    ResourceQuotas, which the embedded server lacks."""
+
+    async def answer(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if request.match_info.get("plural") == "resourcequotas":
+            return web.json_response({"items": quotas})
+        if (request.method, request.match_info.get("plural")) != ("POST", "pods"):
+            return await handler(request)
+        pod = await request.json()
+        if refusal := admit(pod):
+            return failure(refusal[0], "Refused", refusal[1])
+        return web.json_response(pod) if "dryRun" in request.query else await handler(request)
+
+    return answer
+
+
 @asynccontextmanager
 async def embedded_api(
-    trouble: Trouble | None = None,
+    trouble: Trouble | Callable | None = None,
 ) -> AsyncIterator[tuple[ApiServer, client.ApiClient]]:
     admission = web.middleware(trouble) if trouble else None
     server, port = ApiServer(admission=admission), free_port()

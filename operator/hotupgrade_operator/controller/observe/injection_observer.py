@@ -5,6 +5,7 @@ module also decides how often one is made.
 """
 
 import hashlib
+import re
 from dataclasses import dataclass, field, replace
 
 from hotupgrade_api import clock
@@ -14,6 +15,7 @@ from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.short_lived_pods import ShortLivedPods
+from hotupgrade_operator.objects.app_changes import changed_fields
 from hotupgrade_operator.objects.kube.dry_run import DryRun, plain_pod, to_inject
 from hotupgrade_operator.objects.kube.resource import Object, ObjectKey
 from hotupgrade_operator.objects.records.hold import HOLD_FIELDS
@@ -26,6 +28,7 @@ from hotupgrade_operator.runtime.settings import Settings
 
 SHORTEST_SECONDS, REST_SECONDS = 0.5, 240.0  # the shortest and the longest wait for a dry run
 MISSING_SECONDS = 20.0  # the longest while pods are missing
+BY_WEBHOOK = re.compile(r'(admission|failed calling) webhook "')  # the API server's words
 
 
 @dataclass
@@ -125,21 +128,36 @@ class InjectionObserver:
         pod = plain_pod(workload, workload["spec"]["template"], None)
         app = seen.workload.app(seen.spec.container).name
         injected = await client.create(seen.namespace, to_inject(pod, seen.name, app))
-        if unknown := _why_unknown(injected):
+        if unknown := _why_unknown(injected, injection.lacks_pods(seen)):
             return InjectionView(last.occasion, seen.status.injection.refused, unknown=unknown)
         quotas, replaced = await client.quotas(seen.namespace), list[Object]()
-        memory.has_quota = bool(quotas)
-        if injected.admitted and not quotas:
-            return InjectionView(last.occasion, "")
+        memory.has_quota = bool(quotas) or injected.is_over_quota
         selected = workload["spec"]["selector"].get("matchLabels")
         trial = trial_label(seen.uid, seen.status.injection.tried_at)
         own = (selected or workload["spec"]["template"]["metadata"]["labels"], {LABEL: seen.uid})
-        for labels in (*own, {LABEL: trial}) if quotas else ():
+        for labels in (*own, {LABEL: trial}) if memory.has_quota else ():
             replaced += await client.counted_pods(seen.namespace, labels)
-        why = injection.refusal(
-            seen, injected, await client.create(seen.namespace, pod), quotas, replaced
-        )
-        return InjectionView(last.occasion, why, is_confirmed=bool(last.refused) or not why)
+        without = await client.create(seen.namespace, pod)
+        why = injection.refusal(seen, injected, without, quotas, replaced)
+        why = why or await self._change_of_app(seen, injected, without, app)
+        unknown = injected.error if injected.has_failed and not why else ""
+        is_confirmed = bool(last.refused) or not why
+        return InjectionView(last.occasion, why, is_confirmed=is_confirmed, unknown=unknown)
+
+    async def _change_of_app(
+        self, seen: Observation, injected: DryRun, without: DryRun, app: str
+    ) -> str:
+        """Repeats both dry runs if they differ, to leave out what is random or a time. The second
+        injected pod lies between two plain ones, so a time is the same in it if it is in those."""
+        if not (changed := changed_fields(without, injected, app)):
+            return ""
+        create = self._cluster.dry_runs.create
+        injected = await create(seen.namespace, injected.sent)
+        again = await create(seen.namespace, without.sent)
+        if injected.admitted is None or again.admitted is None:
+            return seen.memory.injection.refused
+        changed &= changed_fields(without, injected, app)
+        return injection.change_of_app(changed - changed_fields(without, again, app))
 
 
 def _stuck(seen: Observation, memory: _Memory, now: float) -> frozenset[str]:
@@ -163,9 +181,12 @@ def _seconds_left(seen: Observation, memory: _Memory, now: float) -> float:
     return max(memory.checked_at, memory.suspect_since) + pause - now
 
 
-def _why_unknown(injected: DryRun) -> str:
+def _why_unknown(injected: DryRun, lacks_pods: bool) -> str:
+    """Another webhook that fails for the injected pod keeps it from being created, as a refusal
+    does. That counts only while pods are missing, because such a failure often passes."""
     pod = injected.admitted
     if pod is None:
-        return "" if injected.is_refused else injected.error
+        is_by_webhook = lacks_pods and BY_WEBHOOK.search(injected.error)
+        return "" if injected.is_refused or is_by_webhook else injected.error
     has_answered = is_injected(pod) or record_of(pod).refused
     return "" if has_answered else "the API server does not reach the operator's webhook"

@@ -1,4 +1,4 @@
-"""Decides whether a workload's pods fit into the ResourceQuotas of their namespace.
+"""Decides whether a workload's pods fit into the quotas of their namespace.
 
 The names of the resources are those of k8s.io/kubernetes/pkg/quota/v1/evaluator/core.
 """
@@ -13,9 +13,14 @@ import msgspec
 from hotupgrade_operator.objects.kube.dry_run import OVER_QUOTA, DryRun
 from hotupgrade_operator.objects.kube.limit_range import ZERO, sum_of_containers
 from hotupgrade_operator.objects.kube.quantity import format_quantity, parse_quantity
-from hotupgrade_operator.objects.kube.resource import Object, ObjectName
+from hotupgrade_operator.objects.kube.resource import Metadata, Object, ObjectName
 
-REQUESTED = re.compile(r"requested: (\S+), used")
+AMOUNT = r"[^\s=,]+=[0-9]{1,30}(?:[numkMGTPE]|[KMGTPE]i|e[0-9]{1,2})?"  # in canonical form
+AMOUNTS = rf"({AMOUNT}(?:,{AMOUNT})*)"
+REQUESTED = re.compile(rf"requested: {AMOUNTS}, used")
+FIGURES = re.compile(
+    rf"{OVER_QUOTA}(\S+), requested: {AMOUNTS}, used: {AMOUNTS}, limited: {AMOUNTS}(?!\S)"
+)
 MEBIBYTE = 1 << 20
 
 
@@ -32,17 +37,48 @@ class _Status(msgspec.Struct, frozen=True):
 class Quota(ObjectName, frozen=True):
     spec: _Spec = _Spec()
     status: _Status = _Status()
+    kind: str = "ResourceQuota"
+
+    def has_refused(self, pod: DryRun) -> bool:
+        return f"{OVER_QUOTA}{self.metadata.name}," in pod.error
 
     def applies_to(self, pod: DryRun) -> bool:
         """A quota with scopes counts only if the API server has named it in a refusal."""
         is_for_all = {*self.spec.scopes} <= {"NotTerminating"} and not self.spec.scope_selector
-        return is_for_all or f"{OVER_QUOTA}{self.metadata.name}," in pod.error
+        return is_for_all or self.has_refused(pod)
+
+    def left(self, name: str) -> Decimal | None:
+        """Returns how much of a resource is unused, or None if the quota does not limit it."""
+        hard, used = self.status.hard.get(name), self.status.used.get(name, 0)
+        return None if hard is None else parse_quantity(hard) - parse_quantity(used)
 
 
 @dataclass(frozen=True)
 class Shortage:
     pods: int  # that fit
     message: str
+
+
+def with_named(quotas: Sequence[Quota], pod: DryRun) -> Sequence[Quota]:
+    """Adds the quota that has refused the pod, with the figures of that refusal, if it is none of
+    the namespace's. OpenShift's ClusterResourceQuota is such a quota, and may share their name."""
+    if (found := FIGURES.search(pod.error)) is None:
+        return quotas
+    status = _Status(hard=_amounts(found[4]), used=_amounts(found[3]))
+    of_name = (each.status.hard for each in quotas if each.has_refused(pod))
+    if any(status.hard.items() <= hard.items() for hard in of_name):
+        return quotas
+    return [*quotas, Quota(Metadata(name=found[1]), status=status, kind="the quota")]
+
+
+def have_room(quotas: Iterable[Quota], requests: Mapping[str, str]) -> bool:
+    """Returns whether every quota has these requests left."""
+    return all(
+        left is None or left >= parse_quantity(amount)
+        for quota in quotas
+        for name, amount in requests.items()
+        for left in (quota.left(name), quota.left(f"requests.{name}"))
+    )
 
 
 def shortage(
@@ -58,7 +94,7 @@ def shortage(
             others = max(parse_quantity(quota.status.used.get(name, 0)) - freed, ZERO)
             if each and (needed := others + count * each) > parse_quantity(hard):
                 text = (
-                    f"ResourceQuota {quota.metadata.name} has {name} of {hard}: must be at least "
+                    f"{quota.kind} {quota.metadata.name} has {name} of {hard}: must be at least "
                     f"{_amount(needed)}, for {count} pod{'s' * (count != 1)} with {_amount(each)}"
                 )
                 found.append(Shortage(int(max(parse_quantity(hard) - others, ZERO) // each), text))
@@ -68,8 +104,13 @@ def shortage(
 def _requested(pod: DryRun) -> Mapping[str, Decimal]:
     """Reads from a quota's refusal what the pod needs of each resource that is exceeded."""
     found = REQUESTED.search(pod.error)
-    pairs = (each.partition("=") for each in (found[1].split(",") if found else ()))
-    return {name: parse_quantity(amount) for name, _, amount in pairs}
+    return {name: parse_quantity(n) for name, n in _amounts(found[1]).items()} if found else {}
+
+
+def _amounts(text: str) -> dict[str, str]:
+    """Reads a list such as limits.cpu=1,limits.memory=656Mi."""
+    pairs = (each.partition("=") for each in text.split(","))
+    return {name: amount for name, _, amount in pairs}
 
 
 def _usage(spec: Object, name: str) -> Decimal:

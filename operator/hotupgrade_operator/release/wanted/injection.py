@@ -2,15 +2,15 @@
 
 The injection must not cost a workload its pods, so it is suspended while one of two problems lasts:
 
-    refused      a dry run shows that a policy or a quota refuses the injected pod. It ends when a
-                 later dry run passes.
+    refused      dry runs show that a policy or a quota refuses the injected pod, or that the app
+                 would be changed in it. It ends when later dry runs show the opposite.
     cannotStart  a pod, or a trial, cannot pull or run the agent's image. It ends when a later trial
                  passes on the same node.
 
 A trial is a short-lived pod with the agent's image. It also runs before existing pods are replaced.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from datetime import datetime
 
 from msgspec.structs import replace
@@ -20,7 +20,7 @@ from hotupgrade_api.injection_status import TRIAL_SECONDS, InjectionCheck, Injec
 from hotupgrade_api.plain_text import plain
 from hotupgrade_operator.objects.boot_problem import NO_EXEC, NOT_PULLED, launcher_problem
 from hotupgrade_operator.objects.kube.dry_run import DryRun
-from hotupgrade_operator.objects.kube.quota import Quota, shortage
+from hotupgrade_operator.objects.kube.quota import Quota, shortage, with_named
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.kube.rollout_rules import RolloutRules
 from hotupgrade_operator.objects.kube.timestamps import format_time, seconds_since
@@ -33,6 +33,10 @@ PAUSES_SECONDS = (30.0, 60.0, 120.0, 300.0)  # between trials that fail
 TRIAL_POLL_SECONDS = 0.5  # no watch reports that pod
 CONFIRM_SECONDS = 3.0  # until a problem is looked at again
 MAX_CHARACTERS = 600
+MOST_FIELDS = 3  # in a message
+CHANGES_APP = (
+    "the cluster would change the app in an injected pod"  # begins status.injection.refused
+)
 PULL_REMEDY = (
     "check the chart's image.agent, and create the Secrets of its agent.imagePullSecrets in this "
     "namespace"
@@ -116,17 +120,43 @@ def refusal(
     replaced: Sequence[Object],
 ) -> str:
     """Says why the workload would lack pods with the injection. Once that is enabled, only a
-    problem counts that would be smaller without it. `shortage` explains `replaced`."""
-    if injected.refusal:
-        if without.passes_policies:
-            remedy = "add an exception to that policy (docs/policies.md)"
-            return f"the API server refuses the injected pod: {injected.refusal}; {remedy}"
-        return "" if seen.is_labelled else f"the API server refuses any new pod: {injected.refusal}"
+    problem counts that would be smaller without it. `shortage` explains `replaced`.
+
+    An earlier verdict stays while the dry runs cannot tell. The plain pod that a suspension has
+    allowed may fill the quota that refuses them. If that ended the suspension, the pod would be
+    replaced, and its successor refused again.
+    """
+    before, quotas = seen.memory.injection.refused, with_named(quotas, injected)
+    if injected.admitted is None and not any(each.has_refused(injected) for each in quotas):
+        return _without_figures(seen, injected, without) or before
     count = _needed_pods(seen)
     short, anyway = (shortage(quotas, each, count, replaced) for each in (injected, without))
     if short is None or (seen.is_labelled and anyway and anyway.pods <= short.pods):
-        return ""
+        are_compared = injected.admitted is not None and without.admitted is not None
+        return before if before.startswith(CHANGES_APP) and not are_compared else ""
     return f"the injected pods do not fit: {short.message}"
+
+
+def change_of_app(fields: Collection[str]) -> str:
+    """Names the fields that objects/app_changes.py has found, or returns "" if there are none."""
+    if not fields:
+        return ""
+    more = f" and {len(fields) - MOST_FIELDS} more" if len(fields) > MOST_FIELDS else ""
+    named = plain(", ".join(sorted(fields)[:MOST_FIELDS]))[:MAX_CHARACTERS]
+    remedy = "make the webhook or policy that sets it treat both pods alike (docs/policies.md)"
+    return f"{CHANGES_APP}, in {named}{more}; {remedy}"
+
+
+def _without_figures(seen: Observation, injected: DryRun, without: DryRun) -> str:
+    """Judges an injected pod that was not admitted, if no quota says how much it lacks."""
+    if injected.refusal and without.passes_policies:
+        remedy = "add an exception to that policy (docs/policies.md)"
+        return f"the API server refuses the injected pod: {injected.refusal}; {remedy}"
+    if injected.refusal and not seen.is_labelled:
+        return f"the API server refuses any new pod: {injected.refusal}"
+    if lacks_pods(seen) and without.admitted is not None:
+        return f"the API server admits only a pod that is not injected: {injected.error}"
+    return ""
 
 
 def _needed_pods(seen: Observation) -> int:
@@ -164,6 +194,7 @@ def _after_trial(
         why = found.problem
     elif seconds_since(memory.tried_at, now) >= TRIAL_SECONDS:
         why = f"no node has run it within {TRIAL_SECONDS:g} s"
+        why += f": its pod {view.trial.activity}" if view.trial else ""
     if not why:
         return None
     # The node may be gone. If no trial has a result for long, the next real pod is the trial.

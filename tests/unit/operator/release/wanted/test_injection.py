@@ -5,6 +5,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from hotupgrade_api.injection_status import InjectionStatus
 from hotupgrade_operator.objects.boot_problem import NO_EXEC
 from hotupgrade_operator.objects.kube.dry_run import DryRun
 from hotupgrade_operator.objects.kube.quota import Quota
@@ -18,7 +19,7 @@ from hotupgrade_operator.release.model.actions import (
     TryAgentImage,
 )
 from hotupgrade_operator.release.model.observation import InjectionView
-from hotupgrade_operator.release.wanted.injection import refusal
+from hotupgrade_operator.release.wanted.injection import change_of_app, refusal
 from tests.worlds.followed_image import FOLLOWS, until_it_rolls
 from tests.worlds.image_world import image_world
 from tests.worlds.world import NOW, world
@@ -73,6 +74,28 @@ def test_refusal_of_a_quota_tells_what_the_pod_needs(spec):
     for hard, fits in ((640, False), (656, True)):
         quotas, seen = [quota(hard, 512, **spec)], observed(1, enabled=False)
         assert fits != bool(refusal(seen, injected, plain, quotas, [plain.sent["spec"]]))
+
+
+def over_quota(needs, used, hard):
+    figures = zip(("requested", "used", "limited"), (needs, used, hard), strict=True)
+    said = ", ".join(f"{name}: limits.memory={amount}Mi" for name, amount in figures)
+    error = f"403 exceeded quota: team, {said}"
+    return DryRun(with_limit(512).sent, error=error, is_refused=True)
+
+
+@pytest.mark.parametrize("listed", [[], [quota(9000, 512)]], ids=["alone", "with the same name"])
+@pytest.mark.parametrize(("hard", "fits"), [(640, False), (656, True)])
+def test_quota_outside_of_the_namespace_counts_with_the_figures_of_its_refusal(listed, hard, fits):
+    injected, plain = over_quota(656, 512, hard), over_quota(512, 512, hard)
+    why = refusal(observed(1, enabled=True), injected, plain, listed, [plain.sent["spec"]])
+    assert not why if fits else "the quota team has limits.memory of 640Mi: must be at least" in why
+
+
+def test_change_of_the_app_is_not_forgotten_while_a_quota_refuses_the_dry_runs():
+    seen, why = observed(1, enabled=True), change_of_app(["spec.securityContext.fsGroup"])
+    status = msgspec.structs.replace(seen.status, injection=InjectionStatus(refused=why))
+    seen, plain = replace(seen, status=status), over_quota(512, 512, 700)
+    assert refusal(seen, over_quota(656, 512, 700), plain, [], [plain.sent["spec"]]) == why
 
 
 def test_policy_that_refuses_every_pod_stops_only_enable():
