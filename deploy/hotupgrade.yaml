@@ -3668,13 +3668,18 @@ spec:
             mount.name == 'hotupgrade-store-memory' && mount.mountPath == '/hotupgrade/store-memory') &&
           !has(mount.subPath) && !has(mount.subPathExpr)))
     message: a container of the operator may mount only the store, at its usual path
+  # OpenShift's SCC anyuid allows no seccomp profile, and drops one more capability by its name.
   - expression: >-
       variables.added.all(container, has(container.securityContext) &&
         container.securityContext.?readOnlyRootFilesystem.orValue(false) &&
         !container.securityContext.?allowPrivilegeEscalation.orValue(true) &&
         !container.securityContext.?privileged.orValue(false) &&
-        container.securityContext.?capabilities.drop.orValue([]) == ['ALL'] &&
-        container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault')
+        'ALL' in container.securityContext.?capabilities.drop.orValue([]) &&
+        (container.securityContext.?seccompProfile.type.orValue('') == 'RuntimeDefault' ||
+          !has(container.securityContext.seccompProfile) && 'openshift.io/scc' in object.metadata.?annotations.orValue({}) &&
+          !object.spec.?securityContext.seccompProfile.hasValue() &&
+          object.spec.containers.exists(app, !app.?securityContext.seccompProfile.hasValue() &&
+            app.?volumeMounts.orValue([]).exists(mount, mount.name == 'hotupgrade-socket'))))
     message: a container of the operator must be restricted
   # To read a followed image, it has the user of the app's container.
   - expression: >-
@@ -3765,12 +3770,14 @@ spec:
         key.startsWith('hotupgrade.io/') || key == 'linkerd.io/inject' && value == 'disabled' ||
         !variables.unlisted && !variables.sent['f:metadata'][?'f:annotations'][?('f:' + key)].hasValue())
     message: a pod of the operator must have no annotation that could ask another webhook for something
+  # EKS Fargate gives every pod a priority of the system.
   - expression: >-
       variables.deletes || variables.spec.restartPolicy == 'Never' &&
       variables.spec.?activeDeadlineSeconds.orValue(601) <= 600 &&
       variables.spec.?terminationGracePeriodSeconds.orValue(30) <= 30 &&
-      variables.spec.?priority.orValue(0) <= 1000000000
-    message: a pod of the operator must end within ten minutes, and have no priority of the system
+      (variables.spec.?priority.orValue(0) <= 1000000000 ||
+        !variables.unlisted && !['f:priority', 'f:priorityClassName'].exists(key, key in variables.sent['f:spec']))
+    message: a pod of the operator must end within ten minutes, and ask for no priority of the system
   - expression: >-
       variables.deletes || variables.spec.?serviceAccountName.orValue('default') == 'default' &&
       !variables.spec.?automountServiceAccountToken.orValue(true) &&

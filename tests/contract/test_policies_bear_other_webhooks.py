@@ -39,6 +39,7 @@ ADDITIONS = {
     "volume": volume(MOUNTED, hostPath={"path": "/run/metrics"}),
     "sidecar": volume({"spec": {"containers": [SIDECAR, OWN]}}, secret={"secretName": "login"}),
     "init container": volume({"spec": {"initContainers": [SIDECAR]}}, emptyDir={}),
+    "priority": {"spec": {"priorityClassName": "system-node-critical", "priority": 2000001000}},
     "gate": {"spec": {"readinessGates": [{"conditionType": "example.com/registered"}]}},
 }
 NEVER = {
@@ -85,6 +86,11 @@ def test_no_webhook_may_give_the_operators_containers_a_secret(what):
 def test_the_operator_may_not_mount_a_webhooks_volume(path):
     asked = as_sent(merge(POD, own(volumeMounts=[MOUNT | {"mountPath": path}])))
     assert refused(merge(asked, volume({}, emptyDir={})))
+
+
+def test_the_operator_may_not_name_a_class_whose_priority_the_api_server_fills_in():
+    asked = as_sent(merge(POD, {"spec": {"priorityClassName": "system-node-critical"}}))
+    assert refused(merge(asked, ADDITIONS["priority"]))
 
 
 def test_any_pod_passes_as_a_dry_run():

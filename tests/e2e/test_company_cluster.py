@@ -9,6 +9,7 @@ from tests.e2e.app import FIRST, SECOND, App, pushed
 from tests.e2e.commands import plugin
 from tests.e2e.other_webhook import add_once, policy, webhook
 from tests.e2e.registry import pull_secret
+from tests.worlds.openshift import constrained
 
 NO_AGENT = "!object.spec.?initContainers.orValue([]).exists(c, c.name == 'hotupgrade-agent')"
 ENABLE = ("enable", "statefulset/web", "--rollback-window", "1")
@@ -76,9 +77,16 @@ def patch(namespace, **parts):
     namespace.kubectl("patch", "statefulset/web", "--type=merge", "--patch", json.dumps(parts))
 
 
+def give_pods_with_sidecars_a_group(pod):
+    if pod["spec"].get("initContainers"):
+        pod["spec"]["securityContext"]["supplementalGroups"] = [7]
+
+
 def test_enable_refuses_what_would_leave_no_pod(app, namespace):
     with policy(namespace, NO_AGENT, "no sidecars here"):
         assert "no sidecars here" in refusal(app)
+    with webhook(namespace, give_pods_with_sidecars_a_group):
+        assert "in spec.securityContext.supplementalGroups;" in refusal(app)
     set_quota(namespace, "600Mi")
     assert "ResourceQuota team has limits.memory of 600Mi: must be at least" in refusal(app)
 
@@ -123,6 +131,31 @@ def test_release_rolls_if_a_webhook_names_its_version(app, namespace):
     namespace.kubectl("delete", "pod", "web-0")
     namespace.until_condition("web", "Ready", "Upgraded")
     app.until_serves(FIRST)
+
+
+@pytest.mark.long
+def test_release_goes_hot_under_stand_ins_for_anyuid_and_fargates_priority(app, namespace):
+    def change(pod):
+        if "hotupgrade.io/inspects-for" in pod["metadata"].get("labels", {}):
+            pod["spec"] |= {"priorityClassName": "system-node-critical", "priority": 2000001000}
+        elif admitted := constrained(pod, "anyuid"):
+            pod |= admitted
+
+    level = "pod-security.kubernetes.io/enforce=baseline"  # `restricted` demands a seccomp profile
+    namespace.kubectl("label", "namespace", namespace.name, level, "--overwrite")
+    patch(namespace, spec={"template": {"spec": {"securityContext": {"seccompProfile": None}}}})
+    app.until_rolled_out()
+    webhook(namespace, change, first=True, again=True)
+    no_profile = (
+        "!object.metadata.name.startsWith('web-') || (dyn(object.spec.?initContainers.orValue([])) "
+        "+ dyn(object.spec.?ephemeralContainers.orValue([]))).all(c, "
+        "!has(c.securityContext.seccompProfile) && !has(c.securityContext.capabilities.add))"
+    )
+    resources = ("pods", "pods/ephemeralcontainers")
+    policy(namespace, no_profile, "anyuid forbids it", resources, ("CREATE", "UPDATE"))
+    enable(app)
+    assert keeps_pod(app, SECOND)
+    assert all(each.stop_signal for each in namespace.status("web").image_configs)
 
 
 @pytest.mark.long

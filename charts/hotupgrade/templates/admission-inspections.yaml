@@ -69,12 +69,14 @@ spec:
         key.startsWith('hotupgrade.io/') || key == 'linkerd.io/inject' && value == 'disabled' ||
         !variables.unlisted && !variables.sent['f:metadata'][?'f:annotations'][?('f:' + key)].hasValue())
     message: a pod of the operator must have no annotation that could ask another webhook for something
+  # EKS Fargate gives every pod a priority of the system.
   - expression: >-
       variables.deletes || variables.spec.restartPolicy == 'Never' &&
       variables.spec.?activeDeadlineSeconds.orValue(601) <= 600 &&
       variables.spec.?terminationGracePeriodSeconds.orValue(30) <= 30 &&
-      variables.spec.?priority.orValue(0) <= 1000000000
-    message: a pod of the operator must end within ten minutes, and have no priority of the system
+      (variables.spec.?priority.orValue(0) <= 1000000000 ||
+        !variables.unlisted && !['f:priority', 'f:priorityClassName'].exists(key, key in variables.sent['f:spec']))
+    message: a pod of the operator must end within ten minutes, and ask for no priority of the system
   - expression: >-
       variables.deletes || variables.spec.?serviceAccountName.orValue('default') == 'default' &&
       !variables.spec.?automountServiceAccountToken.orValue(true) &&

@@ -14,16 +14,22 @@ from dataclasses import dataclass
 
 from hotupgrade_api import clock
 from hotupgrade_operator.admission.injection.inspection_pod import (
+    CHECK_REQUESTS,
+    NO_REQUESTS,
     Surroundings,
     check_pod,
     inspection_pod,
     pull_secrets,
     trial_pod,
+    without_user,
 )
 from hotupgrade_operator.clients.api.call import ApiError
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.expiring import Expiring
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
+from hotupgrade_operator.objects.kube import openshift
+from hotupgrade_operator.objects.kube.dry_run import OVER_QUOTA
+from hotupgrade_operator.objects.kube.quota import have_room
 from hotupgrade_operator.objects.kube.resource import Object
 from hotupgrade_operator.objects.records.inspection import with_keys
 from hotupgrade_operator.release.model.actions import (
@@ -34,6 +40,7 @@ from hotupgrade_operator.release.model.actions import (
 )
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.model.wanted import Wanted
+from hotupgrade_operator.release.ways.keeper import pods_of_check
 from hotupgrade_operator.runtime import metrics
 from hotupgrade_operator.runtime.settings import Settings
 
@@ -42,6 +49,8 @@ log = logging.getLogger("hotupgrade.operator")
 TURN_SECONDS = 20.0  # others wait so long for the first HotUpgrade that asks about an image
 REFUSED_SECONDS = 5.0  # a quota may have room again, and a new namespace its ServiceAccount
 MEMORY_SECONDS = 60.0
+# With less left in a quota, a check requests nothing: the pods that inspect need the rest.
+ROOM_FOR_REQUESTS = {"cpu": "500m", "memory": "128Mi"}
 
 
 @dataclass(frozen=True)
@@ -88,17 +97,30 @@ class ShortLivedPods:
         metrics.COMMANDS.labels(action.command, result).inc()
 
     async def check(self, seen: Observation, pod: Object, app: Object, checker: Object) -> bool:
-        """Runs the checker beside the pod. Returns False if that is refused. Raises ApiError."""
-        ranges = await self._cluster.read_limit_ranges(seen.namespace)
-        try:
-            await self._create(seen, check_pod(seen, pod, app, checker, ranges))
-        except ApiError as error:
-            if not error.refused:
-                raise
-            key = seen.namespace, pod["metadata"]["name"]
-            log.warning("%s/%s: checks the image in the pod itself: %s", *key, error)
+        """Runs the checker beside the pod. Returns False if that is refused, or if it would not
+        run as the app's user there. Raises ApiError."""
+        if openshift.leaves_user_to_image(pod, app):
             return False
-        return True
+        ranges, why = await self._cluster.read_limit_ranges(seen.namespace), ""
+        may_request = await self._may_request(seen, pod["metadata"]["uid"], checker["name"])
+        for requests in (CHECK_REQUESTS, NO_REQUESTS) if may_request else (NO_REQUESTS,):
+            try:
+                await self._create(seen, check_pod(seen, pod, app, checker, ranges, requests))
+                return True
+            except ApiError as error:
+                if not error.refused:
+                    raise
+                why = str(error)
+        key = seen.namespace, pod["metadata"]["name"]
+        log.warning("%s/%s: checks the image in the pod itself: %s", *key, why)
+        return False
+
+    async def _may_request(self, seen: Observation, pod_uid: str, check: str) -> bool:
+        if pods_of_check(seen, pod_uid, check):  # the node had no room for it
+            return False
+        has_quota = seen.injection is not None and seen.injection.has_quota
+        quotas = await self._cluster.dry_runs.quotas(seen.namespace) if has_quota else ()
+        return have_room(quotas, ROOM_FOR_REQUESTS)
 
     def why_no_inspection(self, seen: Observation, image: str) -> str:
         """Returns why no pod can inspect the image, or "" while the creation is still retried.
@@ -134,12 +156,25 @@ class ShortLivedPods:
         match action:
             case InspectImage(asked, program):
                 around = await self._surroundings(wanted, await self._running_spec(wanted))
-                await self._create(seen, inspection_pod(wanted, asked, program, around))
+                await self._create_as_any_user(seen, inspection_pod(wanted, asked, program, around))
             case TryAgentImage(label, node):
                 around = await self._surroundings(wanted, {})
-                await self._create(seen, trial_pod(wanted, label, node, around))
+                await self._create_as_any_user(seen, trial_pod(wanted, label, node, around))
             case DeleteShortLivedPod(name):
                 await self._cluster.delete_pod_at_once((seen.namespace, name))
+
+    async def _create_as_any_user(self, seen: Observation, pod: Object) -> None:
+        """Tries a pod that is refused again without the app's user. If a policy refuses that one
+        too, the first error is raised, because the missing user may be the cause of the second."""
+        try:
+            await self._create(seen, pod)
+        except ApiError as first:
+            if not _is_by_policy(first) or without_user(pod) == pod:
+                raise
+            try:
+                await self._create(seen, without_user(pod))
+            except ApiError as second:
+                raise (first if _is_by_policy(second) else second) from None
 
     async def _create(self, seen: Observation, pod: Object) -> None:
         """A pod that is refused is tried again with the label keys of the workload's pods. It lacks
@@ -148,7 +183,7 @@ class ShortLivedPods:
             await self._cluster.create_pod(seen.namespace, pod)
         except ApiError as error:
             labelled = with_keys(pod, seen.workload.spec.template.metadata.labels)
-            if not error.refused or seen.workload.is_of_pod or labelled == pod:
+            if not _is_by_policy(error) or seen.workload.is_of_pod or labelled == pod:
                 raise
             await self._cluster.create_pod(seen.namespace, labelled)
 
@@ -173,3 +208,8 @@ class ShortLivedPods:
             settings.agent_pull_policy,
             await self._cluster.read_limit_ranges(seen.namespace),
         )
+
+
+def _is_by_policy(error: ApiError) -> bool:
+    """Quotas come last, so a pod that exceeds one needs neither other labels nor another user."""
+    return error.refused and OVER_QUOTA not in str(error)

@@ -39,6 +39,9 @@ RESOURCES = {
     "requests": {"cpu": "10m", "memory": "16Mi"},
     "limits": {"cpu": "250m", "memory": "96Mi"},
 }
+# Without a request, a container may need half a minute to start on a node that has no idle CPU.
+CHECK_REQUESTS = {"cpu": "100m", "memory": "16Mi"}
+NO_REQUESTS = {"cpu": "0", "memory": "0"}
 GRACE_SECONDS = 10
 RESTRICTED = {key: value for key, value in SECURITY.items() if key not in USER}
 # For policies that demand probes. They never run, so the pod is never ready.
@@ -53,6 +56,7 @@ LABELS = {
     f"app.kubernetes.io/{key}": inspection.LABEL_VALUE
     for key in ("name", "instance", "component", "part-of", "managed-by")
 }
+REPEATED = " again"  # gives a pod another name than the one that a node has rejected
 MOUNT = {"name": VOLUME, "mountPath": FOLDER}
 
 
@@ -92,8 +96,9 @@ def inspection_pod(
     else:
         spec |= _with_launcher(common, program, around)
     notes = {inspection.ANNOTATION_IMAGE: asked.ref, inspection.ANNOTATION_DIGEST: asked.digest}
-    metadata = _metadata(wanted.seen, f"{asked.ref} {spec['containers'][0]['name']}", notes)
-    return _pod(metadata, spec)
+    purpose = f"{asked.ref} {spec['containers'][0]['name']}"
+    is_repeated = program is not None and program.is_repeated
+    return _pod(_metadata(wanted.seen, purpose + REPEATED * is_repeated, notes), spec)
 
 
 def trial_pod(wanted: Wanted, label: str, node: str, around: Surroundings) -> Object:
@@ -108,13 +113,19 @@ def trial_pod(wanted: Wanted, label: str, node: str, around: Surroundings) -> Ob
 
 
 def check_pod(
-    seen: Observation, pod: Object, app: Object, checker: Object, ranges: Sequence[Range]
+    seen: Observation,
+    pod: Object,
+    app: Object,
+    checker: Object,
+    ranges: Sequence[Range],
+    requests: Object,
 ) -> Object:
-    """Builds a pod that runs `checker`, from `image_checker`, beside the pod of the app."""
+    """Builds a pod that runs `checker`, from `image_checker`, beside the pod of the app. `requests`
+    is CHECK_REQUESTS, or NO_REQUESTS for a node or a quota that is full."""
     own, uid = pod["spec"], pod["metadata"]["uid"]
     agent = next(each for each in own["initContainers"] if each["name"] == AGENT_CONTAINER)
     around = Surroundings(own, pull_secrets(own), agent["image"], AT_NEED)
-    resources = RESOURCES | {"requests": {"cpu": "0", "memory": "0"}}  # the node may be full
+    resources = RESOURCES | {"requests": requests}
     common = {
         "securityContext": RESTRICTED,
         "resources": fit_resources(resources, {"containers": []}, ranges),
@@ -126,8 +137,16 @@ def check_pod(
     spec = _spec(app, around) | _placement(seen, own) | _copying_launcher(common, around)
     del spec["affinity"]  # the kubelet would refuse the pod if its node's labels have changed
     spec["containers"] = [checker | common | checks]
-    metadata = _metadata(seen, f"{uid} {checker['name']}", {inspection.ANNOTATION_POD: uid})
-    return _pod(metadata, spec)
+    purpose = f"{uid} {checker['name']}" + REPEATED * (requests == NO_REQUESTS)
+    return _pod(_metadata(seen, purpose, {inspection.ANNOTATION_POD: uid}), spec)
+
+
+def without_user(pod: Object) -> Object:
+    """Leaves the UID and GID to the cluster. On OpenShift, only the app's ServiceAccount may have
+    the right to name them. A pod that must not run as root keeps that rule."""
+    own = pod["spec"]["securityContext"]
+    security = {key: value for key, value in own.items() if key not in ("runAsUser", "runAsGroup")}
+    return pod | {"spec": pod["spec"] | {"securityContext": security}}
 
 
 def pull_secrets(*specs: Object) -> list[str]:

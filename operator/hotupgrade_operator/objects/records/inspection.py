@@ -37,11 +37,14 @@ ANNOTATION_POD = "hotupgrade.io/checks-for"  # the UID of the app's pod
 ANNOTATION_CHECK = "hotupgrade.io/check"  # on the app's pod: the name of its last check
 KILLED = 137  # also the exit code of a container that the kubelet has lost
 # The waiting times. A trial also ends after TRIAL_SECONDS, which the plugin must know too.
-SCHEDULE_SECONDS = 15.0  # until a node must have taken the pod
+SCHEDULE_SECONDS = 300.0  # until a node must have taken the pod; an autoscaler may have to add one
+URGENT_SCHEDULE_SECONDS = 15.0  # the same, while the app is down
 STUCK_SECONDS = 15.0  # the kubelet repeats a failed pull after 10 s
 START_SECONDS = 120.0  # until a check's pod must have its network and the launcher
 DEADLINE_SECONDS = 600  # for a large image
 DEADLINE_EXCEEDED = "DeadlineExceeded"
+NO_ROOM = ("OutOfcpu", "OutOfmemory")  # a kubelet rejects a pod for its requests
+DEFAULT_SCHEDULER = "default-scheduler"
 MAX_PROBLEM_CHARACTERS = 500  # a webhook may name its policy only after 250
 # The errors of runc, and then those of crun. A name with escapes is not read.
 NAMES_PROGRAM = re.compile(
@@ -70,11 +73,13 @@ class Question:
 
 @dataclass(frozen=True)
 class Program:
-    """The first word of an image's command; empty if it has none."""
+    """The first word of an image's command; empty if it has none. `node` is for the second pod, and
+    empty if a scheduler must place that. With `is_repeated`, a node has rejected a second pod."""
 
     word: str
     image_id: str
     node: str
+    is_repeated: bool = False
 
 
 class _Metadata(msgspec.Struct, frozen=True, rename="camel"):
@@ -94,6 +99,7 @@ class _Container(msgspec.Struct, frozen=True):
 class _Spec(msgspec.Struct, frozen=True, rename="camel"):
     containers: tuple[_Container, ...]
     node_name: str = ""
+    scheduler_name: str = DEFAULT_SCHEDULER
 
 
 class _Condition(msgspec.Struct, frozen=True):
@@ -106,6 +112,7 @@ class _Status(msgspec.Struct, frozen=True, rename="camel"):
     phase: str = ""
     reason: str = ""
     message: str = ""
+    start_time: str = ""  # when a node took the pod
     conditions: tuple[_Condition, ...] = ()
     init_container_statuses: tuple[EphemeralStatus, ...] = ()
     container_statuses: tuple[EphemeralStatus, ...] = ()
@@ -164,6 +171,29 @@ class InspectionPod(msgspec.Struct, frozen=True):
         return any(each.is_interrupted for each in every)
 
     @property
+    def is_rejected(self) -> bool:
+        """Returns whether its node has not admitted it, or has evicted it before a report."""
+        is_by_node = self.status.reason not in ("", DEADLINE_EXCEEDED)
+        return self.status.phase == "Failed" and is_by_node and _config(self) is None
+
+    @property
+    def lacks_room(self) -> bool:
+        return self.status.reason in NO_ROOM
+
+    @property
+    def why_unscheduled(self) -> str:
+        """Returns what the scheduler says about a pod that has no node yet, or ""."""
+        return next((c.message for c in self.status.conditions if c.type == "PodScheduled"), "")
+
+    @property
+    def activity(self) -> str:
+        """Says what a pod that has not ended does, as the rest of a sentence."""
+        if node := self.spec.node_name:
+            return f"is starting on node {node}"
+        why = one_line(self.why_unscheduled)[:MAX_PROBLEM_CHARACTERS]
+        return f"waits for a node: {why}" if why else "waits for a node"
+
+    @property
     def finds_program(self) -> bool:
         return self.containers[0].name == PROGRAM
 
@@ -199,11 +229,14 @@ def failure(asked: Question, why: str) -> ImageConfig:
     return ImageConfig(ref=asked.ref, digest=asked.digest, problem=problem)
 
 
-def outcome(pod: InspectionPod, now: datetime) -> ImageConfig | Program | None:
-    """Returns what the pod has found, or its failure, or None while the node still works on it."""
+def outcome(
+    pod: InspectionPod, now: datetime, is_urgent: bool = False
+) -> ImageConfig | Program | None:
+    """Returns what the pod has found, or its failure, or None while the node still works on it.
+    With `is_urgent`, it does not wait for a new node."""
     if found := _program(pod) if pod.finds_program else _config(pod):
         return found
-    why = _problem(pod, seconds_since(pod.metadata.creation_timestamp, now))
+    why = _problem(pod, now, URGENT_SCHEDULE_SECONDS if is_urgent else SCHEDULE_SECONDS)
     return failure(pod.question, why) if why else None
 
 
@@ -234,7 +267,9 @@ def _program(pod: InspectionPod) -> Program | None:
         text = state.message if state else ""
         if (found := NAMES_PROGRAM.search(text)) or HAS_NO_PROGRAM in text:
             word = "".join(found.groups("")) if found else ""
-            return Program(word, each.image_id, pod.spec.node_name)
+            # A scheduler that a webhook has chosen may give each pod a node, as EKS Fargate does.
+            is_shared = pod.spec.scheduler_name == DEFAULT_SCHEDULER
+            return Program(word, each.image_id, pod.spec.node_name if is_shared else "")
     return None
 
 
@@ -256,8 +291,10 @@ def _config(pod: InspectionPod) -> ImageConfig | None:
     )
 
 
-def _problem(pod: InspectionPod, age: float) -> str:
+def _problem(pod: InspectionPod, now: datetime, schedule_seconds: float) -> str:
     status = pod.status
+    # The wait for a node does not shorten the time for a pull.
+    age = seconds_since(status.start_time or pod.metadata.creation_timestamp, now)
     states = [each.state for each in (*status.init_container_statuses, *pod.statuses)]
     if pod.has_ended:
         said = (each.terminated.message.strip() for each in states if each.terminated)
@@ -271,7 +308,6 @@ def _problem(pod: InspectionPod, age: float) -> str:
             return waiting.message or waiting.reason
         if waiting.reason not in (*image_container.STARTING, "PostStartHookError"):
             return image_container.pull_problem(waiting.reason, waiting.message)
-    why = next((c.message for c in status.conditions if c.type == "PodScheduled"), "")
-    if why and age >= SCHEDULE_SECONDS:
-        return f"no node takes a pod that inspects it: {why}"
+    if pod.why_unscheduled and age >= schedule_seconds:
+        return f"no node takes a pod that inspects it: {pod.why_unscheduled}"
     return f"no node has reported within {DEADLINE_SECONDS} s" if age > DEADLINE_SECONDS else ""

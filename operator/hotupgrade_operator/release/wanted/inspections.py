@@ -33,12 +33,14 @@ def inspected(
         return facts.images
     text = f"{seen.generation} {facts.app.image} {seen.request} {seen.memory.restart.number}"
     occasion = hashlib.sha256(text.encode()).hexdigest()[:10]
-    results = [*seen.shared_images, *results_of(seen.inspection_pods, now)]
+    # A release may be the fix for an app that is down, so it then does not wait for a new node.
+    is_urgent = seen.workload.held and not any(p.ready and not p.is_down for p in seen.pods)
+    results = [*seen.shared_images, *results_of(seen.inspection_pods, now, is_urgent)]
     view = _with_results(facts.images, image_process.questions(facts, image), results, occasion)
     known = replace(facts, images=view)
     command, unknown = image_process.image_command(known), image_process.unknown_stop_signal(known)
     view = replace(view, image_command=command, unknown_stop_signal=unknown)
-    return with_next_pods(view, seen.inspection_pods, now)
+    return with_next_pods(view, seen.inspection_pods, now, is_urgent)
 
 
 def _with_results(
@@ -69,23 +71,27 @@ def answers(config: ImageConfig | None, asked: Question) -> bool:
     return bool(config.problem) or config.entrypoint is not None or not asked.of_command
 
 
-def results_of(pods: Sequence[InspectionPod], now: datetime) -> list[ImageConfig]:
+def results_of(
+    pods: Sequence[InspectionPod], now: datetime, is_urgent: bool = False
+) -> list[ImageConfig]:
     results = []
     for ref, group in _by_image(pods).items():
-        found, first = outcome(group[-1], now), group[0].question
+        found, first = _found(group, now, is_urgent), group[0].question
         if isinstance(found, ImageConfig):
             alias = "" if first.digest or first.pull == ref else first.pull
             results.append(msgspec.structs.replace(found, alias=alias))
     return results
 
 
-def with_next_pods(view: ImageView, pods: Sequence[InspectionPod], now: datetime) -> ImageView:
+def with_next_pods(
+    view: ImageView, pods: Sequence[InspectionPod], now: datetime, is_urgent: bool
+) -> ImageView:
     """Lets one inspection run for each name at a time. `view` has the pods' results already."""
     waiting = {each.ref: each for each in reversed(view.open)}
     create, delete = list[tuple[Question, Program | None]](), list[str]()
     groups = _by_image(pods)
     for ref, group in groups.items():
-        found = outcome(group[-1], now)
+        found = _found(group, now, is_urgent)
         if isinstance(found, ImageConfig) or ref not in waiting:
             delete += [pod.metadata.name for pod in group]
         elif found is not None:
@@ -101,10 +107,23 @@ def command_is_due(pods: Sequence[InspectionPod], now: datetime) -> bool:
     return any(seconds_since(pod.metadata.creation_timestamp, now) < USUAL_SECONDS for pod in last)
 
 
+def _found(
+    group: Sequence[InspectionPod], now: datetime, is_urgent: bool
+) -> ImageConfig | Program | None:
+    """The second pod names the node of the first, which may be full by then. If that node rejects
+    it, the pod is created once more, and the scheduler places it."""
+    first, *others = group
+    if len(others) == 1 and others[0].is_rejected:
+        program = outcome(first, now)
+        if isinstance(program, Program):
+            return replace(program, node="", is_repeated=True)
+    return outcome(group[-1], now, is_urgent and first.question.of_command)
+
+
 def _by_image(pods: Sequence[InspectionPod]) -> dict[str, list[InspectionPod]]:
     """Groups the pods by their image, each group in the order of its steps."""
     groups: dict[str, list[InspectionPod]] = {}
-    for pod in sorted(pods, key=lambda pod: not pod.finds_program):
+    for pod in sorted(pods, key=lambda pod: (not pod.finds_program, not pod.is_rejected)):
         if not (pod.metadata.deletion_timestamp or pod.checks_for):
             groups.setdefault(pod.question.ref, []).append(pod)
     return groups

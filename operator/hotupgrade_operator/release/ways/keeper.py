@@ -25,6 +25,7 @@ from hotupgrade_api.revision import program_of
 from hotupgrade_api.twin import ContainerVersion, Role
 from hotupgrade_operator.objects.kube.timestamps import seconds_since
 from hotupgrade_operator.objects.records.image_container import ImageContainer
+from hotupgrade_operator.objects.records.inspection import InspectionPod
 from hotupgrade_operator.objects.twin_pod import CANNOT_START, ImageChange, TwinPod
 from hotupgrade_operator.release.model.actions import (
     Action,
@@ -89,10 +90,15 @@ def after_check(wanted: Wanted, command: StartUpgrade) -> list[TwinAction | Star
 
 
 def checks_beside(seen: Observation, action: CheckImage) -> bool:
-    """Returns whether the check gets a pod. If it has one, that could not tell."""
-    tried = ((each.checks_for, each.check_name) for each in seen.check_pods)
+    """Returns whether the check gets a pod. If it has one, that could not tell. It gets a second
+    one, without requests, if the node had no room for those of the first."""
+    tried = pods_of_check(seen, action.pod.uid, action.name)
     is_possible = action.pod.record.stop_first and seen.stored_images.enabled
-    return is_possible and (action.pod.uid, action.name) not in tried
+    return is_possible and (not tried or (len(tried) == 1 and tried[0].lacks_room))
+
+
+def pods_of_check(seen: Observation, pod_uid: str, name: str) -> list[InspectionPod]:
+    return [e for e in seen.check_pods if (e.checks_for, e.check_name) == (pod_uid, name)]
 
 
 def has_check_pods(seen: Observation, planned: Iterable[Action]) -> bool:

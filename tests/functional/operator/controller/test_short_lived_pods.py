@@ -10,6 +10,8 @@ from msgspec.structs import replace as changed
 
 from hotupgrade_api.injection_status import InjectionCheck, InjectionStatus
 from hotupgrade_demo.kinds import kind_of
+from hotupgrade_operator.admission.injection.file_containers import image_checker
+from hotupgrade_operator.admission.injection.inject import inject
 from hotupgrade_operator.clients.cluster import Cluster
 from hotupgrade_operator.clients.kinds.pod_cache import PodCache
 from hotupgrade_operator.controller.observe.injection_observer import InjectionObserver
@@ -28,10 +30,19 @@ from hotupgrade_operator.release.model.actions import (
     InspectImage,
     TryAgentImage,
 )
+from hotupgrade_operator.release.model.observation import InjectionView
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.wanted.injection import trial_actions
-from tests.functional.operator.operator_parts import Trouble, embedded_api, settings, until
+from tests.functional.operator.operator_parts import (
+    Trouble,
+    admitting,
+    embedded_api,
+    settings,
+    until,
+)
+from tests.worlds import admitted_pods
 from tests.worlds.image_world import digest, image_world
+from tests.worlds.openshift import constrained
 from tests.worlds.world import NOW
 
 ASKED = Question("app:2", "", "app:2", of_command=True)
@@ -40,6 +51,7 @@ TEMPLATE = {
     "spec": {
         "containers": [{"name": "web", "image": "app:1"}],
         "nodeSelector": {"pool": "web"},
+        "securityContext": {"runAsUser": 999, "runAsNonRoot": True},
         "imagePullSecrets": [{"name": "registry"}],
     },
 }
@@ -172,3 +184,66 @@ async def test_refusal_keeps_no_observation_in_memory():
         del wanted
         gc.collect()
         assert seen() is None
+
+
+def only_restricted(pod):
+    """As OpenShift, for the ServiceAccount default."""
+    return None if constrained(pod) else (403, "no security context constraint admits it")
+
+
+async def test_pod_is_tried_without_a_user_that_only_the_app_may_have():
+    async with embedded_api(admitting(only_restricted)) as (server, api):
+        await short_lived_pods(api).execute(InspectImage(ASKED), await with_workload(server))
+        (created,) = await Cluster(api).list_short_lived_pods("default", "u")
+        security = server.get("pods", "default", created.metadata.name)["spec"]["securityContext"]
+        assert (security.get("runAsUser"), security["runAsNonRoot"]) == (None, True)
+
+
+def app_pod(security=None, scc=""):
+    plain = admitted_pods.pod(securityContext=security or {})
+    pod = inject(constrained(plain, scc) if scc else plain, admitted_pods.what())
+    pod["metadata"]["uid"] = "p"
+    return pod
+
+
+async def checked(server, api, pod, **seen):
+    """The CPU requests of the check's pods, or None if the check is left to the app's pod."""
+    (app,) = pod["spec"]["containers"]
+    checker = image_checker("hotupgrade-image-fits-1", "app:2", app, [])
+    seen = replace((await with_workload(server)).seen, **seen)
+    if not await short_lived_pods(api).check(seen, pod, app, checker):
+        return None
+    names = [p.metadata.name for p in await Cluster(api).list_short_lived_pods("default", "u")]
+    specs = (server.get("pods", "default", name)["spec"] for name in names)
+    return sorted(spec["containers"][0]["resources"]["requests"]["cpu"] for spec in specs)
+
+
+async def test_check_requests_cpu_unless_its_node_had_no_room(served):
+    server, api = served
+    assert await checked(server, api, app_pod()) == ["100m"]
+    rejected = await Cluster(api).list_short_lived_pods("default", "u")
+    assert await checked(server, api, app_pod(), check_pods=rejected) == ["0", "100m"]
+
+
+@pytest.mark.parametrize(("used", "cpu"), [("1500m", "100m"), ("1501m", "0")])
+async def test_check_leaves_the_last_room_in_a_quota_to_others(used, cpu):
+    status = {"hard": {"requests.cpu": "2"}, "used": {"requests.cpu": used}}
+    quota = {"metadata": {"name": "team"}, "status": status}
+    view = InjectionView("first", "", has_quota=True)
+    async with embedded_api(admitting(lambda _: None, (quota,))) as (server, api):
+        assert await checked(server, api, app_pod(), injection=view) == [cpu]
+
+
+async def test_check_requests_nothing_if_a_quota_refuses_that():
+    def admit(pod):
+        requests = pod["spec"]["containers"][0]["resources"]["requests"]
+        return None if requests["cpu"] == "0" else (403, "exceeded quota: team")
+
+    async with embedded_api(admitting(admit)) as (server, api):
+        assert await checked(server, api, app_pod()) == ["0"]
+
+
+@pytest.mark.parametrize(("security", "scc"), [({"runAsUser": 999}, "nonroot-v2"), ({}, "anyuid")])
+async def test_check_never_runs_as_another_user_than_the_app(security, scc):
+    async with embedded_api(admitting(only_restricted)) as (server, api):
+        assert await checked(server, api, app_pod(security, scc)) is None

@@ -23,6 +23,7 @@ from hotupgrade_operator.objects.records.inspection import (
 from hotupgrade_operator.release.model.actions import ChangeImage, CheckImage, PlanSoFar
 from hotupgrade_operator.release.model.image_view import ImageView
 from hotupgrade_operator.release.model.standing import Standing
+from hotupgrade_operator.release.status.waits import with_cause
 from hotupgrade_operator.release.wanted.find import find_wanted
 from hotupgrade_operator.release.ways import keeper
 from hotupgrade_operator.release.ways.keeper import checks_beside, unused_checks
@@ -91,6 +92,22 @@ def test_a_pod_that_cannot_tell_leaves_the_check_to_an_ephemeral_container(statu
     assert pod.image_containers == ()
     assert not checks_beside(seen, CheckImage(pod, NAME, "app:2"))
     assert checks_beside(replace(seen, check_pods=()), CheckImage(pod, NAME, "app:2"))
+
+
+def test_a_node_without_room_for_its_requests_gets_one_more_pod():
+    seen = observed(twin_world(1), {"phase": "Failed", "reason": "OutOfcpu"})
+    seen = replace(seen, stored_images=ImageView(enabled=True))
+    pod = msgspec.structs.replace(seen.pods[0], record=InjectionRecord(stop_first=True))
+    check = CheckImage(pod, NAME, "app:2")
+    assert checks_beside(seen, check)
+    assert not checks_beside(replace(seen, check_pods=seen.check_pods * 2), check)
+
+
+def test_the_status_names_the_check_that_a_pod_waits_for():
+    w = twin_world(1)
+    said = with_cause(find_wanted(observed(w, {}), w.now), "")
+    assert f"{w.seen.pods[0].name} waits for pod check, which checks the image" in said
+    assert not with_cause(find_wanted(observed(w, state(terminated=ENDED)), w.now), "")
 
 
 def test_it_stays_while_its_image_is_wanted():
