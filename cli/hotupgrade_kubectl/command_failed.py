@@ -2,6 +2,6 @@
 
 
 class CommandFailed(Exception):
-    """`main` prints the message."""
+    """`dispatch` prints the message, and each of its notes as a further line."""
 
     exit_code = 1

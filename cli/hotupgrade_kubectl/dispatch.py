@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import logging
+import os
 import sys
 from typing import TextIO
 
@@ -40,7 +41,7 @@ def connection_of(arguments: argparse.Namespace) -> ConnectionOptions:
 
 async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> int:
     """The exit code."""
-    console = console_for(stdout)
+    console, errors = console_for(stdout), console_for(stderr)
     try:
         options = connection_of(arguments)
         if arguments.verb == "lint":
@@ -49,9 +50,12 @@ async def run(arguments: argparse.Namespace, stdout: TextIO, stderr: TextIO) -> 
             return await _scan(options, arguments, console)
         api, namespace = await connect(options)
         async with api:
-            await _in_cluster(Cluster(api, namespace), arguments, console)
+            cluster = Cluster(api, namespace)
+            for warning in await _in_cluster(cluster, arguments, console, errors):
+                print(plain(f"Warn: {warning}"), file=stderr)
     except CommandFailed as error:
-        print(plain(f"{PROGRAM}: {error}"), file=stderr)
+        for line in (f"{PROGRAM}: {error}", *getattr(error, "__notes__", ())):
+            print(plain(line), file=stderr)
         return error.exit_code
     return 0
 
@@ -82,7 +86,10 @@ async def _scan(options: ConnectionOptions, arguments: argparse.Namespace, conso
     return 0
 
 
-async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: Console) -> None:
+async def _in_cluster(
+    cluster: Cluster, arguments: argparse.Namespace, console: Console, errors: Console
+) -> list[str]:
+    """Returns warnings."""
     as_json = getattr(arguments, "output", None) == "json"
     match arguments.verb:
         case "status" if arguments.wait:
@@ -90,15 +97,21 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
         case "status" if arguments.watch:
             await show.watch(cluster, console, arguments.name, arguments.processes)
         case "status":
-            await show.status(cluster, console, arguments.name, arguments.processes, as_json)
+            return await show.status(cluster, console, arguments.name, arguments.processes, as_json)
         case "list":
-            await show.list_all(cluster, console, arguments.all_namespaces, as_json)
+            return await show.list_all(cluster, console, arguments.all_namespaces, as_json)
         case "history":
-            await show.history(cluster, console, arguments.name, as_json)
+            return await show.history(cluster, console, arguments.name, as_json)
         case "enable":
             from hotupgrade_kubectl.commands.enable import enable  # noqa: PLC0415  (loads slowly)
 
-            await enable(cluster, console, enable_options.read(arguments))
+            await enable(cluster, console, errors, enable_options.read(arguments))
+        case "disable":
+            from hotupgrade_kubectl.commands import disable  # noqa: PLC0415  (loads slowly)
+
+            asks = os.isatty(0) and os.isatty(1) and not arguments.yes
+            asked = disable.Disable(arguments.workload, arguments.dry_run, asks, arguments.timeout)
+            await disable.disable(cluster, console, errors, asked)
         case "dashboard":
             from hotupgrade_kubectl.dashboard.server import serve  # noqa: PLC0415  (loads slowly)
 
@@ -114,3 +127,4 @@ async def _in_cluster(cluster: Cluster, arguments: argparse.Namespace, console: 
                 verb = Verb.PROMOTE_FULL
             seconds = 0.0 if arguments.no_wait else arguments.timeout
             await request(cluster, console, arguments.name, new_request(verb), seconds)
+    return []

@@ -87,6 +87,10 @@ def parser() -> argparse.ArgumentParser:
     enabler = add("enable", options)
     enable_options.add_to(enabler)
     _add_timeout(enabler)
+    disabler = add("disable", options)
+    enable_options.add_shared_to(disabler)
+    disabler.add_argument("-y", "--yes", action="store_true", help="do not ask at a terminal")
+    _add_timeout(disabler, "the new pods", WAIT_SECONDS)
     _add_exec_options(add("exec", name, options))
     dashboard_options.add_to(add("dashboard", options))
     linter = add("lint", options, output)
@@ -133,11 +137,11 @@ def _add_exec_options(command: argparse.ArgumentParser) -> None:
     command.add_argument("-t", "--tty", action="store_true", help="stdin is a terminal")
 
 
-def _add_timeout(command: argparse.ArgumentParser) -> None:
-    what = f"how long to wait for the operator; default: {TIMEOUT_SECONDS:g}"
-    command.add_argument(
-        "--timeout", type=_seconds, default=TIMEOUT_SECONDS, metavar="SECONDS", help=what
-    )
+def _add_timeout(
+    command: argparse.ArgumentParser, what: str = "the operator", seconds: float = TIMEOUT_SECONDS
+) -> None:
+    text = f"how long to wait for {what}; default: {seconds:g}"
+    command.add_argument("--timeout", type=_seconds, default=seconds, metavar="SECONDS", help=text)
 
 
 def _seconds(text: str) -> float:

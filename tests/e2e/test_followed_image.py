@@ -142,7 +142,7 @@ def test_pipeline_fails_for_a_mistyped_tag_and_undo_goes_back(namespace, images)
     typo = first.replace("follow-1", "typo")
     namespace.kubectl("set", "image", "deployment/web", f"web={typo}")
     said = plugin(namespace, "status", "web", "--wait", "--timeout=280", code=1)
-    assert f"cannot pull {typo}" in said.splitlines()[-1]
+    assert f"cannot pull {typo}" in said.splitlines()[-3]
     assert "not done within" not in said
     plugin(namespace, "undo", "web")
     plugin(namespace, "status", "web", "--wait", "--timeout=120")

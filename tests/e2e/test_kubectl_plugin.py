@@ -19,7 +19,7 @@ def lint(file: Path) -> None:
     assert done.returncode == 0, done.stdout
 
 
-def test_upgrade_is_linted_followed_promoted_and_undone(
+def test_upgrade_is_linted_followed_promoted_undone_and_disabled(
     namespace: Namespace, artifacts: Artifacts, tmp_path: Path
 ) -> None:
     workload = Workload(namespace, "web", GO)
@@ -42,7 +42,13 @@ def test_upgrade_is_linted_followed_promoted_and_undone(
     workload.until_ready("Upgraded")
     assert [response(pod) for pod in workload.pods()] == ["v2", "v2"]
     print(plugin(namespace, "list"), plugin(namespace, "history", "web"))
+    assert "not version v2" in plugin(namespace, "disable", "deployment/web", code=1)
     print(plugin(namespace, "undo", "web"))
     workload.until_ready("Undone")
     assert [response(pod) for pod in workload.pods()] == ["v1", "v1"]
     assert "Rejected" in plugin(namespace, "history", "web")
+    assert "hotupgrade/web deleted" in plugin(namespace, "disable", "deployment/web", "--yes")
+    pods = namespace.cluster.list("pod", namespace.name, "app=web")
+    lasting = [pod["spec"] for pod in pods if "deletionTimestamp" not in pod["metadata"]]
+    assert [spec.get("initContainers") for spec in lasting] == [None, None]
+    assert not namespace.cluster.list("hotupgrade", namespace.name)

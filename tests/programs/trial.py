@@ -109,7 +109,7 @@ class Shop:
             exit_status=done.returncode,
             serves=serves,
             same_pods=self._uids() == before,
-            said=(done.stderr or done.stdout).strip().rpartition("\n")[2],
+            said=done.stderr.strip() or done.stdout.strip().rpartition("\n")[2],
         )
 
     @contextmanager

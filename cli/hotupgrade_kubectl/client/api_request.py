@@ -42,6 +42,10 @@ class Forbidden(Refused):
     """The user lacks an RBAC right."""
 
 
+class Conflict(Refused):
+    """The object has changed since it was read, or exists already."""
+
+
 class NotFound(CommandFailed):
     """The object does not exist."""
 
@@ -172,6 +176,8 @@ def _failure(status: int) -> type[CommandFailed]:
             return NotFound
         case HTTPStatus.FORBIDDEN:
             return Forbidden
+        case HTTPStatus.CONFLICT:
+            return Conflict
         case HTTPStatus.REQUEST_TIMEOUT | HTTPStatus.TOO_MANY_REQUESTS:
             return Busy
     return Busy if status >= HTTPStatus.INTERNAL_SERVER_ERROR else Refused

@@ -18,6 +18,7 @@ from hotupgrade_kubectl.objects.agent_metrics import Processes, read
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
+from hotupgrade_kubectl.objects.staleness import CountedWorkload, has_counts
 from hotupgrade_operator.for_plugin import objects
 from hotupgrade_operator.for_plugin.objects import NodeObject, Resource, Workload, resources
 
@@ -53,6 +54,24 @@ class Cluster:
     async def hot_upgrade(self, name: str) -> HotUpgrade:
         """Raises NotFound and CannotReach, as the others do."""
         return (await self._read_hot_upgrade(name, StoredHotUpgrade)).read()
+
+    async def compared(self, found: HotUpgrade) -> HotUpgrade:
+        """Compares its status with its workload."""
+        ref = found.spec.workload_ref
+        if not has_counts(ref):
+            return found
+        what = f"read {ref.kind} {ref.name} in namespace {self.namespace}"
+        path = resources.workloads(ref.kind).path(self.namespace, ref.name)
+        try:
+            workload = await api_request.read(self.api, what, path, CountedWorkload)
+        except NotFound:
+            return found.compared_with(None)
+        return found.compared_with(workload.counts)
+
+    async def counted_workloads(self, kind: str, everywhere: bool) -> list[CountedWorkload]:
+        what = f"list {kind}s in {self._where(everywhere)}"
+        path = resources.workloads(kind).path("" if everywhere else self.namespace)
+        return await self._all(what, path, {}, Page[CountedWorkload])
 
     async def hot_upgrade_spec(self, name: str) -> dict[str, Any]:
         """As it is stored."""
@@ -146,13 +165,16 @@ class Cluster:
             claims[name] = claim.spec.access_modes
         return replace(workload, claims=claims)
 
-    async def patch_template(self, ref: WorkloadRef, template: Mapping[str, Any]) -> None:
-        """Changes the pod template of a workload of apps/v1. Containers are merged by name."""
+    async def patch_template(
+        self, ref: WorkloadRef, template: Mapping[str, Any], resource_version: str = ""
+    ) -> None:
+        """Changes the pod template of a workload of apps/v1. Containers are merged by name. Raises
+        Conflict if a resource_version is given, and the workload has another one."""
         what = f"patch {ref.kind} {ref.name} in namespace {self.namespace}"
         path = resources.workloads(ref.kind).path(self.namespace, ref.name)
-        await api_request.merge(
-            self.api, what, path, {"spec": {"template": template}}, api_request.STRATEGIC_MERGE
-        )
+        guard = {"metadata": {"resourceVersion": resource_version}} if resource_version else {}
+        patch = {**guard, "spec": {"template": template}}
+        await api_request.merge(self.api, what, path, patch, api_request.STRATEGIC_MERGE)
 
     async def route_object(self, resource: Resource, name: str) -> bytes:
         """A route, or an object that it refers to, as the API server returns it."""

@@ -1,4 +1,4 @@
-"""What `enable` says about autoscalers that the added containers would mislead."""
+"""What `enable` and `disable` say about autoscalers that measure the added containers."""
 
 from contextlib import suppress
 
@@ -29,6 +29,16 @@ async def warnings(
     pod = features.FuturePod(workload["spec"]["template"], admitted, ranges, stops_first)
     for each in features.misled_autoscalers(found, spec, pod):
         lines += [f"Warn: {each.advice}", *[f"    {each.command}"] * bool(each.command)]
+    return lines
+
+
+async def restorations(cluster: Cluster, ref: WorkloadRef) -> list[str]:
+    """Lines for people about targets that were adjusted for the added containers."""
+    lines = []
+    for each in (await _autoscalers(cluster, ref))[0]:
+        if command := each.restoring_command():
+            what = f"{each.kind} {each.name} has a target for pods with the agent"
+            lines += [f"Warn: {what}. Afterwards, set the former one again:", f"    {command}"]
     return lines
 
 

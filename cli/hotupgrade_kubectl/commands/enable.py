@@ -8,7 +8,6 @@ import asyncio
 import os
 import re
 import shlex
-import signal
 from dataclasses import dataclass, replace
 
 import msgspec
@@ -17,7 +16,7 @@ from rich.console import Console
 from hotupgrade_api.artifact import OciScope
 from hotupgrade_api.handoff import Overlap
 from hotupgrade_api.image_status import ANNOTATION_COMMAND_FROM, ImageConfig
-from hotupgrade_api.injection_status import TRIAL_SECONDS
+from hotupgrade_api.injection_status import TRIAL_SECONDS, InjectionCheck
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import LABEL_NAME, HotUpgradeSpec, WorkloadRef
 from hotupgrade_api.resource_status import HotUpgradeStatus, Phase
@@ -32,7 +31,8 @@ from hotupgrade_kubectl.commands.request import until
 from hotupgrade_kubectl.lint import enabling
 from hotupgrade_kubectl.lint.choice import Options, chosen, revised
 from hotupgrade_kubectl.lint.enabling import CannotEnable, Object
-from hotupgrade_kubectl.output.console import show_line, show_whole_line, show_yaml
+from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_kubectl.output.console import confirms, show_line, show_whole_line, show_yaml
 from hotupgrade_operator.for_plugin import manifests, objects
 from hotupgrade_operator.for_plugin.manifests import NotInjected, plan_release
 from hotupgrade_operator.for_plugin.objects import Container, Template, Workload
@@ -49,6 +49,11 @@ NO_WHOLE_IMAGES = (
     "hotupgrade with images.whole: true, and run this command again with --scope Image."
 )
 NEEDS_WHOLE_IMAGES = "If the chart of hotupgrade lacks images.whole, add --scope Path."
+CHECKS: dict[str, str] = {
+    InjectionCheck.DRY_RUN: "a dry run of a pod with the launcher and the agent",
+    InjectionCheck.TRIAL: "a short-lived pod to pull and start the agent's image, for up to "
+    f"{TRIAL_SECONDS:g} s",
+}
 AFTER_RELEASE = (
     "A release is under way or has failed, so the settings for a stop were not added. Run this "
     "command again when it has ended."
@@ -76,15 +81,15 @@ class _Changes:
         return _scope(self.stored).value if self.stored and "artifact" in self.added else ""
 
 
-async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
-    """Raises CommandFailed."""
+async def enable(cluster: Cluster, console: Console, errors: Console, asked: Enable) -> None:
+    """errors: shows what the command waits for. Raises CommandFailed."""
     ref = asked.workload
     what = f"{ref.kind.lower()}/{ref.name}"
     raw = await cluster.workload(ref)
     try:
         whole_images = await allows_scope_image(cluster, ref)
         whole, workload = decode(raw, Object), objects.read_workload(raw, ref.kind)
-        changes = await _find_changes(cluster, asked, workload.spec.template)
+        changes = await _find_changes(cluster, errors, asked, workload.spec.template)
         if workload.owner and not (asked.ignores_owner or changes.has_label):
             raise CannotEnable(OWNED.format(owner=workload.owner, label=LABEL_NAME))
         workload = await cluster.with_claims(workload, changes.spec["container"])
@@ -104,7 +109,7 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         for line in await _about_autoscalers(cluster, changes, whole, workload, whole_images):
             show_whole_line(console, f"# {line}" if asked.as_yaml else line)
         if not asked.dry_run:
-            spec, status = await _write(cluster, asked, changes, fallback)
+            spec, status = await _write(cluster, errors, asked, changes, fallback)
             lines = _explain(
                 workload, spec, status, whole_images=whole_images and spec is not fallback
             )
@@ -133,7 +138,9 @@ async def enable(cluster: Cluster, console: Console, asked: Enable) -> None:
         show_line(console, f"Only new pods get a twin, so {then}.")
 
 
-async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> _Changes:
+async def _find_changes(
+    cluster: Cluster, errors: Console, asked: Enable, template: Template
+) -> _Changes:
     ref, label = asked.workload, template.metadata.labels.get(LABEL_NAME, "")
     name = asked.name or label or ref.name
     if label not in ("", name):
@@ -158,6 +165,7 @@ async def _find_changes(cluster: Cluster, asked: Enable, template: Template) -> 
         known = spec.get("command") if spec.get("container") in (None, "", app.name) else None
         wanted["command"] = asked.command or known
         if not wanted["command"]:
+            show_line(errors, f"Reading the command of {app.image} from its registry ...")
             config = await _image_config(template, app)
             wanted["command"] = config.command(bool(app.args))
             notes[ANNOTATION_COMMAND_FROM] = msgspec.json.encode(config).decode()
@@ -224,19 +232,10 @@ def _must_ask(asked: Enable, changes: _Changes, workload: Workload, whole_images
 
 def _confirms(console: Console) -> bool:
     """After a yes the overlap stays Auto, so that the operator still looks for signs."""
-    answers = {"y": True, "yes": True, "n": False, "no": False}
-    # The event loop's handler would let Ctrl-C take effect only after an answer.
-    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
-        while (
-            answer := console.input(f"{enabling.QUESTION} (yes/no) ").strip().lower()
-        ) not in answers:
-            show_line(console, "The answer must be yes or no.")
+        return confirms(console, enabling.QUESTION)
     except EOFError:
         raise CannotEnable("there was no answer: give it with --overlap") from None
-    finally:
-        signal.signal(signal.SIGINT, handler)
-    return answers[answer]
 
 
 async def _image_config(template: Template, app: Container) -> ImageConfig:
@@ -277,7 +276,7 @@ async def _about_autoscalers(
 
 
 async def _write(
-    cluster: Cluster, asked: Enable, changes: _Changes, fallback: Object | None
+    cluster: Cluster, errors: Console, asked: Enable, changes: _Changes, fallback: Object | None
 ) -> tuple[Object, HotUpgradeStatus]:
     """Returns the spec that the operator has accepted. fallback: one with scope Path."""
     name, spec = changes.name, changes.spec
@@ -287,12 +286,12 @@ async def _write(
     elif changes.added:
         notes = {"metadata": {"annotations": changes.notes}} if changes.notes else {}
         await cluster.patch_hot_upgrade(name, {"spec": changes.added, **notes})
-    status = await _checked(cluster, name, asked.seconds)
+    status = await _checked(cluster, errors, name, asked.seconds)
     if status.phase == Phase.INVALID and fallback is not None:
         spec, handoff = fallback, dict.fromkeys(spec["handoff"]) | fallback["handoff"]
         added = {"artifact": {"source": {"oci": {"scope": None}}}, "handoff": handoff}
         await cluster.patch_hot_upgrade(name, {"spec": added})
-        status = await _checked(cluster, name, asked.seconds)
+        status = await _checked(cluster, errors, name, asked.seconds)
     if status.phase == Phase.INVALID:
         why = next((c.message for c in status.conditions if c.type == "Ready"), "")
         stays = await _take_back(cluster, changes)
@@ -304,16 +303,26 @@ async def _write(
     return spec, status
 
 
-async def _checked(cluster: Cluster, name: str, seconds: float) -> HotUpgradeStatus:
+async def _checked(
+    cluster: Cluster, errors: Console, name: str, seconds: float
+) -> HotUpgradeStatus:
     """Waits until the operator has seen the spec, and has tried the injection."""
-    why = f"no operator has seen the HotUpgrade {name} within {seconds:g} s"
+    why, told = f"no operator has seen the HotUpgrade {name} within {seconds:g} s", set[str]()
+
+    def has_ended(found: HotUpgrade) -> bool:
+        if (check := found.status.injection.checking) and check not in told:
+            told.add(check)
+            show_line(errors, f"Waiting for {CHECKS.get(check, check)} ...")
+        return not check
+
+    show_line(errors, f"Waiting for the operator to check the HotUpgrade {name} ...")
     try:
         async with asyncio.timeout(seconds):
             found = await until(cluster, name, lambda found: found.is_observed)
-        if found.status.injection.checking and found.status.phase != Phase.INVALID:
+        if found.status.phase != Phase.INVALID and not has_ended(found):
             why = "no operator has finished the trial of the agent's image"
             async with asyncio.timeout(seconds + TRIAL_SECONDS):
-                found = await until(cluster, name, lambda it: not it.status.injection.checking)
+                found = await until(cluster, name, has_ended)
     except TimeoutError:
         raise CannotEnable(f"{why}, so {UNCHANGED}: check that one runs, and try again") from None
     return found.status

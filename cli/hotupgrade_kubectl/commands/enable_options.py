@@ -50,10 +50,19 @@ def read(arguments: argparse.Namespace) -> Enable:
     )
 
 
-def add_to(command: argparse.ArgumentParser) -> None:
+def add_shared_to(command: argparse.ArgumentParser) -> None:
+    """Those that `disable` has, too."""
     command.add_argument(
         "workload", type=_workload, metavar="KIND/NAME", help="such as deployment/web"
     )
+    command.add_argument("--dry-run", action="store_true", help="change nothing")
+    command.add_argument(
+        "--dry-run=client", dest="dry_run", action="store_true", help=argparse.SUPPRESS
+    )
+
+
+def add_to(command: argparse.ArgumentParser) -> None:
+    add_shared_to(command)
     command.add_argument(
         "-c", "--container", default="", help="the app's container; default: detected"
     )
@@ -92,10 +101,6 @@ def add_to(command: argparse.ArgumentParser) -> None:
         "--ignore-owner",
         action="store_true",
         help="also enable a workload that another controller owns; it must keep the new label",
-    )
-    command.add_argument("--dry-run", action="store_true", help="change nothing")
-    command.add_argument(
-        "--dry-run=client", dest="dry_run", action="store_true", help=argparse.SUPPRESS
     )
     command.add_argument("-o", "--output", choices=["yaml"], help="print the manifests")
 

@@ -108,6 +108,16 @@ COMMANDS = {
             "Only print the manifests": "enable statefulset/db --scope Image --dry-run -o yaml",
         },
     ),
+    "disable": Help(
+        "turn off hot upgrades for a workload; replaces its pods once",
+        "It removes the label from the pod template, waits until Kubernetes has replaced all pods, "
+        "and then deletes the HotUpgrade. A database with one pod is down meanwhile. It refuses if "
+        "new pods would not get the version that serves. After an interruption, run it again.",
+        {
+            "See what it would do": "disable statefulset/db --dry-run",
+            "Disable a web server": "disable deployment/web",
+        },
+    ),
     "exec": Help(
         "run a command in the version that serves",
         "With scope Path, `kubectl exec` sees the files of the image that the pod started with.",

@@ -11,7 +11,7 @@ from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_kubectl.client.api_request import CannotReach, NotFound
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.for_plugin import logs
+from hotupgrade_operator.for_plugin import failures, logs
 from hotupgrade_operator.for_plugin.objects import format_time
 from hotupgrade_operator.for_plugin.statuses import revisions
 
@@ -26,16 +26,16 @@ async def with_last_line(cluster: Cluster, name: str, message: str) -> str:
         status = (await cluster.hot_upgrade(name)).status
         rejected = revisions.entry(status, status.rejected_revision)
         if rejected and (line := await _read(cluster, name, status, rejected)):
-            return message.replace(
-                rejected.message, f"{rejected.message}; {logs.LAST_LINE}{line}", 1
-            )
+            longer = failures.with_last_line(rejected.message, line)
+            return message.replace(rejected.message, longer, 1)
     return message
 
 
 async def _read(
     cluster: Cluster, name: str, status: HotUpgradeStatus, rejected: HistoryEntry
 ) -> str:
-    if rejected.reason not in logs.NOT_STARTED or status.failure_log.lines or not status.upgrades:
+    has_not_started = rejected.reason in failures.NOT_STARTED
+    if not has_not_started or status.failure_log.lines or not status.upgrades:
         return ""
     failed = rejected.pod or older_status.failed_pod(rejected)
     if (pod := next((p for p in await cluster.pods(name) if p.name == failed), None)) is None:

@@ -11,6 +11,7 @@ from hotupgrade_api.request import Request, Verb
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.commands.request_check import refusal
+from hotupgrade_kubectl.commands.show import compared
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 from hotupgrade_kubectl.output.console import show_line
 from hotupgrade_kubectl.output.progress import progress
@@ -33,6 +34,7 @@ async def request(
         async with asyncio.timeout(seconds or None):
             before = await _current(cluster, name, seconds > 0)
             if why := refusal(wanted, before, clock.now()):
+                before, _ = await compared(cluster, before)
                 raise CommandFailed(f"{why} ({progress(before)})")
             await cluster.request(name, wanted)
             is_sent = True

@@ -1,4 +1,7 @@
-"""The commands that only read: `status`, `list` and `history`."""
+"""The commands that only read: `status`, `list` and `history`.
+
+Each compares the status with the workload, because it does not change while no operator runs.
+"""
 
 import asyncio
 
@@ -10,33 +13,44 @@ from rich.tree import Tree
 from hotupgrade_api import clock
 from hotupgrade_api.plain_text import shown
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
+from hotupgrade_kubectl.client.api_request import Refused
 from hotupgrade_kubectl.client.cluster import Cluster
+from hotupgrade_kubectl.objects.hot_upgrade import (
+    HotUpgrade,
+    compared_with_workloads,
+    workload_kinds,
+)
 from hotupgrade_kubectl.objects.snapshot import Snapshot
 from hotupgrade_kubectl.output import status_tree, tables
 from hotupgrade_kubectl.output.console import show_json, show_line, show_table
 from hotupgrade_operator.for_plugin.statuses import records_of, revisions
 
 WATCH_SECONDS = 1.0
+UNCHECKED = "the status may be old"
 
 
 async def status(
     cluster: Cluster, console: Console, name: str, processes: bool, as_json: bool
-) -> None:
-    found = await _snapshot(cluster, name, processes)
+) -> list[str]:
+    """Returns warnings, as the others do."""
+    found, warnings = await _snapshot(cluster, name, processes)
     if as_json:
         show_json(console, found)
     else:
         console.print(_tree(found))
+    return warnings
 
 
 async def watch(cluster: Cluster, console: Console, name: str, processes: bool) -> None:
     """Until it is interrupted. Without a terminal, prints the whole status after each change."""
-    before = found = await _snapshot(cluster, name, processes)
+    found, warnings = await _snapshot(cluster, name, processes)
+    for warning in warnings:
+        show_line(console, f"Warn: {warning}")
     if not console.is_terminal:
-        console.print(_tree(found))
+        console.print(_tree(before := found))
         while True:
             await asyncio.sleep(WATCH_SECONDS)
-            found = await _snapshot(cluster, name, processes)
+            found, _ = await _snapshot(cluster, name, processes)
             if found != before:
                 before = found
                 console.print(_tree(found))
@@ -44,11 +58,19 @@ async def watch(cluster: Cluster, console: Console, name: str, processes: bool) 
         while True:
             live.update(fitting(found, console), refresh=True)
             await asyncio.sleep(WATCH_SECONDS)
-            found = await _snapshot(cluster, name, processes)
+            found, _ = await _snapshot(cluster, name, processes)
 
 
-async def list_all(cluster: Cluster, console: Console, everywhere: bool, as_json: bool) -> None:
-    found = await cluster.hot_upgrades(everywhere)
+async def list_all(
+    cluster: Cluster, console: Console, everywhere: bool, as_json: bool
+) -> list[str]:
+    found, by_kind, warnings = await cluster.hot_upgrades(everywhere), {}, []
+    for kind in workload_kinds(found):
+        try:
+            by_kind[kind] = await cluster.counted_workloads(kind, everywhere)
+        except Refused as error:
+            warnings.append(f"{UNCHECKED}: {error}")
+    found = compared_with_workloads(found, by_kind)
     if as_json:
         show_json(console, found)
     elif found:
@@ -58,16 +80,30 @@ async def list_all(cluster: Cluster, console: Console, everywhere: bool, as_json
                 show_line(console, f"{each.metadata.namespace}/{each.name}: {each.problem}")
     else:
         console.print("no HotUpgrade found")
+    return warnings + _doubts(found)
 
 
-async def history(cluster: Cluster, console: Console, name: str, as_json: bool) -> None:
-    found = await cluster.hot_upgrade(name)
+async def history(cluster: Cluster, console: Console, name: str, as_json: bool) -> list[str]:
+    found, warnings = await compared(cluster, await cluster.hot_upgrade(name))
     if as_json:
         show_json(console, _history_json(found.status))
     elif records_of(found.status):
         show_table(console, tables.history(shown(found), clock.now()))
     else:
         console.print("no upgrade yet: the pods run their image's program")
+    return warnings + _doubts([found])
+
+
+async def compared(cluster: Cluster, found: HotUpgrade) -> tuple[HotUpgrade, list[str]]:
+    """With a warning if the user may not read the workload."""
+    try:
+        return await cluster.compared(found), []
+    except Refused as error:
+        return found, [f"{UNCHECKED}: {error}"]
+
+
+def _doubts(found: list[HotUpgrade]) -> list[str]:
+    return [f"{'/'.join(each.key)}: {each.doubt}" for each in found if each.doubt]
 
 
 def _history_json(status: HotUpgradeStatus) -> object:
@@ -83,13 +119,12 @@ def _history_json(status: HotUpgradeStatus) -> object:
     return entries
 
 
-async def _snapshot(cluster: Cluster, name: str, processes: bool) -> Snapshot:
-    """processes: whether to read the metrics of each pod's agent."""
+async def _snapshot(cluster: Cluster, name: str, processes: bool) -> tuple[Snapshot, list[str]]:
+    """With warnings. processes: whether to read the metrics of each pod's agent."""
     found = await cluster.snapshot(name)
-    if not processes:
-        return found
-    by_pod = await cluster.processes(status_tree.shown_pods(found))
-    return msgspec.structs.replace(found, processes=by_pod)
+    hot_upgrade, warnings = await compared(cluster, found.hot_upgrade)
+    by_pod = await cluster.processes(status_tree.shown_pods(found)) if processes else {}
+    return msgspec.structs.replace(found, hot_upgrade=hot_upgrade, processes=by_pod), warnings
 
 
 def fitting(found: Snapshot, console: Console) -> Tree:

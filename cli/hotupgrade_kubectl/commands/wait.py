@@ -12,15 +12,10 @@ from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.command_failed import CommandFailed
 from hotupgrade_kubectl.objects import older_status
 from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
+from hotupgrade_kubectl.objects.staleness import Counts, has_counts
 from hotupgrade_kubectl.output.console import show_line
-from hotupgrade_kubectl.output.progress import progress
-from hotupgrade_operator.for_plugin.objects import (
-    APPS,
-    HOLD_FIELDS,
-    KINDS,
-    Workload,
-    follows_workload,
-)
+from hotupgrade_kubectl.output.progress import failure_lines, progress
+from hotupgrade_operator.for_plugin.objects import HOLD_FIELDS, Workload, follows_workload
 from hotupgrade_operator.for_plugin.statuses import Reason, may_roll
 
 POLL_SECONDS = 0.5
@@ -31,10 +26,10 @@ PULL_SECONDS = 60.0  # a node tries three times meanwhile
 
 @dataclass(frozen=True)
 class _State:
-    """is_known: False if the text says why the state of the upgrade is not known yet."""
+    """found: None if the text says why the state of the upgrade is not known yet."""
 
     text: str
-    is_known: bool = False
+    found: HotUpgrade | None = None
     done: bool = False
     failed: bool = False
     cannot_pull: bool = False  # a new pod
@@ -43,23 +38,33 @@ class _State:
 
 async def wait(cluster: Cluster, console: Console, name: str, seconds: float) -> None:
     """Until the upgrade is done; prints each change. Raises CommandFailed."""
-    last, why = "", "the API server has not answered"
+    last, state = "", _State("the API server has not answered")
     try:
         async with asyncio.timeout(seconds), aclosing(_states(cluster, name)) as states:
             async for state in states:
-                why = state.text
-                if state.failed:
+                if state.found and state.failed:
+                    failed = state.found
                     break
-                if state.is_known and state.text != last:
+                if state.found and state.text != last:
                     show_line(console, f"{name}: {state.text}")
                     last = state.text
                 if state.done:
                     return
     except TimeoutError:
-        raise CommandFailed(f"{name}: not done within {seconds:g} s: {why}") from None
+        begin = (state.found and state.found.outage) or f"{name}: "
+        more = failure_lines(state.found)[1:] if state.found else []
+        raise _failure(f"{begin}not done within {seconds:g} s: {state.text}", more) from None
     from hotupgrade_kubectl.commands import last_line  # noqa: PLC0415  (loads slowly)
 
-    raise CommandFailed(f"{name}: {await last_line.with_last_line(cluster, name, why)}")
+    happened, *more = failure_lines(failed)
+    raise _failure(await last_line.with_last_line(cluster, name, happened), more)
+
+
+def _failure(message: str, more: list[str]) -> CommandFailed:
+    error = CommandFailed(message)
+    for line in more:
+        error.add_note(line)
+    return error
 
 
 async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
@@ -84,7 +89,7 @@ async def _states(cluster: Cluster, name: str) -> AsyncGenerator[_State, None]:
                 raise
             state = _State(str(error))
         # Not from the start: an API server that is too busy for us holds up the operator, too.
-        if state.is_known and noticed is None:
+        if state.found and noticed is None:
             noticed = clock() + NOTICE_SECONDS
         pulled_at = pulled_at if state.cannot_pull else clock()
         yield replace(state, failed=True) if clock() - pulled_at > PULL_SECONDS else state
@@ -98,22 +103,26 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled
         return _State("the operator has not seen it yet")
     if found.open_request:
         return _State(f"the operator has not handled the request {found.open_request} yet")
-    ref, status, text = found.spec.workload_ref, found.status, progress(found)
+    ref, status = found.spec.workload_ref, found.status
     done, failed = found.is_true("Ready"), found.is_true("Stalled")
-    if ref.api_version != APPS or ref.kind not in KINDS:  # a custom kind has no known counts
-        return _State(text, is_known=True, done=done, failed=failed)
+    if not has_counts(ref):
+        return _State(progress(found), found, done=done, failed=failed)
     follows = ref.kind in HOLD_FIELDS and follows_workload(found.spec.artifact)
     try:
         workload = await cluster.read_workload(ref)
     except NotFound:  # a Ready is from before the workload was deleted
-        return _State(text, is_known=True, failed=failed)
+        found = found.compared_with(None)
+        return _State(found.doubt or progress(found), found, failed=failed)
     except Forbidden as error:
         if follows:  # only the workload shows that the status is about an earlier image
             need = f"{found.name} follows its image, so --wait needs the right to get it"
             raise Forbidden(f"{error}; {need}") from error
         # A user of named versions need not have that right.
-        text += f"; the status may be old: {error}" if done else ""
-        return _State(text, is_known=True, done=done, failed=failed)
+        text = progress(found) + (f"; the status may be old: {error}" if done else "")
+        return _State(text, found, done=done, failed=failed)
+    found = found.compared_with(_counts(workload))
+    # An old status is not printed: after `undo`, it still describes the failure before.
+    text, done = found.doubt or progress(found), done and not found.stale
     if follows:
         if not status.workload_generation:
             done = done and older_status.has_rolled_out(status, workload)
@@ -126,22 +135,16 @@ async def _state(cluster: Cluster, found: HotUpgrade, is_early: bool, has_rolled
         failed = False  # the workload may have a fix that the operator has not seen
     # The operator awaits the rollout only of a workload whose image it follows.
     rolls = not follows and workload.rolling and not workload.spec.paused
-    if done and (why := _unfinished(found, workload, rolls, has_rolled)):
-        done, text = False, f"{text}; {why}"
+    # Ready leaves out pods that start, but a rolling update ends only when its last pod is ready.
+    if done and (rolls or (has_rolled and workload.ready_pods < (workload.replicas or 0))):
+        done, text = False, f"{text}; the rollout of the {ref.kind} has not ended yet"
     cannot_pull = follows and workload.rolling and _is_unavailable(found)
     rolls = rolls and not workload.only_unobserved
-    return _State(text, True, done=done, failed=failed, cannot_pull=cannot_pull, rolls=rolls)
+    return _State(text, found, done=done, failed=failed, cannot_pull=cannot_pull, rolls=rolls)
 
 
-def _unfinished(found: HotUpgrade, workload: Workload, rolls: bool, has_rolled: bool) -> str:
-    """Why the workload contradicts the condition Ready, which stays true while no operator runs.
-    Ready leaves out pods that start, but a rolling update ends only when its last pod is ready."""
-    kind, ready, wanted = found.spec.workload_ref.kind, workload.ready_pods, workload.replicas or 0
-    if ready < min(wanted, max(found.status.ready_pods, 1)):
-        counts = f"{ready} of {wanted} pods of the {kind} are ready"
-        return f"{counts}, so the status may be old: if that lasts, check that the operator runs"
-    is_open = rolls or (has_rolled and ready < wanted)
-    return f"the rollout of the {kind} has not ended yet" if is_open else ""
+def _counts(workload: Workload) -> Counts:
+    return Counts(workload.generation, workload.replicas or 0, workload.ready_pods)
 
 
 def _is_unavailable(found: HotUpgrade) -> bool:

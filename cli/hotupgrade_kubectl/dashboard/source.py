@@ -3,6 +3,7 @@ on that of tabs: lists are watched, and only the agents of visible pods are aske
 
 import asyncio
 from collections.abc import Sequence
+from contextlib import suppress
 from functools import partial
 
 from kubernetes.aio import client
@@ -13,12 +14,19 @@ from hotupgrade_kubectl.client.api_request import Forbidden
 from hotupgrade_kubectl.client.cluster import Cluster
 from hotupgrade_kubectl.client.mirror import Mirror
 from hotupgrade_kubectl.command_failed import CommandFailed
+from hotupgrade_kubectl.commands.show import compared
 from hotupgrade_kubectl.dashboard.recent import Recent
 from hotupgrade_kubectl.dashboard.view.buttons import Rights
 from hotupgrade_kubectl.objects.agent_metrics import Processes
-from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade, StoredHotUpgrade
+from hotupgrade_kubectl.objects.hot_upgrade import (
+    HotUpgrade,
+    StoredHotUpgrade,
+    compared_with_workloads,
+    workload_kinds,
+)
 from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
+from hotupgrade_kubectl.objects.staleness import CountedWorkload
 from hotupgrade_operator.for_plugin.objects import resources
 
 HOT_UPGRADE_SECONDS, EVENTS_SECONDS, AGENT_SECONDS, RIGHTS_SECONDS = 0.9, 3.0, 2.0, 10.0
@@ -35,7 +43,8 @@ class Source:
         self.scope = "" if everywhere else namespace  # of the list; empty: all namespaces
         self._list = self._new_list()
         self._pods: dict[tuple[str, str], Mirror[Pod]] = {}
-        self._hot_upgrades = Recent[HotUpgrade](HOT_UPGRADE_SECONDS)
+        self._workloads: dict[str, Mirror[CountedWorkload]] = {}  # by kind
+        self._hot_upgrades = Recent[tuple[HotUpgrade, list[str]]](HOT_UPGRADE_SECONDS)
         self._events = Recent[list[Event]](EVENTS_SECONDS)
         self._agents = Recent[Processes](AGENT_SECONDS)
         self._rights = Recent[Rights](RIGHTS_SECONDS)
@@ -46,6 +55,14 @@ class Source:
         return Cluster(self._api, namespace)
 
     async def hot_upgrades(self) -> list[HotUpgrade]:
+        """Compared with their workloads, as far as the user may list those."""
+        found, by_kind = await self._listed(), {}
+        for kind in workload_kinds(found):
+            with suppress(CommandFailed):  # the page of each HotUpgrade reports it
+                by_kind[kind] = await self._workloads_of(kind).items()
+        return compared_with_workloads(found, by_kind)
+
+    async def _listed(self) -> list[HotUpgrade]:
         tried, scope = self._list, self.scope
         try:
             return await tried.items()
@@ -56,13 +73,17 @@ class Source:
             self.scope = self._namespace
             self._list = self._new_list()
             await tried.close()
-        return await self.hot_upgrades()
+        return await self._listed()
 
     async def snapshot(self, namespace: str, name: str) -> tuple[Snapshot, list[str]]:
-        """With the reasons why pods or Events are missing: the rest is still of use."""
+        """With the reasons why parts of it could not be read: the rest is still of use."""
         cluster, key = self.cluster(namespace), (namespace, name)
-        found = await self._hot_upgrades.get(key, partial(cluster.hot_upgrade, name))
-        pods, events, missing = list[Pod](), list[Event](), []
+
+        async def read() -> tuple[HotUpgrade, list[str]]:
+            return await compared(cluster, await cluster.hot_upgrade(name))
+
+        found, warnings = await self._hot_upgrades.get(key, read)
+        pods, events, missing = list[Pod](), list[Event](), [*warnings]
         try:
             pods = await self._pods_of(namespace, name).items()
         except CommandFailed as error:
@@ -114,6 +135,8 @@ class Source:
         await self._list.close()
         for pods in self._pods.values():
             await pods.close()
+        for workloads in self._workloads.values():
+            await workloads.close()
         for recent in (self._hot_upgrades, self._events, self._agents, self._rights):
             await recent.close()
 
@@ -126,6 +149,14 @@ class Source:
             {},
             lambda raw: decode(raw, StoredHotUpgrade).read(),
         )
+
+    def _workloads_of(self, kind: str) -> Mirror[CountedWorkload]:
+        if kind not in self._workloads:
+            path = resources.workloads(kind).path(self.scope)
+            self._workloads[kind] = Mirror(
+                self._api, f"list {kind}s", path, {}, lambda raw: decode(raw, CountedWorkload)
+            )
+        return self._workloads[kind]
 
     def _pods_of(self, namespace: str, name: str) -> Mirror[Pod]:
         self._pods = {key: each for key, each in self._pods.items() if each.is_running}

@@ -1,13 +1,23 @@
 """A HotUpgrade as the plugin reads it."""
 
+from collections.abc import Iterable, Mapping
+
 import msgspec
 
 from hotupgrade_api.artifact import IMAGE_REVISION
 from hotupgrade_api.json_input import decode
 from hotupgrade_api.resource import ANNOTATION_REQUEST, Artifact, HotUpgradeSpec
-from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus
+from hotupgrade_api.resource_status import DeliveryStatus, HotUpgradeStatus, Phase
 from hotupgrade_kubectl.objects import older_status
-from hotupgrade_operator.for_plugin import statuses
+from hotupgrade_kubectl.objects.staleness import (
+    CountedWorkload,
+    Counts,
+    Staleness,
+    has_counts,
+    staleness,
+)
+from hotupgrade_operator.for_plugin import failures, statuses
+from hotupgrade_operator.for_plugin.objects import follows_workload
 from hotupgrade_operator.for_plugin.statuses import ConditionType, revisions
 
 
@@ -25,12 +35,13 @@ class Metadata(msgspec.Struct, frozen=True, rename="camel"):
 
 class HotUpgrade(msgspec.Struct, frozen=True):
     """problem: why its spec cannot be read. `spec` is then the last one that the operator
-    accepted."""
+    accepted. stale: how the workload contradicts the status, if `compared_with` has found that."""
 
     metadata: Metadata
     spec: HotUpgradeSpec
     status: HotUpgradeStatus = HotUpgradeStatus()
     problem: str = ""
+    stale: Staleness | None = None
 
     @property
     def name(self) -> str:
@@ -40,6 +51,56 @@ class HotUpgrade(msgspec.Struct, frozen=True):
     def is_observed(self) -> bool:
         """Whether the status is about the current spec."""
         return self.status.observed_generation >= self.metadata.generation
+
+    def compared_with(self, workload: Counts | None) -> "HotUpgrade":
+        """workload: None if it does not exist."""
+        stale = staleness(self.status, self.spec.workload_ref.kind, workload)
+        return msgspec.structs.replace(self, stale=stale)
+
+    @property
+    def doubt(self) -> str:
+        """Why the status may not describe the present; empty if nothing suggests that."""
+        if self.stale:
+            return self.stale.message
+        return "" if self.is_observed else "the operator has not seen the current spec yet"
+
+    @property
+    def is_unconfirmed(self) -> bool:
+        """The status reports a success, and may be old."""
+        return bool(self.doubt) and self.is_true(ConditionType.READY)
+
+    @property
+    def phase(self) -> str:
+        """For people. The phase Aborted does not tell a rollback from pods that are down."""
+        if self.is_unconfirmed:
+            return "Unknown"
+        is_halted = self.is_halted and self.status.phase == Phase.ABORTED
+        return "Halted" if is_halted else str(self.status.phase)
+
+    @property
+    def ready_pods(self) -> int:
+        return self.stale.ready_pods if self.stale else self.status.ready_pods
+
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.metadata.namespace, self.name
+
+    @property
+    def failure(self) -> failures.Failure:
+        """In words. It is meaningful only if the release has failed, or does not end."""
+        follows = follows_workload(self.spec.artifact)
+        return failures.describe(
+            self.key, self._counted, self.stable, follows=follows, is_halted=self.is_halted
+        )
+
+    @property
+    def outage(self) -> str:
+        """The words that begin a failure while pods are down; else empty."""
+        return failures.outage(self.name, self._counted, self.is_halted)
+
+    @property
+    def _counted(self) -> HotUpgradeStatus:
+        return msgspec.structs.replace(self.status, ready_pods=self.ready_pods)
 
     @property
     def open_request(self) -> str:
@@ -126,3 +187,28 @@ class StoredHotUpgrade(msgspec.Struct, frozen=True):
         except msgspec.DecodeError as error:
             last = statuses.accepted_spec(status) or statuses.UNREAD
             return HotUpgrade(self.metadata, last, status, statuses.decode_problem(error))
+
+
+def compared_with_workloads(
+    found: Iterable[HotUpgrade], by_kind: Mapping[str, Iterable[CountedWorkload]]
+) -> list[HotUpgrade]:
+    """by_kind: all workloads of each kind that could be listed."""
+    counts = {
+        (kind, each.metadata.namespace, each.metadata.name): each.counts
+        for kind, workloads in by_kind.items()
+        for each in workloads
+    }
+
+    def compared(one: HotUpgrade) -> HotUpgrade:
+        ref = one.spec.workload_ref
+        if not has_counts(ref) or ref.kind not in by_kind:
+            return one
+        return one.compared_with(counts.get((ref.kind, one.metadata.namespace, ref.name)))
+
+    return [compared(each) for each in found]
+
+
+def workload_kinds(found: Iterable[HotUpgrade]) -> list[str]:
+    """Those that `compared_with_workloads` needs."""
+    refs = (each.spec.workload_ref for each in found)
+    return sorted({ref.kind for ref in refs if has_counts(ref)})

@@ -1,6 +1,7 @@
 """Writes to the terminal, or to another program that reads the output."""
 
 import re
+import signal
 from collections.abc import Iterable
 from typing import TextIO
 
@@ -38,6 +39,19 @@ def show_line(console: Console, text: str) -> None:
 def show_whole_line(console: Console, text: str) -> None:
     """Only the terminal breaks it, so that a command in it can be copied."""
     console.print(one_line(text), soft_wrap=True)
+
+
+def confirms(console: Console, question: str) -> bool:
+    """Raises EOFError."""
+    answers = {"y": True, "yes": True, "n": False, "no": False}
+    # The event loop's handler would let Ctrl-C take effect only after an answer.
+    handler = signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        while (answer := console.input(f"{question} (yes/no) ").strip().lower()) not in answers:
+            show_line(console, "The answer must be yes or no.")
+    finally:
+        signal.signal(signal.SIGINT, handler)
+    return answers[answer]
 
 
 def show_table(console: Console, table: Table) -> None:

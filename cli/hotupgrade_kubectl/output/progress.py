@@ -1,4 +1,4 @@
-"""Pure: the progress of an upgrade, and its gap, in one line each."""
+"""Pure: the progress of an upgrade and its gap in one line each, and a failure in three."""
 
 from hotupgrade_api.http_url import without_secrets
 from hotupgrade_api.stop_first import GapStatus
@@ -7,7 +7,7 @@ from hotupgrade_kubectl.objects.hot_upgrade import HotUpgrade
 
 def progress(hot_upgrade: HotUpgrade) -> str:
     status, steps = hot_upgrade.status, hot_upgrade.spec.strategy.steps
-    parts = [str(status.phase)]
+    parts = [hot_upgrade.phase]
     if hot_upgrade.is_under_way and steps and not status.going_back:
         at = status.current_step_index
         parts.append(f"step {at + 1} of {len(steps)}" if at < len(steps) else "every step is done")
@@ -24,7 +24,16 @@ def progress(hot_upgrade: HotUpgrade) -> str:
         parts.append(f"{ready.reason}: {ready.message}" if ready.message else ready.reason)
     elif status.image.refused:
         parts.append(f"the pods were replaced: {status.image.refused}")
+    if hot_upgrade.stale:
+        parts.append(hot_upgrade.stale.message)
     return without_secrets("; ".join(parts))
+
+
+def failure_lines(hot_upgrade: HotUpgrade) -> list[str]:
+    """What has happened, what serves now, and what to run next."""
+    failure = hot_upgrade.failure
+    lines = (failure.happened, f"Serving: {failure.serving}", f"Next: {failure.next_step}")
+    return [without_secrets(line) for line in lines]
 
 
 def gap_text(gap: GapStatus) -> str:

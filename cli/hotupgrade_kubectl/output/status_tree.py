@@ -4,6 +4,7 @@ import math
 from collections.abc import Iterable
 from datetime import datetime
 
+from msgspec.structs import replace
 from rich.text import Text
 from rich.tree import Tree
 
@@ -16,9 +17,9 @@ from hotupgrade_kubectl.objects.pod import Pod
 from hotupgrade_kubectl.objects.snapshot import Event, Snapshot
 from hotupgrade_kubectl.output import preflight_lines
 from hotupgrade_kubectl.output.age import age
-from hotupgrade_kubectl.output.progress import gap_text
+from hotupgrade_kubectl.output.progress import failure_lines, gap_text
 from hotupgrade_operator.for_plugin.objects import seconds_since
-from hotupgrade_operator.for_plugin.statuses import upgrade_records
+from hotupgrade_operator.for_plugin.statuses import ConditionType, upgrade_records
 
 MOST_PODS = 30  # so that the tree fits on a screen
 MOST_EVENTS = 8
@@ -32,7 +33,9 @@ STYLES = {
     "Paused": "yellow",
     "RollingBack": "red",
     "Aborted": "red",
+    "Halted": "red",
     "Invalid": "red",
+    "Unknown": "yellow",
 }
 
 
@@ -77,18 +80,22 @@ def step_text(step: Step) -> str:
 
 
 def _title(hot_upgrade: HotUpgrade) -> Text:
-    status, meta = hot_upgrade.status, hot_upgrade.metadata
-    phase = str(status.phase)
-    title = Text.assemble((meta.name, "bold"), f" in {meta.namespace}: ")
+    """A failure stands before everything else."""
+    meta, phase, title = hot_upgrade.metadata, hot_upgrade.phase, Text()
+    if hot_upgrade.is_true(ConditionType.STALLED) and not hot_upgrade.doubt:
+        happened, *more = failure_lines(hot_upgrade)
+        title = Text.assemble((happened, "red"), "\n", "\n".join(more), "\n\n")
+    title.append(meta.name, "bold")
+    title.append(f" in {meta.namespace}: ")
     title.append(phase, STYLES.get(phase, ""))
-    if not hot_upgrade.is_observed:
-        title.append("; the operator has not seen the current spec yet", "yellow")
+    if hot_upgrade.doubt:
+        title.append(f"; {hot_upgrade.doubt}", "yellow")
     return title
 
 
 def _workload(hot_upgrade: HotUpgrade) -> str:
     ref, status = hot_upgrade.spec.workload_ref, hot_upgrade.status
-    counts = f"{status.pods} pods, {status.updated_pods} updated, {status.ready_pods} ready"
+    counts = f"{status.pods} pods, {status.updated_pods} updated, {hot_upgrade.ready_pods} ready"
     return f"{ref.kind} {ref.name}: {counts}"
 
 
@@ -190,10 +197,13 @@ def _pod(pod: Pod, state: str, width: int, runs: tuple[str, str]) -> Text:
 
 
 def _notable(hot_upgrade: HotUpgrade) -> list[Condition]:
-    """Ready, and each that differs from its value in a healthy HotUpgrade."""
+    """Ready, and each that differs from its value in a healthy HotUpgrade. Those that repeat the
+    message of Ready are without it."""
+    conditions = hot_upgrade.status.conditions
+    of_ready = next((c.message for c in conditions if c.type == "Ready"), "")
     return [
-        c
-        for c in hot_upgrade.status.conditions
+        replace(c, message="") if c.type != "Ready" and c.message == of_ready else c
+        for c in conditions
         if c.type == "Ready" or c.status != ("False" if c.type in GOOD_IF_FALSE else "True")
     ]
 

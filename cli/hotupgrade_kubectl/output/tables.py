@@ -20,12 +20,12 @@ def listing(found: Iterable[HotUpgrade], all_namespaces: bool, now: datetime) ->
         step = f"{min(status.current_step_index + 1, steps)}/{steps}" if steps else "-"
         row = [
             each.name,
-            str(status.phase),
+            each.phase,
             step if each.is_under_way else "-",
             str(status.weights.update),
             str(status.pods),
             str(status.updated_pods),
-            str(status.ready_pods),
+            str(each.ready_pods),
             each.stable,
             each.target if each.is_under_way else "-",
             age(each.metadata.creation_timestamp, now),

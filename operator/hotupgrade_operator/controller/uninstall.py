@@ -11,9 +11,7 @@ import msgspec
 from kubernetes.aio import client
 
 from hotupgrade_api.plain_text import plain
-from hotupgrade_api.resource import IMAGE_REVISION
 from hotupgrade_api.resource_status import HotUpgradeStatus
-from hotupgrade_api.revision import program_of
 from hotupgrade_operator.clients.api.call import ApiError, api_call
 from hotupgrade_operator.clients.api.configuration import load_configuration, retrying_client
 from hotupgrade_operator.clients.api.object_client import ObjectClient
@@ -25,6 +23,7 @@ from hotupgrade_operator.features.routes.controller import RouteController
 from hotupgrade_operator.objects.hot_upgrade import HotUpgradeObject
 from hotupgrade_operator.objects.kube.resource import NAMESPACES
 from hotupgrade_operator.release.model.condition import ConditionType, Reason
+from hotupgrade_operator.release.model.revisions import named_version
 from hotupgrade_operator.release.wanted.spec_in_force import accepted_spec
 from hotupgrade_operator.runtime.settings import Settings, SettingsError
 
@@ -133,9 +132,6 @@ def blocker(
             "a route still selects pods by revision, which new pods do not have: wait until the "
             "operator has restored it"
         )
-    # New pods have a followed image anyway.
-    followed = {program_of(each.revision) for each in status.history if each.image}
-    if artifacts := sorted(set(map(program_of, revisions)) - {"", IMAGE_REVISION} - followed):
-        version = status.stable_version or artifacts[0]
+    if version := named_version(status, revisions):
         return f"new pods would run their image's program, not {version}: roll out an image with it"
     return ""

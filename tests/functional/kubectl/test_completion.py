@@ -44,6 +44,8 @@ async def test_commands_options_and_values_are_completed(choices):
         "--namespace=b": "bank :4",
         "list --context ": "here :4",
         "enable ": "deployment/web :4",
+        "disable ": "deployment/web :4",
+        "disable deployment/web --d": "--dry-run :4",
         "enable deployment/web --name ": ":4",
         "exec web --pod ": "web-a :4",
         "exec web -- ls -": ":4",

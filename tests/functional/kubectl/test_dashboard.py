@@ -8,7 +8,7 @@ import aiohttp
 import pytest
 
 from hotupgrade_demo.kinds import kind_of
-from tests.functional.kubectl.web_page import Guarded, put_pods, put_state, served
+from tests.functional.kubectl.web_page import Guarded, put_pods, put_state, put_workload, served
 from tests.worlds.analysed_upgrade import NEW
 
 LIST, WEB = "/api/hotupgrades", "/api/hotupgrades/shop/web"
@@ -115,6 +115,17 @@ async def test_user_with_few_rights_gets_what_they_allow(plugin, front):
         await put_pods(plugin, range(3))
         await get(session, WEB, lambda view: len(view["pods"]["cards"]) == 3)
     assert front.count("/proxy/metrics") == 0
+
+
+async def test_success_that_the_workload_contradicts_needs_attention(plugin):
+    await put_state(plugin, "stable")
+    async with client(plugin) as session:
+        assert (await get(session, LIST))["rows"][0]["phase"]["text"] == "Stable"
+        await put_workload(plugin, ready=0)
+        (row,) = (await get(session, LIST, lambda view: view["rows"][0]["needsAttention"]))["rows"]
+        assert (row["phase"]["text"], row["pods"]) == ("Unknown", "0 of 4 pods ready")
+        assert "the status may be old" in row["headline"]["detail"]
+        assert (await get(session, WEB))["summary"] == row
 
 
 async def test_namespace_limits_the_page(plugin):

@@ -75,6 +75,9 @@ async def test_hot_upgrade_is_written_before_the_label_and_only_once(operated, f
     await deploy(operated, SIDECAR, app(images.open, ports=[{"containerPort": 80}]))
     done = await operated.run("enable", "deploy/shop")
     assert done.code == 0, done.error
+    reading, waiting, *_ = done.error.splitlines()
+    assert reading.startswith(f"Reading the command of {images.open.address}/web:1 from")
+    assert waiting == "Waiting for the operator to check the HotUpgrade shop ..."
     assert "Goes hot: a new image of app" in done.output
     assert "a new image of logs" in done.output
     assert "spec.handoff.callsItself: false" in done.output
@@ -255,7 +258,8 @@ async def test_refusal_changes_nothing(plugin, front, images, container, pod, op
     images.push("cmd", Cmd=["sh"])
     await deploy(plugin, SIDECAR, app(images.open, **container), **pod)
     done = await plugin.run("enable", "deployment/shop", *options)
-    assert (done.code, done.error.count("\n"), writes(front)) == (1, 1, [])
+    told = [line for line in done.error.splitlines() if not line.startswith("Reading the command")]
+    assert (done.code, len(told), writes(front)) == (1, 1, [])
     assert why in done.error
 
 

@@ -1,4 +1,4 @@
-"""`kubectl hotupgrade status` and `list`."""
+"""`kubectl hotupgrade status`, `list` and `history`."""
 
 import asyncio
 import json
@@ -6,6 +6,7 @@ import os
 
 from hotupgrade_demo.kinds import kind_of
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Object, Plugin
+from tests.functional.kubectl.web_page import put_state, put_workload
 
 
 async def test_status_shows_only_this_hot_upgrades_pods_and_events(plugin: Plugin) -> None:
@@ -94,3 +95,32 @@ async def test_pod_of_a_job_with_the_label_is_not_shown(plugin: Plugin) -> None:
     shown = (await plugin.run("status", "web")).output
     assert "web-1" in shown
     assert "migrate-1" not in shown
+
+
+async def test_no_command_reports_a_success_that_the_workload_contradicts(plugin):
+    commands = (("status", "web"), ("list",), ("history", "web"), ("promote", "web"))
+    await put_state(plugin, "stable")
+    for words in commands:
+        answer = await plugin.run(*words)
+        assert "may be old" not in answer.output + answer.error
+    await put_workload(plugin, ready=0)
+    status, listed, history, promote = [await plugin.run(*words) for words in commands]
+    old = "0 of 4 pods of the Deployment are ready, so the status may be old"
+    assert status.output.startswith(f"web in shop: Unknown; {old}")
+    assert listed.output.splitlines()[1].split()[1:7] == ["Unknown", "-", "100", "4", "4", "0"]
+    assert listed.error == history.error
+    assert (history.error.startswith(f"Warn: shop/web: {old}"), old in promote.error) == (True,) * 2
+    assert (status.code, listed.code, history.code) == (0, 0, 0)
+    (found,) = json.loads((await plugin.run("list", "-o", "json")).output)
+    assert (found["status"]["phase"], found["stale"]["readyPods"]) == ("Stable", 0)
+    await plugin.server.delete(kind_of("deployments"), "shop", "web")
+    assert "the Deployment does not exist" in (await plugin.run("list")).error
+
+
+async def test_user_who_may_not_read_the_workload_is_told_that_it_was_not_checked(plugin, front):
+    await put_state(plugin, "stable")
+    front.failures["deployments"] = 403
+    for words in (("status", "web"), ("list",), ("history", "web")):
+        answer = await plugin.run(*words)
+        assert (answer.code, "Stable" in answer.output) == (0, True)
+        assert answer.error.startswith("Warn: the status may be old: cannot ")

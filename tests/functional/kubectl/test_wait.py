@@ -11,6 +11,7 @@ from hotupgrade_api.resource import ANNOTATION_INJECTED, LABEL_NAME
 from hotupgrade_demo.kinds import kind_of
 from hotupgrade_operator.release.rollout.requests import MOST_CHARACTERS
 from tests.functional.kubectl.plugin import PLUGIN, SPEC, Front, Plugin
+from tests.functional.kubectl.web_page import put_state
 from tests.functional.operator.operator_parts import until
 from tests.worlds import held_workloads
 
@@ -43,7 +44,7 @@ async def follow(plugin: Plugin, condition: str, image: str, **more) -> None:
     ("condition", "expected", "words"),
     [
         (("Ready", "True", "Upgraded", ""), 0, "web: Stable"),
-        (("Stalled", "True", "ProbeFailed", "web-1: DOWN"), 1, "web: Stable"),
+        (("Stalled", "True", "ProbeFailed", "web-1: DOWN"), 1, "\nNext: "),
         (("Ready", "False", "Upgrading", "1 of 3 pods"), 1, "not done within 1 s"),
     ],
     ids=["done", "rejected", "under way"],
@@ -312,3 +313,21 @@ async def test_wait_for_a_named_version_says_that_it_may_not_check_the_workload(
     answer = await plugin.run(*WAIT_LONG)
     assert answer.code == 0
     assert "the status may be old: cannot read Deployment web" in " ".join(answer.output.split())
+
+
+async def test_failure_is_three_lines(plugin):
+    await put_state(plugin, "rejected")
+    answer = await plugin.run("status", "web", "--wait")
+    happened, serving, next_step = answer.error.splitlines()
+    assert (answer.code, answer.output, serving) == (1, "", "Serving: 1 in 4 of 4 pods")
+    assert happened.startswith("kubectl hotupgrade: version 3 was rolled back (ProbeFailed): ")
+    assert next_step.endswith(" run: kubectl hotupgrade retry web --namespace shop")
+
+
+async def test_wait_does_not_print_the_failure_from_before_an_undo(plugin):
+    await follow(plugin, "Stalled", "web:3", phase="Aborted", workloadGeneration=1)
+    for image in ("web:3", "web:2"):
+        await plugin.server.put(kind_of("deployments"), "default", deployment(image))
+    answer = await plugin.run(*WAIT)
+    assert "has not seen the last change of the Deployment" in answer.error
+    assert "Aborted" not in answer.output + answer.error

@@ -99,6 +99,14 @@ async def put_state(plugin: Plugin, state: str, name: str = "web", namespace: st
         earlier = {**resource, "spec": {**resource["spec"], "revisionHistoryLimit": generation}}
         await plugin.server.put(kind_of("hotupgrades"), namespace, earlier)
     await plugin.server.put(kind_of("hotupgrades"), namespace, resource)
+    await put_workload(plugin, 4, namespace)
+
+
+async def put_workload(plugin: Plugin, ready: int, namespace: str = "shop") -> None:
+    """The Deployment of all STATES."""
+    counts = {"spec": {"replicas": 4}, "status": {"readyReplicas": ready}}
+    workload = {"metadata": {"name": "web"}, **counts}
+    await plugin.server.put(kind_of("deployments"), namespace, workload)
 
 
 async def put_pods(plugin: Plugin, numbers: range, revision: str = "image") -> None:

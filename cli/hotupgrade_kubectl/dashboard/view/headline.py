@@ -18,7 +18,7 @@ PHASES: dict[str, Label] = {
     Phase.ABORTED: Label("Rolled back", Tone.BAD),
     Phase.INVALID: Label("Invalid", Tone.BAD),
 }
-HALTED = Label("Halted", Tone.BAD)
+HALTED, UNKNOWN = Label("Halted", Tone.BAD), Label("Unknown", Tone.WAITS)
 REPLACING = (Reason.ROLLING_OUT, Reason.WORKLOAD_ROLLING)
 ORDINARY = (Reason.UPGRADING, Reason.PAUSED, *REPLACING)
 
@@ -27,6 +27,8 @@ def phase(found: HotUpgrade) -> Label:
     name = Phase.INVALID if found.problem else found.status.phase
     if found.is_halted and not found.problem:
         return HALTED
+    if found.is_unconfirmed and found.stale and not found.problem:
+        return UNKNOWN
     return PHASES.get(name, Label(str(name)))
 
 
@@ -41,6 +43,7 @@ def needs_attention(found: HotUpgrade) -> bool:
 def headline(found: HotUpgrade, now: datetime) -> Label:
     """Its detail is the operator's reason, where the sentence needs one."""
     text, why = _headline(found, now)
+    why = "; ".join(filter(None, (found.stale.message if found.stale else "", why)))
     return Label(f"{text}.", phase(found).tone, without_secrets(why))
 
 
@@ -50,6 +53,8 @@ def _headline(found: HotUpgrade, now: datetime) -> tuple[str, str]:
         return "This HotUpgrade cannot be read", found.problem
     if not found.is_observed:
         return "Waiting for the operator to see the current spec", ""
+    if found.is_unconfirmed:
+        return "The workload does not confirm the last status", ""
     match status.phase:
         case Phase.INVALID:
             return "The spec is refused, and waits for a correction", ready.message
@@ -85,9 +90,12 @@ def _rolled_back(found: HotUpgrade, now: datetime) -> tuple[str, str]:
         back = f"{status.updated_pods:,} of {words.counted(status.pods, 'pod')}"
         return f"Rolling back {name}: {found.stable} runs again in {back}", why
     when = f" {words.ago(known.time, now)}" if known and known.time else ""
+    begin = f"{found.outage}version" if found.outage else "Version"
+    if found.outage and not found.is_halted:
+        return f"{begin} {name} was rolled back{when}", why
     if found.is_halted:
         stays = "It may have changed the data, so the pods that started it keep it"
-        return f"Version {name} failed{when}. {stays}", why
+        return f"{begin} {name} failed{when}. {stays}", why
     return f"Version {name} was rolled back{when}, and {found.stable} serves", why
 
 

@@ -85,7 +85,7 @@ def summary(found: HotUpgrade, now: datetime) -> Summary:
         headline=headline(found, now),
         way=way(found),
         shares=_shares(found),
-        pods=f"{status.ready_pods:,} of {status.pods:,} pods ready",
+        pods=f"{found.ready_pods:,} of {status.pods:,} pods ready",
         step=f"Step {status.current_step_index + 1} of {steps}" if at_step else "",
         needs_attention=needs_attention(found),
     )
@@ -94,6 +94,8 @@ def summary(found: HotUpgrade, now: datetime) -> Summary:
 def _shares(found: HotUpgrade) -> list[Share]:
     status = found.status
     if not status.pods or found.is_halted:  # its weights count a pod without a process as stable
+        return []
+    if found.stale and not found.ready_pods:
         return []
     if words.is_upgrading(found):
         other = Share(words.arriving(found), status.weights.update, Tone.NEW)

@@ -75,7 +75,7 @@ class ResourceAutoscaler:
         """Returns a shell command that makes the adjustments. Its JSON patch leaves the other
         metrics alone and does not quote them, because a trigger may have a password."""
         is_keda = self.kind == ScaledObject.kind
-        what = ["scaledobject" if is_keda else "hpa", self.name, "--namespace", self.namespace]
+        what = self._words
         operations = _of_trigger if is_keda else _of_metric
         patch = msgspec.json.encode([op for each in adjustments for op in operations(each)])
         notes = [
@@ -86,6 +86,19 @@ class ResourceAutoscaler:
         commands = [["annotate", *what, "--overwrite", *notes]] if notes else []
         commands.append(["patch", *what, "--type", "json", "--patch", patch.decode()])
         return " && ".join(shlex.join(["kubectl", *words]) for words in commands)
+
+    def restoring_command(self) -> str:
+        """Returns a shell command that sets the targets for pods without the added containers
+        again. It is empty if no target was adjusted."""
+        plain = [Adjustment(m, m.text(m.plain_target)) for m in self.metrics if m.plain_target]
+        notes = [f"{each.metric.annotation}-" for each in plain]
+        forget = shlex.join(["kubectl", "annotate", *self._words, *notes])
+        return f"{self.command(plain)} && {forget}" if plain else ""
+
+    @property
+    def _words(self) -> list[str]:
+        kind = "scaledobject" if self.kind == ScaledObject.kind else "hpa"
+        return [kind, self.name, "--namespace", self.namespace]
 
 
 def _of_metric(change: Adjustment) -> Iterator[Operation]:

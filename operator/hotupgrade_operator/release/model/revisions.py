@@ -1,5 +1,6 @@
 """Finds the revision that the spec asks for, the stable one, and those that were tried."""
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 
@@ -79,6 +80,14 @@ def entry(memory: RememberedStatus, revision: str) -> HistoryEntry | None:
 def is_rejected(memory: RememberedStatus, revision: str, generation: int) -> bool:
     """A rejected revision is not tried again until the spec changes or a user asks for a retry."""
     return memory.rejected_revision == revision and memory.rejected_generation == generation
+
+
+def named_version(memory: RememberedStatus, revisions: Iterable[str]) -> str:
+    """Names a version among these revisions that a pod without hotupgrade would not have, or
+    returns "". Such a pod has a followed image anyway."""
+    followed = {program_of(each.revision) for each in memory.history if each.image}
+    named = sorted(set(map(program_of, revisions)) - {"", IMAGE_REVISION} - followed)
+    return (memory.stable_version or named[0]) if named else ""
 
 
 def current_base(seen: Observation) -> Base | None:

@@ -105,7 +105,9 @@ def conditions(
 
 
 def phase(wanted: Wanted, plan: Plan, found: dict[str, ConditionContent], complete: bool) -> Phase:
-    is_fix = plan.goal is Goal.HALT and found[ConditionType.STALLED].status != "True"
+    # While a fix or an undo is checked, the goal is still that of the failed release.
+    is_back = plan.goal is Goal.ROLL_BACK and complete and wanted.is_pulling
+    is_fix = (is_back or plan.goal is Goal.HALT) and found[ConditionType.STALLED].status != "True"
     if plan.goal is Goal.KEEP or is_fix:
         return Phase.PENDING if wanted.is_pulling else Phase.INVALID
     if plan.goal in AFTER_REJECTION:

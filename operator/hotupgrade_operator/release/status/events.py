@@ -5,7 +5,7 @@ from enum import StrEnum
 
 from hotupgrade_api.resource_status import HotUpgradeStatus
 from hotupgrade_operator.objects.hot_upgrade import Event
-from hotupgrade_operator.release.model.condition import ConditionType
+from hotupgrade_operator.release.model.condition import ConditionType, Reason
 from hotupgrade_operator.release.model.observation import Observation
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.status.connections import cut_message
@@ -39,6 +39,8 @@ def events(seen: Observation, after: HotUpgradeStatus, plan: Plan) -> list[Event
     for condition in after.conditions:
         if old.get(condition.type) == (condition.status, condition.reason):
             continue
+        if condition.reason == Reason.NO_PODS and not before.pods:
+            continue  # `enable` labels the pod template only after it has created the HotUpgrade
         if condition.type == ConditionType.READY:
             stalled = after.is_true(ConditionType.STALLED)
             found.append(Event(condition.reason, condition.message, warning=stalled))

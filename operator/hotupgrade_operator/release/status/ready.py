@@ -2,7 +2,6 @@
 
 import msgspec
 
-from hotupgrade_api.agent_messages import FailureReason
 from hotupgrade_api.resource import LABEL_NAME
 from hotupgrade_api.resource_status import HistoryEntry, HotUpgradeStatus
 from hotupgrade_api.revision import restart_of
@@ -26,16 +25,12 @@ from hotupgrade_operator.release.model.wanted import Wanted
 from hotupgrade_operator.release.rollout import users
 from hotupgrade_operator.release.rollout.decision import Goal
 from hotupgrade_operator.release.rollout.plan import Plan
-from hotupgrade_operator.release.status import completion
+from hotupgrade_operator.release.status import completion, failure
 from hotupgrade_operator.release.status.pod_problems import first_of
 from hotupgrade_operator.release.status.preflight import most_serious
 from hotupgrade_operator.release.status.upgrade_facts import recorded_edit, with_edit
 from hotupgrade_operator.release.ways import missed_injection, wrong_image
 from hotupgrade_operator.release.ways.rolling import BY_CONTROLLER, Replacement
-
-LAST_LINE = "its last line: "
-# With these reasons, the old process may have been the cause.
-NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
 
 
 def ready_condition(
@@ -64,7 +59,7 @@ def ready_condition(
         text = f"{progress}; {plan.fallback.text}"
         return false(Reason.ROLLING_OUT, text + ("" if takes_steps else _ungated(wanted)))
     if (stalled := completion.stall(wanted, plan)) is not None:
-        return false(stalled.reason, f"{progress}; {stalled.message}{_kept(wanted)}")
+        return false(stalled.reason, f"{stalled.message}{_kept(wanted)}; {progress}")
     if failed := _creation_failed(wanted.seen, progress) or _not_stored(wanted, plan, progress):
         return failed
     if completion.replaces_pods(wanted):
@@ -193,14 +188,13 @@ def _not_stored(wanted: Wanted, plan: Plan, progress: str) -> ConditionContent |
 def _rolled_back(
     wanted: Wanted, rejected: HistoryEntry, after: HotUpgradeStatus, plan: Plan, progress: str
 ) -> str:
-    name = version_name(rejected.revision, rejected.version, after)
-    outcome = "has failed" if plan.goal is Goal.HALT else "was rolled back"
-    text = f"version {name} {outcome}: {rejected.message}"
-    if rejected.reason in NOT_STARTED and after.failure_log.lines and plan.rejection is None:
-        text += f"; {LAST_LINE}{after.failure_log.lines[-1]}"
-    text += f"; {progress}"
+    # The log that the status has at the moment of a rejection is that of an earlier failure.
+    cause = rejected.message if plan.rejection else failure.cause(rejected, after)
+    text = f"{failure.outcome(rejected, after, plan.goal is Goal.HALT)}: {cause}"
+    # If all pods were created with the failed image, the stable revision has that image's name.
+    text += f"; {progress}" if after.updated_pods or plan.goal is not Goal.HALT else ""
     if plan.goal is Goal.HALT:
-        undo = f"kubectl hotupgrade undo {wanted.seen.name} --namespace {wanted.seen.namespace}"
+        undo = failure.command("undo", (wanted.seen.namespace, wanted.seen.name))
         text += (
             "; it may have migrated the data, so the pods that started it keep it: fix the pod "
             "template, or deploy another version; if the previous one can read that data, "
@@ -213,7 +207,7 @@ def _rolled_back(
         text += ", which applies the template's edit" if wanted.seen.workload.hold.is_edited else ""
     elif wanted.follows_workload and wanted.is_accepted:
         text += "; its hold was ended, so new pods run it: set another image, or ask to `retry`"
-    if rejected.reason in NOT_STARTED and wanted.delivery.may_overlap:
+    if rejected.reason in failure.NOT_STARTED and wanted.delivery.may_overlap:
         patch = """--type merge --patch '{"spec":{"handoff":{"overlap":"Never"}}}\'"""
         seen = wanted.seen
         command = f"kubectl patch hotupgrade {seen.name} --namespace {seen.namespace} {patch}"

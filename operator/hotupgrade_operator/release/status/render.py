@@ -39,7 +39,7 @@ from hotupgrade_operator.release.rollout.decision import AFTER_REJECTION, MOVES_
 from hotupgrade_operator.release.rollout.plan import Plan
 from hotupgrade_operator.release.rollout.pod_counts import flipped, pods_in_flight, reports_failure
 from hotupgrade_operator.release.rollout.stable_versions import with_stable_image
-from hotupgrade_operator.release.status import completion
+from hotupgrade_operator.release.status import completion, failure
 from hotupgrade_operator.release.status.conditions import conditions, delivery_status, phase
 from hotupgrade_operator.release.status.connections import connections
 from hotupgrade_operator.release.status.plain_messages import with_plain_messages
@@ -123,11 +123,11 @@ def render(wanted: Wanted, plan: Plan, now: datetime) -> HotUpgradeStatus:
     after = with_wait(wanted, _with_stable_version(wanted, after, plan, complete), plan, now)
     after = _with_followed_tag(wanted, with_upgrades(wanted, plan, after, complete, time))
     contents = conditions(wanted, after, plan, complete)
+    told = failure.with_outage(wanted.seen.name, after, contents)
     after = replace(
         after,
         conditions=[
-            _stored_condition(before, c, contents[c], wanted.seen.generation, time)
-            for c in contents
+            _stored_condition(before, c, told[c], wanted.seen.generation, time) for c in told
         ],
         phase=phase(wanted, plan, contents, complete).value,
         delivery=delivery_status(wanted, after, plan, contents),

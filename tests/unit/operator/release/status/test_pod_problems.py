@@ -16,6 +16,7 @@ from hotupgrade_operator.features.plan import make_plan
 from hotupgrade_operator.objects.workload import Workload
 from hotupgrade_operator.release.model.actions import Adopt, PodAction, PushTrust, StartUpgrade
 from hotupgrade_operator.release.rollout import start_upgrade
+from hotupgrade_operator.release.status.events import events
 from hotupgrade_operator.release.status.render import render
 from tests.worlds.world import BAD, GOOD, NOW, World, pod, spec, world
 
@@ -221,3 +222,11 @@ def test_new_pod_is_degraded_only_if_its_agent_does_not_answer_soon():
     w.wait(20)
     w.reconcile()
     assert w.condition("Degraded") == ("True", "AgentUnreachable")
+
+
+def test_workload_that_is_about_to_be_labelled_gets_no_event():
+    w = world(None, pods=0)
+    w.change_workload(replicas=3)
+    before, made = w.seen, w.reconcile()
+    assert w.condition("Ready") == ("False", "NoPods")
+    assert events(before, w.seen.status, made) == []

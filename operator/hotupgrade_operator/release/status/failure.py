@@ -1,0 +1,136 @@
+"""Words a failure for people: what has happened, what serves now, and what to run next.
+
+The conditions begin with the first of these, and the plugin prints all three. So everything here
+follows from the status alone.
+"""
+
+from dataclasses import dataclass, replace
+
+from hotupgrade_api.agent_messages import FailureReason
+from hotupgrade_api.resource_status import Condition, HistoryEntry, HotUpgradeStatus, Phase
+from hotupgrade_api.revision import restart_of
+from hotupgrade_operator.objects.kube.resource import ObjectKey
+from hotupgrade_operator.release.model.condition import ConditionContent, ConditionType, Reason
+from hotupgrade_operator.release.model.revisions import entry, version_name
+
+# With these reasons, the old process may have been the cause.
+NOT_STARTED = (FailureReason.PROCESS_EXITED, FailureReason.NOT_READY, FailureReason.OUT_OF_MEMORY)
+
+
+@dataclass(frozen=True)
+class Failure:
+    happened: str
+    serving: str
+    next_step: str  # ends with a command
+
+
+def outage(name: str, status: HotUpgradeStatus, is_halted: bool) -> str:
+    """Returns the words that begin a failure while pods are down, or else ""."""
+    if _is_down(status, is_halted):
+        return f"{name} is down: "
+    if is_halted and (count := status.pods - status.ready_pods) > 0:
+        return f"{count} of {status.pods} pods of {name} {'is' if count == 1 else 'are'} down: "
+    return ""
+
+
+def with_outage(
+    name: str, status: HotUpgradeStatus, conditions: dict[str, ConditionContent]
+) -> dict[str, ConditionContent]:
+    """Lets each condition that describes a failure say first that pods are down."""
+    stalled = conditions[ConditionType.STALLED]
+    if stalled.status != "True":
+        return conditions
+    begin = outage(name, status, conditions[ConditionType.HALTED].status == "True")
+    return {
+        kind: replace(each, message=begin + each.message)
+        if (each.reason, each.message) == (stalled.reason, stalled.message)
+        else each
+        for kind, each in conditions.items()
+    }
+
+
+def outcome(rejected: HistoryEntry, status: HotUpgradeStatus, is_halted: bool) -> str:
+    name = version_name(rejected.revision, rejected.version, status)
+    return f"version {name} {'has failed' if is_halted else 'was rolled back'}"
+
+
+def with_last_line(message: str, line: str) -> str:
+    return f"{message}; its last line: {line}"
+
+
+def cause(rejected: HistoryEntry, status: HotUpgradeStatus) -> str:
+    if rejected.reason in NOT_STARTED and status.failure_log.lines:
+        return with_last_line(rejected.message, status.failure_log.lines[-1])
+    return rejected.message
+
+
+def command(verb: str, key: ObjectKey) -> str:
+    namespace, name = key
+    return f"kubectl hotupgrade {verb} {name} --namespace {namespace}"
+
+
+def describe(
+    key: ObjectKey, status: HotUpgradeStatus, stable: str, *, follows: bool, is_halted: bool
+) -> Failure:
+    """`stable` names the stable version. `follows` means that the workload's image is followed."""
+    none = Condition(type=ConditionType.READY, status="Unknown", reason="")
+    ready = next((each for each in status.conditions if each.type == none.type), none)
+    rejected, down = _rejection(status, ready), outage(key[1], status, is_halted)
+    if rejected is None:
+        happened = ready.message.removeprefix(down) or status.phase
+        happened += f" ({ready.reason})" if ready.reason else ""
+        serving = f"{status.ready_pods} of {status.pods} pods are ready; stable is {stable}"
+        return Failure(down + happened, serving, _after_stall(key, ready.reason, follows))
+    result = outcome(rejected, status, is_halted)
+    happened = f"{down}{result} ({rejected.reason}): {cause(rejected, status)}"
+    count = min(status.updated_pods, status.ready_pods)
+    serving = f"{stable} in {count} of {status.pods} pods"
+    if is_halted:
+        name = version_name(rejected.revision, rejected.version, status)
+        if _is_down(status, is_halted):
+            serving = f"nothing; {stable} is not started again"
+        else:
+            serving += f"; pods that started {name} keep it"
+        return Failure(
+            happened,
+            f"{serving}, because {name} may have migrated the data",
+            f"deploy a fix, or if {stable} can read the data, run: {command('undo', key)}",
+        )
+    serving += "; the rollback is under way" if status.phase == Phase.ROLLING_BACK else ""
+    return Failure(happened, serving, _after_rollback(key, rejected, follows))
+
+
+def _is_down(status: HotUpgradeStatus, is_halted: bool) -> bool:
+    if not status.ready_pods:
+        return is_halted or status.pods > 0
+    # A pod whose process does not start stays ready for as long as its clients wait.
+    rejected = entry(status, status.rejected_revision)
+    has_no_process = is_halted and rejected is not None and rejected.reason in NOT_STARTED
+    return has_no_process and (status.pods, status.updated_pods) == (1, 0)
+
+
+def _rejection(status: HotUpgradeStatus, ready: Condition) -> HistoryEntry | None:
+    """Returns None also if the spec was refused since: only Ready's message has both facts."""
+    known = entry(status, status.rejected_revision)
+    is_accepted = status.accepted_generation == status.observed_generation
+    is_last = is_accepted and status.phase in (Phase.ABORTED, Phase.ROLLING_BACK)
+    return known if known and is_last and known.reason == ready.reason else None
+
+
+def _after_rollback(key: ObjectKey, rejected: HistoryEntry, follows: bool) -> str:
+    if restart_of(rejected.revision):
+        advice = "correct or revert the configuration, because new pods may get it"
+        return f"{advice}; for details, run: {command('status', key)}"
+    if follows:
+        return f"deploy a fix, or run: {command('undo', key)}"
+    return f"put another version into the spec, or run: {command('retry', key)}"
+
+
+def _after_stall(key: ObjectKey, reason: str, follows: bool) -> str:
+    if reason == Reason.INVALID_SPEC:
+        return (
+            f"correct the manifest, or run: kubectl edit hotupgrade {key[1]} --namespace {key[0]}"
+        )
+    if reason == Reason.IMAGE_UNAVAILABLE and follows:
+        return f"set an image that can be pulled, or run: {command('undo', key)}"
+    return f"for the pods and Events, run: {command('status', key)}"
