@@ -312,8 +312,9 @@ manifests: $(VENV)/stamp crd  ## writes the plain manifest from the chart
 dashboard: $(VENV)/stamp  ## writes the Grafana dashboard from deploy/monitoring
 	$(BIN)/python -m deploy.monitoring.dashboard charts/hotupgrade/monitoring/dashboard.json
 
-screenshot: cluster-build  ## writes docs/images/dashboard.png, during an upgrade on a real Kubernetes; needs root
-	$(IN_CLUSTER) -m pytest tests/e2e/screenshot.py
+screenshot: cluster-build  ## writes dashboard.png and status.svg into docs/images, during upgrades on a real Kubernetes; needs root. ARGS="-k status"
+	$(BIN)/python -m tests.programs postgresql
+	$(IN_CLUSTER) -m pytest tests/e2e/screenshot.py $(ARGS)
 
 ##@ Release
 

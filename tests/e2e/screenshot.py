@@ -1,16 +1,22 @@
-"""`make screenshot`: a picture of the web page during a real upgrade. Not run by `make e2e`."""
+"""`make screenshot`: the web page and `status` during real upgrades. Not run by `make e2e`."""
 
 from pathlib import Path
 
 from playwright.sync_api import expect
 
+from tests.e2e.example_images import EXAMPLES, example_images
+from tests.e2e.example_reader import provide_volume
 from tests.e2e.kept_load import KeptLoad
 from tests.e2e.manifests import GO, MOVE, Options
 from tests.e2e.namespace import RESTRICTED, Namespace
+from tests.e2e.pipeline import PLUGIN, Pipeline
+from tests.e2e.terminal_picture import picture, recorded
 from tests.e2e.web_page import web_page
 from tests.e2e.workload import Workload
 
 PICTURE = Path(__file__).resolve().parents[2] / "docs/images/dashboard.png"
+STATUS = PICTURE.with_name("status.svg")
+ORDERS = "CREATE TABLE orders (id serial)"
 MOST_BYTES = 200_000
 PODS = '{namespace="$(namespace)", pod=~"$(pods)"}'
 METRICS = [
@@ -56,3 +62,28 @@ def test_picture_of_an_upgrade(cluster, artifacts, prometheus):
             PICTURE.parent.mkdir(exist_ok=True)
             page.screenshot(path=PICTURE, animations="disabled")
     assert PICTURE.stat().st_size < MOST_BYTES
+
+
+def test_picture_of_the_status(cluster, operator, tmp_path):
+    """Releases the example of PostgreSQL while its client writes."""
+    cluster.create_namespace("orders", {})
+    namespace = Namespace(cluster, "orders")
+    pipeline = Pipeline(namespace, "StatefulSet", "db")
+    watch = ("status", "db", "--namespace", namespace.name, "--watch")
+    with example_images(cluster, tmp_path) as images, namespace.at_end:
+        images.push("library/postgres")
+        provide_volume(cluster, namespace.name, "data-db-0")
+        namespace.kubectl("apply", "-f", str(EXAMPLES / "postgresql/postgresql.yaml"))
+        pipeline.until_rolled_out()
+        pipeline.until_released(enabled=True)
+        with recorded(PLUGIN, *watch) as screens:
+            namespace.kubectl("exec", "db-0", "-c", "db", "--", "psql", "-c", ORDERS)
+            namespace.kubectl("apply", "-f", str(EXAMPLES / "postgresql/client.yaml"))
+            namespace.kubectl("wait", "pod/db-client", "--for=condition=Ready", "--timeout=3m")
+            before = namespace.pod("db-0").uid
+            pipeline.set_image("postgres:15.14-bookworm")
+            pipeline.until_released(enabled=True)
+        assert namespace.pod("db-0").uid == before
+    during = [each for each in screens if "db in orders: Upgrading" in each.plain]
+    assert during, [each.plain for each in screens]
+    STATUS.write_text(picture(" ".join(("kubectl hotupgrade", *watch)), during[-1]))
