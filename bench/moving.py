@@ -1,6 +1,6 @@
 """How long a server stands still while the launcher moves its kept connections.
 
-Run it with `python -m bench.moving`. docs/performance.md has the figures.
+Run it with `python -m bench.moving`.
 """
 
 import json

@@ -1,6 +1,6 @@
 """What the modes pass and relay cost beside the server alone, under Wine.
 
-Run it with `make bench-windows`. docs/performance.md has the figures. Wine makes each call on a
+Run it with `make bench-windows`. docs/performance.md has the result. Wine makes each call on a
 socket expensive, so the ratios on Windows will differ.
 """
 
