@@ -2,7 +2,7 @@
 and the protocols' pages in api. It also copies the files that the manual quotes."""
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from pathlib import Path
 
 from prometheus_client import CollectorRegistry
@@ -15,38 +15,70 @@ from hotupgrade_api.spec import HotUpgradeSpec
 from hotupgrade_operator.runtime import metrics as operator_metrics
 from tools import rolling_causes
 
+Row = tuple[str, ...]
+
 ROOT = Path(__file__).resolve().parents[1]
 PROTOCOLS = ("agent-protocol.md", "launcher-protocol.md")
 # A fenced block after the line <!-- file: PATH --> has the text of that file.
 QUOTE = re.compile(r"^(<!-- file: (\S+) -->\n+```\w*\n).*?^```$", re.MULTILINE | re.DOTALL)
 GENERATED = re.compile(r"(<!-- written by [^\n]*\n).*(?=<!-- end -->)", re.DOTALL)
-HEAD = """\
+SAMPLE = """\
+# The HotUpgrade comes first, so that the first pods get a launcher.
+apiVersion: hotupgrade.io/v1alpha1
+kind: HotUpgrade
+metadata: {name: web}
+spec:
+  workloadRef: {apiVersion: apps/v1, kind: Deployment, name: web}
+  container: web
+  artifact:
+    source:
+      oci: {scope: Path}  # follow the Deployment's image; without `oci`, a new image rolls
+  handoff:
+    overlap: Auto  # Never, if two copies must not run at once
+    keptConnections: Move  # connection pools follow to the new version
+    rollbackWindowSeconds: 60  # how long a new version is watched
+  strategy:
+    earlyStart: {}  # all pods start the new version at once
+  restartOn: [Checksum]  # a changed checksum/* annotation is a hot upgrade too
+  missedInjection: Replace  # replace pods that started without the launcher
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: web}
+spec:
+  replicas: 2
+  selector:
+    matchLabels: {app: web}
+  template:
+    metadata:
+      labels: {app: web, hotupgrade.io/name: web}  # the second label names the HotUpgrade
+    spec:
+      containers:
+      - name: web
+        image: localhost:5005/web:v1
+        command: [python3, server.py]
+        readinessProbe:
+          httpGet: {path: /, port: 8080}
+"""
+HEAD = f"""\
 <!-- written by `make reference` from the types; change those -->
 
 # Fields and metrics
 
-Most HotUpgrades need only the common fields. All paths of fields are below `spec`, and the
-[glossary](glossary.md) explains the terms.
+This is a whole manifest whose next image is a hot upgrade. It has the fields that most
+HotUpgrades need.
 
-`kubectl explain hotupgrade.spec --recursive` also shows types and patterns, and
+```yaml
+{SAMPLE}```
+
+In the tables, all paths of the spec's fields are below `spec`. The [glossary](glossary.md) explains
+the terms. `kubectl explain hotupgrade.spec --recursive` also shows types and patterns, and
 `kubectl explain hotupgrade.status` every field of the status. The protocols of
 [the agent](../api/agent-protocol.md) and [the launcher](../api/launcher-protocol.md) are beside
 their code.
 """
-COMMON = [
-    "workloadRef",
-    "container",
-    "artifact.source.oci.scope",
-    "handoff.overlap",
-    "handoff.keptConnections",
-    "handoff.rollbackWindowSeconds",
-    "handoff.maxWaitSeconds",
-    "handoff.goBack",
-    "strategy.type",
-    "strategy.earlyStart",
-    "restartOn",
-    "missedInjection",
-]
+FIELD_COLUMNS = ("Field", "Values", "Default", "Meaning")
+METRIC_COLUMNS = ("Metric", "Type", "Labels", "Meaning")
 MOST_VALUES = 8  # a longer enum is a list of signals
 SHOWN_STATUS = [
     "phase",
@@ -91,29 +123,34 @@ def _manual_page() -> str:
     _, types = documented.components([HotUpgradeSpec, HotUpgradeStatus])
     fields = dict(_fields(types["HotUpgradeSpec"], types, "", {}))
     status = dict(_fields(types["HotUpgradeStatus"], types, "", {}))
-    sections = {"Common fields": [fields[path] for path in COMMON]}
-    sections["Top-level fields"] = [item for path, item in fields.items() if "." not in path]
+    groups = {"Top-level fields": [row for path, row in fields.items() if "." not in path]}
     for path in (each for each in fields if "." in each):
-        sections.setdefault(f"Fields of `{path.partition('.')[0]}`", []).append(fields[path])
-    sections |= {
-        "Status": [status[name] for name in SHOWN_STATUS],
-        "Metrics of the operator": [*_metrics(operator_metrics.REGISTRY)],
-        "Metrics of the agent": [*_metrics(agent_metrics.REGISTRY)],
-    }
-    return HEAD + "".join(f"\n## {title}\n\n{''.join(items)}" for title, items in sections.items())
+        groups.setdefault(f"Fields of `{path.partition('.')[0]}`", []).append(fields[path])
+    groups["Status"] = [status[name] for name in SHOWN_STATUS]
+    sections = [_section(title, FIELD_COLUMNS, rows) for title, rows in groups.items()]
+    for part, metrics in (("operator", operator_metrics), ("agent", agent_metrics)):
+        title = f"Metrics of the {part}"
+        sections.append(_section(title, METRIC_COLUMNS, _metrics(metrics.REGISTRY)))
+    return HEAD + "".join(sections)
+
+
+def _section(title: str, columns: Row, rows: Iterable[Row]) -> str:
+    head, *body = (f"| {' | '.join(row)} |\n" for row in (columns, *rows))
+    return f"\n## {title}\n\n{head}{'|---' * len(columns)}|\n{''.join(body)}"
 
 
 def _fields(
     schema: Schema, types: dict[str, Schema], parent: str, seen: dict[str, str]
-) -> Iterator[tuple[str, str]]:
-    """The path and the line of each. seen: the path at which each type was listed first."""
+) -> Iterator[tuple[str, Row]]:
+    """The path and the row of each. seen: the path at which each type was listed first."""
     for name, field in schema["properties"].items():
         kind_name, kind = _type_of(field, types)
         facts = _facts(field, kind, name in schema.get("required", ()))
         if kind_name in seen:
             facts.append(f"as `{seen[kind_name]}`")
         text = field.get("description") or kind.get("description", "")
-        yield parent + name, _item(parent + name, facts, " ".join(text.split()))
+        meaning = " ".join(text.split())
+        yield parent + name, (f"`{parent}{name}`", "; ".join(facts), _default(field), meaning)
         if "properties" in kind and kind_name not in seen:
             seen[kind_name] = parent + name
             yield from _fields(kind, types, f"{parent}{name}.", seen)
@@ -135,27 +172,23 @@ def _facts(field: Schema, kind: Schema, is_required: bool) -> list[str]:
     if 0 < len(values) <= MOST_VALUES:
         facts.append(", ".join(values))
     if "maximum" in kind:
-        facts.append(f"{kind.get('minimum', kind.get('exclusiveMinimum'))}..{kind['maximum']}")
-    default = field.get("default")
-    if default not in (None, "", [], {}):
-        facts.append(f"default `{str(default).lower() if isinstance(default, bool) else default}`")
+        facts.append(f"{kind.get('minimum', kind.get('exclusiveMinimum'))} to {kind['maximum']}")
     return facts
 
 
-def _item(name: str, facts: list[str], text: str) -> str:
-    head = f"- `{name}` ({'; '.join(facts)})" if facts else f"- `{name}`"
-    return f"{head}: {text}\n" if text else f"{head}\n"
+def _default(field: Schema) -> str:
+    default = field.get("default")
+    if default in (None, "", [], {}):
+        return ""
+    return f"`{str(default).lower() if isinstance(default, bool) else default}`"
 
 
-def _metrics(registry: CollectorRegistry) -> Iterator[str]:
-    rows = re.findall(
-        r"^\| `(hotupgrade_\w+)` \| (\w+) \| (.*?) \| (.*) \|$",
+def _metrics(registry: CollectorRegistry) -> list[Row]:
+    return re.findall(
+        r"^\| (`hotupgrade_\w+`) \| (\w+) \| (.*?) \| (.*) \|$",
         metrics_page.page("", registry),
         re.MULTILINE,
     )
-    for name, kind, labels, text in rows:
-        series = name + (f"{{{re.sub('[` ]', '', labels)}}}" if labels else "")
-        yield _item(series, [kind], text)
 
 
 if __name__ == "__main__":

@@ -24,10 +24,12 @@ class HttpGet(Wire, frozen=True, kw_only=True):
 
 class TcpSocket(Wire, frozen=True, kw_only=True):
     port: Port
+    """The port that the app listens on."""
 
 
 class Grpc(Wire, frozen=True, kw_only=True):
     port: Port
+    """The port that the app listens on."""
     service: Annotated[str, msgspec.Meta(max_length=1024)] = ""
     """The service to ask about. Default: the whole server."""
 

@@ -28,7 +28,9 @@ class WorkloadRef(Wire, frozen=True, kw_only=True):
     api_version: NonEmpty
     """apps/v1 for the workloads of Kubernetes itself."""
     kind: NonEmpty
-    """Deployment, StatefulSet, DaemonSet or ReplicaSet."""
+    """Deployment, StatefulSet, DaemonSet or ReplicaSet, or a custom kind. The operator finds the
+    pods of a custom kind by their label, and cannot hold its rollout. So name each of its versions
+    in `artifact`."""
     name: Name
     """The name of a workload in the HotUpgrade's namespace."""
 
@@ -75,7 +77,8 @@ class HotUpgradeSpec(Wire, frozen=True, kw_only=True):
     container: str = ""
     """The container whose program is replaced. Default: the pod's only container."""
     artifact: Artifact | None = None
-    """What the pods run. Default: the program of their image."""
+    """What the pods run. With `source: {oci: {}}`, that is the workload's image. Without this
+    field, the pods run the program of their own image, and a new image gets a rolling update."""
     command: list[str] = []
     """The container's command, if the pod template sets none. Applies to new pods. With
     images.enabled in the chart, each image runs its own if this is empty or that of the pods'

@@ -94,7 +94,7 @@ spec:
                   kind:
                     type: string
                     minLength: 1
-                    description: Deployment, StatefulSet, DaemonSet or ReplicaSet.
+                    description: Deployment, StatefulSet, DaemonSet or ReplicaSet, or a custom kind. The operator finds the pods of a custom kind by their label, and cannot hold its rollout. So name each of its versions in `artifact`.
                   name:
                     type: string
                     maxLength: 253
@@ -111,7 +111,7 @@ spec:
                 type: string
                 description: 'The container whose program is replaced. Default: the pod''s only container.'
               artifact:
-                description: 'What the pods run. Default: the program of their image. What the pods run: `sha256` identifies the file, `replaces` the word of the container''s command that it replaces.'
+                description: 'What the pods run. With `source: {oci: {}}`, that is the workload''s image. Without this field, the pods run the program of their own image, and a new image gets a rolling update. What the pods run: `sha256` identifies the file, `replaces` the word of the container''s command that it replaces.'
                 type: object
                 properties:
                   source:
@@ -656,6 +656,7 @@ spec:
                         type: integer
                         minimum: 1
                         maximum: 65535
+                        description: The port that the app listens on.
                     required:
                     - port
                     description: Opens a TCP connection.
@@ -666,6 +667,7 @@ spec:
                         type: integer
                         minimum: 1
                         maximum: 65535
+                        description: The port that the app listens on.
                       service:
                         type: string
                         maxLength: 1024

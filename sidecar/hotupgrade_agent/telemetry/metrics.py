@@ -35,7 +35,7 @@ LISTEN_SECONDS = _histogram(
 )
 FLIP_SECONDS = _histogram(
     "hotupgrade_agent_flip_seconds",
-    "From the flip command until the new BPF program is in place.",
+    "From the command to switch until the new BPF program is in place.",
     buckets=STEERING_BUCKETS,
 )
 ROLLBACK_SECONDS = _histogram(
@@ -80,8 +80,8 @@ MEMORY_LIMIT = _gauge(
 )
 FLIPPED = _gauge(
     "hotupgrade_agent_flipped_timestamp_seconds",
-    "When new connections went to the revision that serves, in Unix seconds; 0 where it was never "
-    "flipped to.",
+    "When new connections went to the revision that serves, in Unix seconds; 0 if there was no "
+    "switch to it.",
 )
 
 PROCESSES = process_metrics.ProcessGenerations()
